@@ -25,10 +25,17 @@ export interface Asked {
   readonly signal?: AbortSignal
 }
 
+/** The feature whose routes a command uses. */
+export interface RemoteFeature {
+  /** Makes the error for a node that runs without the feature. */
+  missing(url: string): SkerryError
+  /** A path that the feature refuses with an error code, for a program that serves no other routes. */
+  readonly probe?: string
+}
+
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
 const DEFAULT_TIMEOUT_MS = 30_000
-const EVENTS_ROUTE = '/_skerry/events'
 
 /** Matches an address without a scheme, such as `localhost:8800`. */
 const HOST_AND_PORT = /^(\[[0-9a-f:.]+\]|[^\s/:?#@[\]]+):\d{1,5}(\/.*)?$/i
@@ -57,11 +64,12 @@ export class Remote {
   readonly tls: ClientTls | undefined
   readonly token: string | undefined
   readonly #timeoutMs: number
-  /** True if the server sends no node header: a node before 0.2.0, or a program with only the event routes. */
+  readonly #feature: RemoteFeature | undefined
+  /** True if the server sends no node header: a node before 0.2.0, or a program with only one feature's routes. */
   #lacksNodeHeader = false
 
   /** @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate */
-  constructor(flags: RemoteFlags) {
+  constructor(flags: RemoteFlags, feature?: RemoteFeature) {
     const url = HOST_AND_PORT.test(flags.url) ? `http://${flags.url}` : flags.url
     if (!URL.canParse('/', url) || !/^https?:/.test(url)) {
       throw skerryError('OPTION_INVALID', '--url', url, 'it must be an http:// or https:// address')
@@ -70,6 +78,7 @@ export class Remote {
     this.tls = url.startsWith('https:') ? tlsOf(flags) : undefined
     this.token = checkedToken(flags.token)
     this.#timeoutMs = flags.timeoutMs ?? DEFAULT_TIMEOUT_MS
+    this.#feature = feature
   }
 
   /**
@@ -78,13 +87,13 @@ export class Remote {
    */
   async ask(method: string, target: string, asked: Asked = {}): Promise<Answer> {
     // Check that the server is a node before waiting without a timeout.
-    if (asked.unhurried === true) await this.#assertNode(target)
+    if (asked.unhurried === true) await this.#assertNode()
     const { answer, from } = await this.#send(method, target, asked)
     if (answer.status < 200 || answer.status >= 300) {
-      throw refusalOf(this.url, target, await read(answer, from))
+      throw this.#errorOf(await read(answer, from))
     }
     if (answer.headers[NODE_HEADER] === undefined && !this.#lacksNodeHeader) {
-      await this.#assertNode(target)
+      await this.#assertNode()
       this.#lacksNodeHeader = true
     }
     return answer
@@ -107,15 +116,22 @@ export class Remote {
 
   /**
    * Checks that the server is a Skerry node, by requesting a path that every version refuses with a Skerry error code.
-   * Event commands probe an event route, since an embedding program may serve no others.
    * @throws SKERRY_NODE_FOREIGN
    */
-  async #assertNode(target: string): Promise<void> {
-    const path = target.startsWith(EVENTS_ROUTE) ? `${EVENTS_ROUTE}/-` : '/_skerry/node'
-    const { answer, from } = await this.#send('GET', path, {})
+  async #assertNode(): Promise<void> {
+    const { answer, from } = await this.#send('GET', this.#feature?.probe ?? '/_skerry/node', {})
     if (answer.headers[NODE_HEADER] !== undefined) return answer.drop()
     const said = await read(answer, from)
     if (codeIn(said.text) === undefined) throw foreignError(this.url, said)
+  }
+
+  #errorOf(answer: ReadAnswer): SkerryError {
+    const said = codeIn(answer.text)
+    if (said === undefined) return foreignError(this.url, answer)
+    // A node without the feature takes its routes for invalid data paths.
+    if (this.#feature && said.code.startsWith('SKERRY_PATH_'))
+      return this.#feature.missing(this.url)
+    return refused(said.code, answer.status, said.message)
   }
 
   async #send(method: string, target: string, asked: Asked) {
@@ -172,9 +188,6 @@ export function withQuery(target: string, values: Query): string {
   return query.size === 0 ? target : `${target}?${query.toString()}`
 }
 
-/** The `serve` flag that turns on the routes of each feature. */
-const FEATURE_FLAGS = { cluster: '--cluster', events: '--replication-factor' } as const
-
 /** Converts a node's error response to the error that the command prints. */
 export function refused(code: string, status: number, message: string): SkerryError {
   // Replace the node's advice, which is meant for programs and browsers.
@@ -183,17 +196,6 @@ export function refused(code: string, status: number, message: string): SkerryEr
       ? message.replace(/[^;]*$/, ' name one by SKERRY_TOKEN or --token')
       : message
   return new SkerryError(code as SkerryError['code'], status, said)
-}
-
-function refusalOf(url: string, target: string, answer: ReadAnswer): SkerryError {
-  const said = codeIn(answer.text)
-  if (said === undefined) return foreignError(url, answer)
-  const part = /^\/_skerry\/(cluster|events)\b/.exec(target)?.[1] as
-    keyof typeof FEATURE_FLAGS | undefined
-  // A node without the feature takes its routes for invalid data paths.
-  const lacks = part !== undefined && said.code.startsWith('SKERRY_PATH_')
-  if (lacks) return skerryError('NODE_LACKS', url, part, FEATURE_FLAGS[part])
-  return refused(said.code, answer.status, said.message)
 }
 
 /** Describes a connection failure. A host with several addresses has an error for each. */

@@ -1,5 +1,6 @@
 import type { Member, MemberInput } from '../../../cluster.ts'
 import { Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
+import { skerryError } from '../../../core/errors.ts'
 import { liveLines } from './lines.ts'
 
 export type MemberRow = Member & { readonly slots: number }
@@ -29,7 +30,9 @@ export interface ClusterControl {
 const CLUSTER = '/_skerry/cluster'
 
 export function nodeControl(flags: RemoteFlags): ClusterControl {
-  const remote = new Remote(flags)
+  const remote = new Remote(flags, {
+    missing: (url) => skerryError('NODE_LACKS', url, 'cluster', '--cluster'),
+  })
   const get = async <T>(target: string, query: Readonly<Record<string, string>> = {}): Promise<T> =>
     JSON.parse(await (await remote.ask('GET', withQuery(`${CLUSTER}${target}`, query))).text()) as T
   // Has no timeout, since a drain waits for workers to finish their jobs.

@@ -68,13 +68,13 @@ async function put(json: string | undefined, flags: PutFlags): Promise<void> {
   const body = json === undefined || json === '-' ? await stdinText() : json
   const { level, key } = flags
   const target = withQuery(EVENTS, { level, key })
-  const answer = await (await new Remote(flags).ask('POST', target, { body })).text()
+  const answer = await (await remoteOf(flags).ask('POST', target, { body })).text()
   await print(flags.json === true ? answer : (JSON.parse(answer) as { key: string }).key)
 }
 
 async function get(key: string, flags: EventFlags): Promise<void> {
   const target = `${EVENTS}/${encodeURIComponent(key)}`
-  await print(await (await new Remote(flags).ask('GET', target)).text())
+  await print(await (await remoteOf(flags).ask('GET', target)).text())
 }
 
 async function scan(flags: RangeFlags): Promise<void> {
@@ -83,15 +83,15 @@ async function scan(flags: RangeFlags): Promise<void> {
 
 async function tail(flags: RangeFlags): Promise<void> {
   const target = `${EVENTS}${inRange('/tail', flags)}`
-  await follow((signal) => liveLines(new Remote(flags), target, signal))
+  await follow((signal) => liveLines(remoteOf(flags), target, signal))
 }
 
 function lines(flags: EventFlags, target: string, signal?: AbortSignal): AsyncGenerator<string> {
-  return answerLines(new Remote(flags), 'GET', `${EVENTS}${target}`, signal)
+  return answerLines(remoteOf(flags), 'GET', `${EVENTS}${target}`, signal)
 }
 
 async function intervals(flags: EventFlags): Promise<void> {
-  const text = await (await new Remote(flags).ask('GET', `${EVENTS}/intervals`)).text()
+  const text = await (await remoteOf(flags).ask('GET', `${EVENTS}/intervals`)).text()
   if (flags.json === true) return print(text)
   const rows = (JSON.parse(text) as IntervalStatus[]).map(({ from, below, state }) => [
     ...[from.slice(0, MINUTE), below.slice(0, MINUTE), state],
@@ -141,7 +141,7 @@ async function repair(flags: RangeFlags): Promise<void> {
   const progress = new EventProgress(flags)
   let report: RepairReport | undefined
   try {
-    for await (const line of answerLines(new Remote(flags), 'POST', target)) {
+    for await (const line of answerLines(remoteOf(flags), 'POST', target)) {
       const update = JSON.parse(line) as RepairLine
       if ('report' in update) report = update.report
       else if ('seen' in update) progress.update(update.seen, update.key)
@@ -204,4 +204,11 @@ class EventProgress {
   stop(): void {
     this.#progress.end()
   }
+}
+
+function remoteOf(flags: RemoteFlags): Remote {
+  return new Remote(flags, {
+    missing: (url) => skerryError('NODE_LACKS', url, 'events', '--replication-factor'),
+    probe: `${EVENTS}/-`,
+  })
 }
