@@ -1,7 +1,6 @@
 import type { ClientError } from './error.ts'
-import { Copy, type Snapshot } from '../core/copy.ts'
+import { Copy, sharedValue, type Snapshot } from '../core/copy.ts'
 import { patternOf } from '../core/query/target.ts'
-import { sharedValue } from '../core/sharing.ts'
 import type { Value } from '../core/value.ts'
 import { notify } from './platform.ts'
 import type { Watched } from '../core/watch.ts'
