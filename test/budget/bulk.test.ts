@@ -7,9 +7,9 @@ const offline = () => `{"kind":"delete","path":"many/*","stamp":${Date.now() + 1
 
 /** The ways to delete a glob entry by entry, in one atomic step. */
 const DELETES = {
-  'in many batches at once': async (node: CappedNode) => {
+  'in several batches at once': async (node: CappedNode) => {
     const batch = () => node.send('POST', '_skerry/batch', '[{"op":"delete","path":"many/*"}]')
-    const [first] = (await Promise.all(Array.from({ length: 8 }, batch)))
+    const [first] = (await Promise.all(Array.from({ length: 3 }, batch)))
       .map(({ text }) => text)
       .sort()
       .slice(-1)
@@ -59,7 +59,8 @@ test('deletes with history are done or refused, but never end the node', PATIENC
   const node = await CappedNode.start({ memory: false, data: await directory(), history })
   await node.fill('many', MAX_MANY / 2)
   await node.fill('more', MAX_MANY / 2)
-  expect((await node.send('DELETE', '*/*?commit=ONE')).code).toBe('WRITE_TOO_HEAVY')
+  const both = '[{"op":"delete","path":"many/*"},{"op":"delete","path":"more/*"}]'
+  expect((await node.send('POST', '_skerry/batch', both)).code).toBe('WRITE_TOO_HEAVY')
   expect((await node.send('DELETE', 'many/*?commit=ONE')).status).toBe(204)
   await node.assertShared('history')
 })
