@@ -35,8 +35,8 @@ export interface LinkStatus {
   readonly unrepaired: readonly string[]
   readonly repairing: RepairProgress | undefined
   /**
-   * Keys for which this node may have missed deletes that the peer has purged, so the peer withholds its old versions.
-   * After a new epoch, this lasts until the first repair is done and the peer has caught up to that point.
+   * Keys for which this node may have missed deletes whose tombstones the peer has purged. The peer holds this node's
+   * old versions under these keys for an operator's decision, until a repair has brought both nodes up to date.
    */
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured with each ping; undefined before the first pong. */

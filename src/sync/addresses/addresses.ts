@@ -23,8 +23,8 @@ export class Addresses {
   readonly #nodesByAddress: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /**
-   * Inbound peers that have already triggered a redial. Each triggers only one, so that two nodes can't keep triggering
-   * each other.
+   * Peers whose incoming link has made this node retry its unreached addresses. That happens once per peer, or two
+   * nodes could make each other redial forever.
    */
   readonly #redialedFor = new Set<string>()
   #hasSynced = false

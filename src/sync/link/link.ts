@@ -35,8 +35,8 @@ export interface LinkHost extends WireHost, SessionHost {
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
   /**
-   * Throws if this node has already dialed the peer at another address. It runs at once on the peer's hello, before the
-   * peer could replace the working link with this one.
+   * Throws if this node already has a link to the same peer through another address. Called as soon as the peer's hello
+   * arrives, since the peer would otherwise drop the working link in favour of this duplicate.
    */
   assertFirst(link: Link): void
   greeted(link: Link): Promise<void>

@@ -127,7 +127,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
   }
 
-  /** True if the peer has not acknowledged the change yet, and shares its path. */
+  /** True if the path replicates to the peer, and the peer has not acknowledged the change `seq` yet. */
   isOwed(path: string, seq: number): boolean {
     const { sent } = this.sharing
     return sent.some((key) => matches(key, path) && seq > (this.position(key) ?? 0))
@@ -399,7 +399,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     for (const raised of due) this.wire.send(raised)
   }
 
-  /** Settles the acknowledgements whose preceding changes from the peer are merged; true if any are unsaved. */
+  /** Lets acknowledgements count for tombstone collection where that is now safe; true if any need saving. */
   #settleAcks(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false

@@ -245,7 +245,7 @@ export class Wire {
     else this.#listener.message(message, bytes)
   }
 
-  /** Answers a ping. The dialing side sends its own ping along, so that a leader with many links wakes up only once. */
+  /** Sends a pong. The dialing side adds its own ping if one is nearly due, which saves the peer a separate wake-up. */
   #answerPing(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return

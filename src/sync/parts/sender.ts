@@ -8,7 +8,7 @@ import { SendWindow } from '../protocol/window.ts'
 /** The default size, in characters, from which entry data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** The number of parts of the smallest value that is sent in parts. This determines the size of all parts. */
+/** The size of an upload part is the threshold for uploading in parts (`partsFrom`) divided by this number. */
 const PARTS_IN_SMALLEST = 8
 
 const MAX_WINDOW_BYTES = 1024 * 1024

@@ -87,8 +87,8 @@ export class KnownPeers {
   }
 
   /**
-   * The peers that count towards a quorum, each with its keys. A peer whose rights limit the sharing counts for all
-   * keys.
+   * The peers that count towards a quorum, each with the keys replicated to it. A peer counts for all of this node's
+   * keys if access rights are what narrowed the replication.
    */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {

@@ -19,8 +19,8 @@ export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
 }
 
 /**
- * Returns the peer's saved acknowledgement; undefined if there is none, or the peer has lost its data since. Its `seq`
- * is 0 if this store has lost the changes that were acknowledged.
+ * Returns the stored acknowledgement from the peer for a key; undefined if there is none, or the peer has lost data
+ * since. The result's `seq` is 0 if this node has lost data since.
  */
 export function savedAckOf(
   store: Store,

@@ -102,7 +102,7 @@ const hello: Field<Body<'hello'>> = {
   },
 }
 
-/** Encodes the keys that a node offers, without those in `keys`: the hello lists them separately. */
+/** Encodes the keys that a node offers to replicate, omitting `keys`, which the handshake already lists. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]

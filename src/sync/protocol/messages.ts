@@ -97,11 +97,11 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * Indexes in `entries` of the sender's old writes that another node has already acknowledged. Such an entry may have
-   * been deleted elsewhere since. Omitted if there are none.
+   * Indexes in `entries` of the sender's earlier writes that have already replicated to some node. Such a write may
+   * have been deleted there since, so merging it could undo that delete. Omitted if there are none.
    */
   readonly heard?: readonly number[] | undefined
-  /** The highest sequence number covered, if the frame is sent ahead of earlier changes and so can't advance `upTo`. */
+  /** For a frame sent out of order, which can't advance `upTo`: the highest sequence number that the frame covers. */
   readonly reached?: number | undefined
 }
 
@@ -160,9 +160,7 @@ export interface Items {
   readonly items: Uint8Array
 }
 
-/**
- * A repair request for one page of all entries under a key. The receiver chooses the order that is cheapest to read.
- */
+/** A repair request from an empty node for the next page of a key's entries, in the responder's storage order. */
 export interface Copy {
   readonly kind: 'copy'
   readonly id: number

@@ -175,8 +175,8 @@ export class Repair {
   }
 
   /**
-   * Reports the progress of the repair. The local count is capped at the peer's total, which omits local and newer
-   * entries.
+   * Reports the repair's progress as the number of local entries out of the peer's `total`. The number is capped at
+   * `total`, since this node may have entries that the peer lacks.
    */
   #report(digest: Digest, total: number): void {
     const done = Math.min(digest.count(0, 0, this.#scope), total)

@@ -38,8 +38,8 @@ export class Acknowledged {
   }
 
   /**
-   * Settles each acknowledgement whose preceding changes from the peer are merged here. Call it only while no repair
-   * runs.
+   * Marks an acknowledgement as safe for tombstone collection (settled) once all changes that the peer made before
+   * sending it are merged here. Call this only while no repair runs.
    * @param merged the position up to which the peer's feed is durable here
    */
   settle(merged: number): void {
@@ -49,7 +49,7 @@ export class Acknowledged {
     if (this.#unsettled !== undefined) this.settle(merged)
   }
 
-  /** Saves the settled and the latest position as the peer's acknowledgement of these keys. */
+  /** Stores how far the peer has acknowledged these keys: the latest position, and the one safe for tombstone GC. */
   async save({ store, peer, ownEpoch }: Peering, keys: readonly string[]): Promise<void> {
     const [seq, ever] = [this.#settled, this.latest]
     this.#saved = { settled: seq, latest: ever }

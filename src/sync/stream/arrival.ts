@@ -7,7 +7,7 @@ import { collectedTo } from '../tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
 /**
- * Size up to which an acknowledged entry certainly reached the peer. The stream skips larger ones for an older release.
+ * The largest entry that every release accepts. An old peer's acknowledgement does not prove that it has a larger one.
  */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 

@@ -8,7 +8,7 @@ const MAX_PATHS = 1000
 export class HiddenChanges {
   /** The acknowledged position at which the peer reported each path as hidden, most recent last. */
   readonly #paths = new Map<string, number>()
-  /** Changes up to this sequence number count as hidden, since their paths may have been dropped from the full map. */
+  /** All changes up to this sequence number count as hidden at the peer, since `#paths` overflowed and forgot some. */
   #hiddenUpTo = 0
 
   /** Records the paths reported as hidden in an acknowledgement up to `upTo`. */

@@ -38,8 +38,8 @@ export class Incoming {
   }
 
   /**
-   * Raises the highest sequence number seen of the peer, and returns it as a checkpoint to save. It reveals a later
-   * rollback of the peer, even if only a repair brought the lost entries.
+   * Records the highest sequence number seen from the peer, and returns that as a checkpoint to save. If the peer's
+   * feed later ends below this number, the peer was rolled back.
    */
   saw(seq: number): Checkpoint {
     this.#highWatermark = Math.max(this.#highWatermark, seq)

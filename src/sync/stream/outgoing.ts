@@ -40,7 +40,7 @@ interface SentFrame {
   readonly reached: number
   readonly feedEnd: number
   readonly bytes: number
-  /** The frame's versions of paths whose large or unsendable entry the stream had passed over. */
+  /** The versions in this frame whose acknowledgement also covers a skipped or postponed version of their path. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
   /** The send time, if the frame filled the send window. Only such frames measure the bandwidth. */
@@ -70,8 +70,8 @@ export class Outgoing {
   /** Paths to resend, since the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The last position at which the stream had read the whole feed. Only such a position covers every path, since the
-   * feed omits superseded changes.
+   * The last position at which the stream reached the end of the change feed. Midway, a path may be missing, since the
+   * feed lists only its newest change.
    */
   #feedEnd: number
   /** The last position at which the whole feed was read, as of the last frame sent. */

@@ -61,7 +61,7 @@ export class PostponedEntries {
     if (this.#unsent.get(path) === seq) this.#unsent.delete(path)
   }
 
-  /** Selects the versions that replace or equal an unacknowledged one that the stream had passed over. */
+  /** Selects the versions whose acknowledgement will also cover a skipped or postponed version of the same path. */
   outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {
     if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>

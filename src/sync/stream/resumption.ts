@@ -5,8 +5,8 @@ export interface ResumptionFacts {
   /** The position up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
   readonly named: number | undefined
   /**
-   * False if the checkpoint is from a start of this node that is too old to verify. A rollback since can't be ruled
-   * out.
+   * False if the peer's checkpoint predates the restarts that this node still has on record. This node then can't
+   * verify that it was not rolled back since.
    */
   readonly isRemembered: boolean
   readonly acknowledged: number | undefined

@@ -51,7 +51,7 @@ export class Handover {
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the peer's GC horizon for this node to adopt, and marks it so that it is not sent back to the peer. */
+  /** Returns the timestamp of the peer's newest purged tombstone under the key, and notes that the peer knows it. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n

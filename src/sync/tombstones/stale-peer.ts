@@ -77,7 +77,7 @@ export class StaleKeys {
     })
   }
 
-  /** Lists the keys that are still marked at the stream position `since`, and drops the others. */
+  /** Lists the keys under which deletes may still have been missed at stream position `since`; forgets the others. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]
