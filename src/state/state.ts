@@ -234,8 +234,8 @@ export class State extends Queries {
   }
 
   /**
-   * Reads, as JSON, the node's record of a client's additions to the numbers that these writes change. The client sends
-   * the record back with its next additions, so that each counts once on any node.
+   * Returns, as JSON, this node's record of the client's increments to the counters that `items` change. The client
+   * attaches the record to later increments, so that any node can apply each increment exactly once.
    */
   receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
     return receiptsOf(this.parts.store, client, items)

@@ -32,7 +32,7 @@ const RESERVE = 32
 /** The highest `limit` of a watched query, since its visible entries are sorted without a pause. */
 const MAX_LIMIT = 10_000
 
-/** The most globs that each change is compared with inside its commit. Further ones are compared in time slices. */
+/** Limit on the watched globs that are matched synchronously in each commit. The others are matched afterwards. */
 const MAX_DIRECT_GLOBS = 128
 
 /** The backlog of changes, in characters, at which query views are reloaded instead. */
@@ -49,7 +49,7 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /** The views that get their commits through the backlog: with a query or read filter, or of a surplus glob. */
+  /** The views updated asynchronously after a commit: those with a query or read filter, or over the limit of globs. */
   readonly #byQuery = new Map<string, View>()
   readonly #backlog: Backlog
   readonly #router = new Router()
@@ -150,8 +150,8 @@ export class Live {
   }
 
   /**
-   * Runs the loads of a glob one at a time, since a thousand at once would each take a time slice. Indexed queries
-   * have their own queue, so that they don't wait for scans.
+   * Runs the loads of live views one at a time per queue, so that many concurrent loads don't starve the event loop.
+   * Each glob has one queue for scans and another for indexed queries.
    */
   #inQueue(queue: string, load: () => Promise<void>): Promise<void> {
     const before = this.#loadQueues.get(queue) ?? Promise.resolve(new Turns(this.#env))

@@ -8,7 +8,7 @@ import type { View } from './view.ts'
 /** The watched queries of one glob that test one member for equality, by the value that they look for. */
 interface Table {
   readonly glob: string
-  /** Undefined in the table of views without an equality condition. They share the key `undefined`. */
+  /** The JSON field that these queries test for equality; undefined for the queries without such a condition. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
 }

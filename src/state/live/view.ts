@@ -106,7 +106,7 @@ export class View {
     }
   }
 
-  /** Applies a commit's changes. Only read filters pause; the caller must hold back later commits meanwhile. */
+  /** Applies a commit's changes. Read filters may yield midway; the caller must not start the next commit then. */
   *change(seq: number, changes: Changes): Steps<void> {
     if (this.#load !== 'done') {
       for (const [path, entry] of changes) this.#changesDuringLoad.set(path, { seq, entry })

@@ -11,7 +11,7 @@ export interface Range extends Omit<ListOptions, 'after'> {
   readonly after?: (Place & { readonly data?: unknown }) | undefined
 }
 
-/** The options of a list without `where` and `orderBy`, which depend on the type of the data. */
+/** The list options that work for any type of data: all except `where` and `orderBy`. */
 export type PlainRange = Omit<Range, 'where' | 'orderBy'>
 
 /** Validates the options, and reads the sort key of the cursor from its JSON text. @throws SKERRY_RANGE_INVALID */

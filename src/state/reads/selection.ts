@@ -18,7 +18,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The entries by sort position. They are outside of the tree, so that a slow reader of `places` retains no data. */
+  /** The entries by sort key. Kept apart from the tree of keys, so that iterating over keys pins no entry data. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 

@@ -30,8 +30,8 @@ export interface ExpiryQueue {
   changed(path: string, after: Entry | undefined): void
   evicted?(eviction: Eviction): void
   /**
-   * Lists the evictions for one commit. `more` says that further ones are due, and `advances` that the next call
-   * returns other entries even if none of these could be evicted.
+   * Lists the entries to evict in one commit. In the result, `more` is true if further entries are due, and `advances`
+   * is true if the next call moves on to those even when these evictions fail.
    * @param count the most entries to keep
    */
   due(

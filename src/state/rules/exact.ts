@@ -1,7 +1,7 @@
 import { joinMembers, jsonKind, parsing, splitElements, splitMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
-/** The deepest level searched for unchanged parts. */
+/** The nesting depth up to which JSON values that a filter left unchanged keep their original text. */
 const MAX_DEPTH = 8
 
 /** The deepest level printed in steps. `JSON.stringify` prints the rest, and finds cycles. */
@@ -51,7 +51,7 @@ function* withOriginalText(text: string, after: string, depth: number): Steps<st
   return `[${elements.join(',')}]`
 }
 
-/** `JSON.stringify`, in steps if the text from which the value was made is long. */
+/** Serialises `value` like `JSON.stringify`, yielding in between if its source `text` is long. */
 function* printingLike(text: string, value: unknown): Steps<string | undefined> {
   return text.length < STEP_CHARACTERS ? JSON.stringify(value) : yield* printing(value, 0)
 }

@@ -37,7 +37,7 @@ export interface Filter<T = any> {
   readonly open?: boolean
   /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
   readonly write?: (path: string, data: T, context: WriteContext) => unknown
-  /** Called after a write is durable. */
+  /** Called with the written path once the write is durable. */
   readonly afterWrite?: (path: string) => unknown
   /** Shows, changes or hides an entry: returns it with the data to show, or undefined to hide it. */
   readonly read?: (path: string, entry: StateEntry<T>) => { readonly data: unknown } | undefined

@@ -46,7 +46,7 @@ export class ReadFilter {
 
   /**
    * Like {@link ReadFilter.all}, for one stored entry.
-   * @param reread gets a long entry again when its turn has come; those of all waiting reads may not fit into memory
+   * @param reread reads the entry again when filtering starts, so that queued reads don't hold large entries in memory
    */
   single(
     entry: Entry,

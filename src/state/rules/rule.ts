@@ -80,7 +80,7 @@ type Check = (value: unknown) => string | undefined
 const isFunction: Check = (value) =>
   typeof value === 'function' ? undefined : 'it must be a function'
 
-/** The longest time, and the highest count; a hundred years are enough for anything. */
+/** The upper bound of a filter's durations and counts: a hundred years in milliseconds. */
 const MAX_WHOLE = 100 * 366 * 86_400_000
 
 const isWhole: Check = (value) =>

@@ -30,7 +30,7 @@ export interface FilterDescription {
   readonly ttlMs?: number
 }
 
-/** The parts of a filter that open a verb, besides `open`. */
+/** On a deny-by-default (`static`) node, a filter permits an action if it defines one of these properties. */
 const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
   read: ['read', 'readList'],
   write: ['write', 'schema'],
@@ -125,8 +125,8 @@ export class Rules {
   }
 
   /**
-   * Does the work of a later {@link Rules.write} in steps. A filter runs early only for long data with a final path;
-   * otherwise the result is undefined.
+   * Precomputes the write filter and schema check for {@link Rules.write}, yielding in between. Returns undefined if
+   * the path has a write filter and either the data is short or the path is still a glob, as in a push.
    */
   *judging(
     path: string,

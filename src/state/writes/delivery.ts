@@ -71,7 +71,7 @@ export function writtenPaths(
   return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
-/** Collects the client's tallies of each entry that the items add to, as JSON. */
+/** Lists, as JSON by path, the increments that this client has made to the counters that the items change. */
 export async function receiptsOf(
   store: EntryStore,
   client: string,
@@ -120,7 +120,7 @@ async function deliverBatch(
   return results
 }
 
-/** Delivers a client's batch. A decision that throws undoes the whole call to the store. */
+/** Applies an offline client's batch atomically: if one write is refused, none is applied. */
 async function deliverAtomically(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,

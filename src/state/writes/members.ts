@@ -12,7 +12,7 @@ import { isCounted, isObject } from '../../core/members/version.ts'
 const MAX_TOP_MEMBERS = 10_000
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
-/** The cost of rewriting a changed member, in unchanged members. */
+/** For the cost of a patch: a field with merge metadata counts as this many plain fields. */
 const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
@@ -53,7 +53,10 @@ export function applyAddition(data: string, patch: string): string {
   return joinMembers(values)
 }
 
-/** Lists the members that a merge patch sets. Undefined if it replaces the entry: a very wide patch does, without counts. */
+/**
+ * Lists the fields that a merge patch sets; undefined if the patch must be written as a whole new entry. That is so for
+ * a non-object, and for a patch with too many fields unless the entry has counters.
+ */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
   const isTooWide = countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS
@@ -76,9 +79,9 @@ function editSetting(names: readonly string[]): Edit {
 }
 
 /**
- * Checks a merging patch against the limits of an entry. A counted entry refuses a patch instead of dropping its
- * record, which would lose the additions of nodes that are cut off.
- * @returns the work of the patch, in members
+ * Checks a field-by-field patch against the limits on an entry's merge metadata. An entry with counters refuses the
+ * patch rather than drop that metadata, which would lose the increments of disconnected nodes.
+ * @returns the cost of the patch, in fields
  * @throws SKERRY_DATA_TOO_COMPLEX
  */
 export function checkEdit(held: Entry, patched: string, edit: Edit): number {
@@ -116,7 +119,7 @@ function tooManyMembers(): Error {
   return skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
 }
 
-/** The cost of rewriting an entry's record of members, in characters of data. The record must be unpacked first. */
+/** Estimates the cost of decoding and rewriting an entry's per-field merge metadata, in characters of data. */
 export function membersWeight(entry: Entry | undefined): number {
   return 8 * (entry?.members?.length ?? 0)
 }

@@ -20,7 +20,7 @@ const MAX_MERGE_DEPTH = 64
 interface Patch {
   /** Its JSON text. */
   readonly text: string
-  /** The members of an object; undefined for other values, and for objects beyond the depth. */
+  /** The members of an object; undefined for other values, and for objects nested beyond the depth limit. */
   readonly members: ReadonlyMap<string, Patch> | undefined
 }
 

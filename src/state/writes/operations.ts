@@ -29,16 +29,16 @@ const MAX_PASSES = 4
 /** The cost of comparing JSON by value, relative to reading it. */
 const COMPARE_COST = 32
 
-/** The number of array elements moved in the time of reading one character. */
+/** For the work limit of a patch: shifting this many array elements costs as much as reading one character. */
 const ELEMENTS_MOVED = 8
 
 /** A JSON value: its text, or the elements or members into which it was split. */
 type Tree = string | Tree[] | Members
 
-/** The members of an object that a patch names. */
+/** A partly parsed JSON object: only the fields that the patch refers to are split out. */
 interface Members {
   [name: string]: Tree
-  /** The original order: the unfolded names, and the text between them. */
+  /** The object's parts in their original order: names of the parsed fields, and the unparsed text between them. */
   [ORDER]?: readonly Part[]
 }
 
@@ -86,7 +86,7 @@ export function* applyOperations(
 /** Applies the operations of one JSON Patch to an entry's data. */
 class Patching {
   #tree: Tree
-  /** Names in the pointers of all operations: other members are never looked for. */
+  /** The field names in the patch's JSON Pointers. Only these fields of the data are parsed. */
   readonly #names = new Set<string>()
   readonly #maxCharacters: number
   #copied = 0
@@ -267,7 +267,7 @@ interface Place {
   readonly start: number
 }
 
-/** A value that was split along a pointer, and its end offset in the text. */
+/** A JSON value parsed only along the path of a JSON Pointer, and the offset in the text where the value ends. */
 interface Unfolded {
   readonly tree: Tree
   readonly end: number

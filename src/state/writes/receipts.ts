@@ -12,7 +12,7 @@ import { valuesOf } from '../../core/members/version.ts'
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
-/** The most additions that one receipt lists: the unconfirmed ones, and as many earlier ones. */
+/** Limit on a client's increments of one counter that a request may list, to detect duplicates. */
 const MAX_STEPS = 2 * STEPS_UNCONFIRMED
 
 /** The most characters of the receipts of one delivery. */
@@ -20,7 +20,7 @@ const MAX_CHARACTERS = 4 * 1024 * 1024
 
 const STEP = /^(\d{1,19}):(.+)$/
 
-/** The receipts for a client's additions to an entry, as JSON. */
+/** Lists, as JSON, the increments that a client has made to each counter of an entry (the client's receipts). */
 export function receiptsJson(entry: Entry, origin: string): string {
   const version = versionIn(entry)
   const receipts = new Map<string, string>()

@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 /** The most that a batch's patches may rewrite, as a multiple of the maximum entry size. */
 const MAX_ENTRIES = 2
 
-/** Limits of the merging patches of a batch, which the store applies in one turn: their work in members, and their number. */
+/** Limits on a batch's field-by-field patches, which can't yield: fields in total and, below, patches per path. */
 const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
@@ -14,7 +14,7 @@ const MAX_MERGES_OF_PATH = 200
  * Patches are applied in advance, yielding between them. The commit only checks that each base is unchanged.
  */
 export class Rewriting {
-  /** The number of entries that the batch's globs delete; the planner counts and limits it. */
+  /** The number of entries that the batch's glob deletes have matched so far; `Planner` enforces the limit. */
   listedDeletes = 0
   readonly #limit: number
   /** The expected data at each path that the batch changes. */
@@ -22,7 +22,7 @@ export class Rewriting {
   #expected = 0
   #written = 0
   #mergedMembers = 0
-  /** The number of merging patches, by path. */
+  /** The number of the batch's patches that merge field by field, by path. */
   readonly #merges = new Map<string, number>()
 
   /** @param maxDataCharacters the most that one entry may hold */
@@ -48,8 +48,8 @@ export class Rewriting {
   }
 
   /**
-   * Makes the function that counts the real work of one patch, and throws SKERRY_BATCH_TOO_HEAVY. Only its last call
-   * counts, since a shared store decides again after a collision.
+   * Makes a callback that charges one patch's cost to the batch, and throws SKERRY_BATCH_TOO_HEAVY above the limits.
+   * Each call replaces the previous charge, since a shared store may retry the patch after a write conflict.
    */
   counter(path: string): (characters: number, members: number) => void {
     let last = { characters: 0, members: 0 }

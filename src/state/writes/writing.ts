@@ -35,10 +35,10 @@ interface Authored {
   readonly by?: Writer | undefined
 }
 
-/** The most entries that the globs of a batch delete, or one glob of an offline client or with a commit level. */
+/** Limit on glob deletes that run entry by entry: those in a batch, from an offline client, or with a commit level. */
 const MAX_LISTED_DELETES = 100_000
 
-/** The weight of a glob whose deletes are listed. It counts as a large write, so only one list is held at a time. */
+/** The cost assigned to a glob delete, in characters. It is high so that only one at a time lists its matches. */
 const LISTED_WEIGHT = 4 * 1024 * 1024
 
 /** A single write, or one write of a batch. Data and patches are JSON text. */
@@ -119,7 +119,7 @@ export class Planner {
     return data.length + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
-  /** Weighs a write by its cost in the commit: the replaced entry is read, and a merging patch is slow for its size. */
+  /** Estimates a write's cost, in characters, including the read of the old entry or a field-by-field merge. */
   workOf(request: WriteRequest): number {
     const held = this.#heldAt(request.path)
     if (request.op !== 'patch') return this.weightOf(request) + (held?.data?.length ?? 0)
@@ -171,7 +171,7 @@ export class Planner {
     return precomputed
   }
 
-  /** Applies a patch to `base`, and then the rules of the path. Keeps the parts of `known` that still hold. */
+  /** Computes a write's patch result, filter result and schema check before the commit, reusing `known` where valid. */
   *#precomputing(
     request: DataRequest,
     path: string,
@@ -272,7 +272,7 @@ export class Planner {
     return { path, edit, decide }
   }
 
-  /** An entry with merged members goes on merging: a whole write would erase additions that are still on their way. */
+  /** True if the patch merges field by field. Once an entry does, it always must, or concurrent increments are lost. */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
     return this.#options.merge?.some((key) => matches(key, path)) === true
@@ -413,7 +413,7 @@ const edits: Record<PatchForm, (patch: string, held: Entry) => Edit | undefined>
   add: amountsIn,
 }
 
-/** Data up to this length can't exceed a limit on complexity. */
+/** JSON up to this length is too short to exceed the nesting limit, so the check of its complexity is skipped. */
 const SHORT = 2 * MAX_DEPTH
 
 /** The length of a pushed entry's index: 16 digits for the stamp, and 8 for the store. */
