@@ -135,9 +135,9 @@ export interface NodeContext {
 /** The entry of a built-in feature: its options, and the way to open it. `assembly/plugins.ts` lists all. */
 export interface Plugin {
   readonly options?: Table
-  /** Changes the options of `skerry serve`, where they mean more than in a program. */
+  /** Adjusts the options only if the node is started by `skerry serve`, and not embedded in a program. */
   fromCommand?(options: ServerOptions): ServerOptions
-  /** Changes or refuses options that depend on those of the feature. */
+  /** Adjusts the node's other options to suit this feature's options, and throws if they conflict. */
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>

@@ -25,7 +25,7 @@ const PATCH_COST = 4
 /** The size of a write or batch, in characters. */
 export interface Load {
   readonly weight: number
-  /** The path of a single patch. */
+  /** The patched path, if the write is a single patch; otherwise undefined. */
   readonly patched?: string | undefined
 }
 
@@ -69,7 +69,7 @@ export class Capacity {
   readonly #holding = new WeakSet<ServerResponse>()
   /** For each caller that has just read a large entry: a promise that delays its next read by one event-loop turn. */
   readonly #pauses = new Map<string, Promise<unknown>>()
-  /** Runs large patches of one path in order, since each is computed from the result of the last. */
+  /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
   #unslicedBytes = 0
   #lastTurn: Promise<unknown> = Promise.resolve()

@@ -15,7 +15,7 @@ export type PeerTls = () => SecureContextOptions
 export interface TlsOptions {
   /** The certificate, followed by its chain. */
   readonly cert: string
-  /** Its private key. */
+  /** The certificate's private key. */
   readonly key: string
   /** The CAs for client certificates. They are also trusted when this node calls others. Default: those of Node. */
   readonly ca?: string

@@ -4,7 +4,7 @@
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of unfinished writes whose order the store guarantees. Only a multi-path write waits for them. */
+  /** The number of pending writes that the store itself keeps in order. A write to several paths waits for them. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */

@@ -25,7 +25,7 @@ const COMPRESSED = 0x40
 const TEXT = 1
 const BINARY = 2
 
-/** Begins the empty block that ends a message; the receiver adds its rest. */
+/** The first byte of the empty DEFLATE block that ends a message; the receiver appends the rest (RFC 7692). */
 const END = Buffer.of(0)
 
 const deflated = new WeakMap<Frame, Buffer>()

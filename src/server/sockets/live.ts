@@ -124,7 +124,7 @@ class LiveSocket {
   readonly #waiting: LiveRequest[] = []
   /** Releases the memory reservations of responses that are still buffered. */
   readonly #releases: (() => void)[] = []
-  /** Allows one large response at a time, until the client has read it. */
+  /** A lock that each large response holds until the client has read the response, to bound memory. */
   readonly #longAnswers = new Line()
   #isClosed = false
   #inFlight = 0
@@ -182,7 +182,7 @@ class LiveSocket {
     if (this.#received.length === 1) void this.#readReceived()
   }
 
-  /** A large message waits for a memory reservation, and later ones queue behind it. */
+  /** Parses the queued messages in order. A large message first waits for a memory reservation. */
   async #readReceived(): Promise<void> {
     this.#applyBackpressure()
     for (let [message] = this.#received; message !== undefined; [message] = this.#received) {

@@ -54,7 +54,7 @@ export interface LiveRequest {
   readonly commit: CommitOptions
 }
 
-/** The beginning of a read or write as Skerry's client sends it: no commit level, and a path without escapes. */
+/** Matches the start of a simple request from Skerry's client: no commit level, and no escapes in the path. */
 const PLAIN =
   /^\{"id":(\d{1,15}),"op":"(get|set|push|patch|add)","path":"([ !#-[\]-~]*)"(?:,"data":(?!\}$)|(?=\}$))/
 
@@ -84,7 +84,7 @@ export function* parsingRequest(text: string): Steps<LiveRequest> {
   return requestIn(text)
 }
 
-/** A fast path for simple requests, in a third of the time. The result counts only if its data is JSON. */
+/** Parses a simple request by regular expression, three times as fast. The caller must check that `data` is JSON. */
 function plainRequest(text: string): LiveRequest | undefined {
   const found = PLAIN.exec(text)
   if (found === null) return undefined

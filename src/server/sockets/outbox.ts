@@ -105,7 +105,7 @@ export class Outbox {
     for (const [write, frame] of held) this.#write(write, frame)
   }
 
-  /** @param frame counted in `bufferedBytes` if the write has to queue */
+  /** Runs a socket write, or queues it behind a fragmented message. A queued `frame` counts in `bufferedBytes`. */
   #write(write: () => void, frame?: Frame): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
     if (this.#queued !== undefined) {

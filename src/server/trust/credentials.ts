@@ -6,7 +6,7 @@ import { CALLED_HEADER, calledSignature, signature } from './signature.ts'
 
 /** The signed parts of a request to another node. */
 export interface PeerRequest {
-  /** The destination's base URL, or any URL below it. */
+  /** A URL of the destination node; only its host and port are signed. */
   readonly url: string
   readonly method: string
   /** Path and query. */

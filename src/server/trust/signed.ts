@@ -22,7 +22,7 @@ export class ClusterPrincipal implements Principal {
     this.#destinationFault = destinationFault
   }
 
-  /** @throws SKERRY_UNAUTHENTICATED if the request may have been relayed from another destination */
+  /** Grants every right. @throws SKERRY_UNAUTHENTICATED if the request may have been signed for another node */
   may(): boolean {
     if (this.#destinationFault !== undefined)
       throw skerryError('UNAUTHENTICATED', this.#destinationFault)
