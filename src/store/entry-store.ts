@@ -75,11 +75,11 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   readonly place?: OutboxPlace | undefined
 }
 
-/** Identifies a write, or all writes of a batch. */
+/** The position of a write or batch in an offline client's queue of writes, used to detect duplicates. */
 export interface OutboxPlace {
   /** The client id under which the write was first sent. */
   readonly outbox: string
-  /** The timestamp of the preceding unconfirmed write (or 0), and the last timestamp of this write or batch. */
+  /** The timestamp range of this write or batch. It starts after the client's previous unconfirmed write, or at 0. */
   readonly span: readonly [after: bigint, last: bigint]
 }
 

@@ -5,7 +5,7 @@ import type { Held } from './held.ts'
 
 // Backups and earlier releases keep everything as keys and values, with entries under `heldKey`.
 
-/** Matches the storage keys of secondary indexes and their metadata, which can be rebuilt from the entries. */
+/** Matches the storage keys of index records, as opposed to primary data. Indexes can be rebuilt from the entries. */
 const INDEX = /^([shiat]|mchangelog$|mcreations$)/
 
 export function isIndex(key: string): boolean {

@@ -12,7 +12,7 @@ export interface StoreNode {
   readonly history?: HistoryPolicy
 }
 
-/** The further settings of a store in a directory or in memory. */
+/** The settings of a store on the local disk or in memory. */
 export interface LocalStoreOptions extends StoreNode {
   /** Bound of the read cache, in characters of paths and data. Default 33,554,432. */
   readonly cacheCharacters?: number

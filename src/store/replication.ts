@@ -34,8 +34,8 @@ export interface Acknowledgement {
   readonly key: string
   readonly epoch: string
   /**
-   * The peer has merged this store's changes up to this sequence number. This store has also received every change that
-   * the peer made before then.
+   * The highest sequence number that the peer has acknowledged, counted only once all changes that the peer made before
+   * that acknowledgement have arrived here.
    */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */

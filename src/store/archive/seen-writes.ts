@@ -6,7 +6,7 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/** Limit per path, for origin nodes and for writes without an origin each. */
+/** Limit on the writes remembered per path to skip duplicates; those with and without an origin count separately. */
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {

@@ -8,7 +8,7 @@ import type { WithholdingContext } from '../withheld/withholding.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
-  /** Identifies this node's share of each distributed counter; see `PeerLedger.tallyScope`. */
+  /** Returns this node's replica id for CRDT counters; see `PeerLedger.tallyScope`. */
   tallyScope(): string
   /** The highest timestamp that a garbage-collected tombstone of the path may have had. */
   horizon(path: string): bigint

@@ -323,8 +323,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Remembers the timestamp of a peer's losing version, so that the local version still wins after a clock
-   * correction.
+   * Records the timestamp of a peer's version that lost a conflict. A later clock correction keeps the winning local
+   * version above that timestamp.
    */
   #raiseFloor(entry: Entry, held: Held): void {
     const { path } = entry
@@ -333,7 +333,7 @@ export class Group extends Staging {
     this.set(this.records, path, { ...held, replaced })
   }
 
-  /** Raises a corrected timestamp again when a peer sends back an older local write with its uncorrected timestamp. */
+  /** If a peer returns an overwritten local write with a future timestamp, restamps the current version above it. */
   #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false

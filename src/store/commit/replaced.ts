@@ -30,7 +30,7 @@ export function replacing(
   return { ...replaced, known: higher(known, stamp) }
 }
 
-/** Remembers a collected tombstone that is newer than a peer's version: other nodes may still have it. */
+/** Keeps the timestamp of a garbage-collected tombstone newer than `entry`, so that later writes exceed it. */
 function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
   return known > stampOf(entry) ? { known } : undefined
@@ -65,7 +65,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
   return higher(known, own.stamp)
 }
 
-/** True if `entry` is an older write of this node that the stored version replaced, whatever their timestamps say. */
+/** True if `entry` is a write of this node that it has overwritten since, even if `entry` has the later timestamp. */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
   const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''

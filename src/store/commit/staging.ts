@@ -56,7 +56,7 @@ export class Staging {
     return this.changes.length >= FULL_CHANGES || this.characters >= FULL_CHARACTERS || this.isHeavy
   }
 
-  /** True once the stored entries that were read fill the commit. */
+  /** True once this commit has loaded so much stored data into memory that it should take no more changes. */
   get isHeavy(): boolean {
     return this.loaded >= FULL_CHARACTERS
   }

@@ -8,7 +8,7 @@ import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.
 /** Maximum tombstones that a glob delete writes per commit, so that other writes are barely delayed. */
 const DELETES_PER_STEP = 500
 
-/** Size of the deleted entries that ends a commit early: each is read, and listeners get its data. */
+/** Limit on the data that one commit of a range delete removes, since each deleted entry is loaded for listeners. */
 export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 
 const RETRY_MS = 1000

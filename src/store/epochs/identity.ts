@@ -4,7 +4,7 @@ import type { Position } from '../store.ts'
 
 const RUNS_KEPT = 50
 
-/** Limits on the earlier epochs remembered, and on the store starts (runs) remembered for each. */
+/** How many former epochs (identities) of the store are remembered and, below, how many restarts of each. */
 const FORMER_KEPT = 10
 const FORMER_RUNS_KEPT = 10
 

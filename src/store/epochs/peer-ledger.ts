@@ -68,9 +68,9 @@ export class PeerLedger {
   }
 
   /**
-   * Returns this node's replica id for CRDT counters. The disk may have been rolled back unnoticed, and counting on
-   * under the old id would then undo increments that peers have. So each start uses a fresh id until the node has
-   * synchronised with all known peers. The later id includes the peers' run ids, since peers can be rolled back too.
+   * Returns this node's replica id for CRDT counters. Reusing an id after an unnoticed rollback of the disk would undo
+   * increments that peers have. So after each start the id is temporary until all known peers are in sync. From then on
+   * it is derived from ids that change whenever a peer restarts, since peers can be rolled back too.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope

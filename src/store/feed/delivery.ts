@@ -8,14 +8,14 @@ import type { Delivered, Delivery } from '../store.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
- * Applies each client-timestamped write exactly once, even if its entry was deleted since. Two kinds of deduplication
- * record are committed with the writes:
+ * Applies each write of an offline client exactly once, even if its entry was deleted since. Duplicates are detected by
+ * two records, committed with the writes:
  *
- * - The mark is a client id's highest timestamp. Clients send in order, so older writes are not applied.
- * - Spans are the timestamp ranges of an outbox's finished writes. Refused writes leave gaps.
+ * - The mark: the highest timestamp received under a client id. Clients send in order, so older writes are skipped.
+ * - The spans: the timestamp ranges of the client's completed writes, with a gap for each refused write.
  *
- * Refused writes are retried under a new client id. After a lost response, the mark alone can't distinguish them from
- * applied writes.
+ * The spans are needed because a client retries refused writes under a new id, which has no mark yet. After a lost
+ * response, those retries may include writes that were applied.
  */
 export function* deliver(
   group: Group,

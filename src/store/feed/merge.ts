@@ -15,8 +15,8 @@ interface MergeParts {
 }
 
 /**
- * Merges versions. A few tombstones of a peer may replace more data than fits into memory, and they can't be refused.
- * They then take several commits in a row, and the last one has the checkpoints. An import is never split.
+ * Merges incoming versions. If a peer's tombstones delete more data than one commit can hold in memory, the merge is
+ * split into several commits, and the last saves the replication checkpoints. An import always uses one commit.
  */
 export async function merge(
   entries: readonly Entry[],

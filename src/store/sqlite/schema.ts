@@ -97,7 +97,7 @@ CREATE VIEW entries AS
   );
 `
 
-/** Appends the rows above a given id to the change feed. A trigger for new rows would slow down imports. */
+/** Adds the rows of `versions` above a given id to the change feed. An insert trigger would slow down imports. */
 export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
 
 /** Records a loss of acknowledged writes, until peers have been asked for them. */

@@ -110,8 +110,8 @@ export class Collection {
 }
 
 /**
- * Adopts a peer's garbage-collection horizons. The deletes that the peer collected were never in the local change
- * feed, so followers at any earlier position may lack them.
+ * Adopts a peer's record of how far tombstones were garbage-collected (its horizons). This node's change feed never had
+ * those deletes, so every node that has replicated from here so far is treated as possibly missing them.
  */
 export function takeHorizonsOver(
   group: Group,
