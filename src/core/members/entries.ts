@@ -105,7 +105,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** True if `entry` is a real overwrite, not an earlier state of `merged` whose merge metadata an old peer dropped. */
+/** True if `entry` is a real overwrite. False for an old copy of `merged` that has merely lost its merge metadata. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false

@@ -75,8 +75,8 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * Finds the members that a concurrent overwrite of the entry only copied unchanged, as a read-modify-write does. A
- * missing member counts as 0. An overwrite with identical data yields none, since it may be a deliberate reset.
+ * Finds the fields to which an overwrite of the whole entry gave the same value as the previous overwrite, as a stale
+ * read-modify-write does. Absent fields count as 0. Finds none if all data is the same: that may be a deliberate reset.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

@@ -3,8 +3,8 @@ import type { Step } from './tally.ts'
 import { lastWrite, type Member, type Version } from './version.ts'
 
 /**
- * Corrects a version's stamps after a node's clock was wrong. The newest stamp becomes `right`, and all others above
- * `floor` shift equally. Stamps keep their order and stay above `floor`, so the merged data is unchanged.
+ * Corrects a version's timestamps after a node's clock was wrong. The newest becomes `right`, and the others above
+ * `floor` move by the same amount. They keep their order and stay above `floor`, so the merged data is unchanged.
  */
 export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
   const shift = right - lastWrite(version).stamp

@@ -15,7 +15,7 @@ export interface Tally {
   readonly author: Signature
   /** Distinguishes several tallies of one writer, so that a writer that lost data does not reuse an old tally. */
   readonly slot: number
-  /** The tally's version, to pick the later of two copies: the last increment's original timestamp plus the count. */
+  /** A version number that grows with each increment: the last one's original timestamp plus their count. */
   readonly serial: bigint
   /** The additions, oldest first. Their stamps decide which ones apply on top of a concurrent assignment. */
   readonly steps: readonly Step[]
@@ -30,7 +30,7 @@ export const STEPS_CUT_OFF = 128
 /** How many unconfirmed increments of an offline client keep their own timestamps, by which duplicates are detected. */
 export const STEPS_UNCONFIRMED = 1024
 
-/** The size of a period: 2^52 ns, or 52 days. Additions are never summed across periods, so a tally can split there. */
+/** Divides time into periods of 2^52 ns (52 days). A counter's increments are compacted only within one period. */
 const PERIOD_BITS = 52n
 
 export function periodStart(stamp: bigint): bigint {
@@ -56,14 +56,14 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
   return steps.length === 0 ? undefined : { ...tally, steps }
 }
 
-/** True if `a` is a later copy of a writer's increments than `b`: it has more, or timestamps corrected downwards. */
+/** True if `a` supersedes `b`: it has more increments, or as many with timestamps lowered by a clock correction. */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }
 
 /**
- * Records an addition in a tally. It may be out of order: a repeated delivery can bring one that another node refused.
- * @param most the number of earlier additions that keep their own stamps
+ * Adds an increment to one writer's increments of a counter, sorted by timestamp, since a retried one may come late.
+ * @param most how many earlier increments keep their own timestamps; the others are summed
  */
 export function extended(
   tally: Tally | undefined,
@@ -75,7 +75,7 @@ export function extended(
   return { steps, serial: steps.at(-1)![0] + additions + 1n }
 }
 
-/** Shortens a tally by summing adjacent additions, old ones first, until `most` remain plus one per earlier period. */
+/** Compacts a counter's increments by summing neighbours, to `most` plus one for each earlier 52-day period. */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps
   const kept = [...steps]

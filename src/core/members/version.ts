@@ -20,7 +20,7 @@ export interface Whole extends Stamped {
 /** A write of one member of an entry's data; an undefined `text` removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /** For conflict detection: the timestamp of the newest write of this member by others that the author saw, or 0. */
+  /** The timestamp of the last write to this field by others that the author had seen, or 0. Reveals conflicts. */
   readonly knew: bigint
 }
 
