@@ -16,7 +16,7 @@ import { rollouts } from '../features/rollouts/plugin.ts'
 import { transfer } from '../features/transfer/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
-/** The built-in features, in the order of their start. Events need the cluster. */
+/** The built-in features, in start order. `events` depends on `cluster`, so it must come later. */
 export const plugins: readonly Plugin[] = [
   indexes,
   tokens,
