@@ -178,7 +178,7 @@ export interface ReplicationStore {
   wasAcknowledged(path: string, seq: number): boolean
   /** Records a peer's acknowledgement in memory only, so that `wasAcknowledged` knows it before it is saved. */
   hear(heard: AckRange): void
-  /** Saves peers' acknowledgements. The saved positions may lag behind the true positions, but never exceed them. */
+  /** Stores how far peers have acknowledged the feed. The stored positions may be out of date, but never too high. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
   /** True if this store has reached the feed position. An unknown position in one of its own epochs proves a rollback. */
   knows(position: Position): boolean

@@ -53,8 +53,8 @@ export interface SyncOptions {
   /** Interval of tombstone collection, with ±50% jitter. Default 60,000 ms. */
   readonly collectIntervalMs?: number
   /**
-   * Age at which a tombstone is collected even if unacknowledged. Default 2,592,000,000 ms: 30 days; at least {@link
-   * MIN_TOMBSTONE_TTL_MS}.
+   * The age at which a tombstone is garbage-collected even if peers have not acknowledged it. Default 2,592,000,000 ms
+   * (30 days). The minimum is {@link MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
   /**

@@ -37,7 +37,7 @@ export interface NodeStatus {
   readonly diskError?: string
   /** Errors from reloading tokens, keys, secrets or certificates. The previous contents stay in force. */
   readonly accessErrors: readonly string[]
-  /** True if this server runs replication. Of several servers that share a Redis store, only one does. */
+  /** True if this server runs replication. If several servers share a Redis store, only the lease holder does. */
   readonly leads: boolean
   readonly uptimeMs: number
   /** Open WebSockets, links included. */

@@ -138,7 +138,7 @@ export function byPath<In, Out>(
   }
 }
 
-/** Parses `path=value` pairs. For a repeated path, lists accumulate; otherwise the last value wins. */
+/** Parses `path=value` flags. If a path is repeated, list values are concatenated; for others the last one wins. */
 function parsePairs(pairs: readonly string[], each: Kind): [string, unknown][] {
   const values = new Map<string, unknown>()
   for (const pair of pairs) {

@@ -350,7 +350,7 @@ class LiveSocket {
     this.#outbox.answer(id, text)
   }
 
-  /** Pauses the socket while the client sends faster than it reads, or than the node answers. */
+  /** Stops reading from the socket while too many requests are pending or too many response bytes are unsent. */
   #applyBackpressure(): void {
     const { socket } = this.#peer
     if (socket.readyState !== socket.OPEN) {

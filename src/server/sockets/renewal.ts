@@ -18,7 +18,7 @@ export function renewalIn(data: Buffer, isBinary: boolean): string | undefined {
 }
 
 /**
- * Sends each new token to the peer, so that the link outlives its first token.
+ * Polls for a new access token and sends it to the peer, so that the link stays open when the old token expires.
  * @param shown the `Authorization` header of the handshake
  * @param current returns the current header; throws while the token can't be read
  */

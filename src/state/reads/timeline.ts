@@ -102,7 +102,7 @@ export class Timeline {
     return positions
   }
 
-  /** Adds entries. Returns their positions lowest first, so that a patch can insert them one after another. */
+  /** Adds entries. Returns their list positions in ascending order, as a JSON Patch must insert them. */
   add(entries: readonly Entry[]): { entry: Entry; position: number }[] {
     for (const entry of entries) this.#byPath.set(entry.path, entry)
     if (entries.length <= FEW) {

@@ -2,7 +2,7 @@ import { FORMAT } from '../layout.ts'
 
 export const DATABASE = 'data.sqlite'
 
-/** Pages are small because each overwritten entry puts a whole page on the disk. */
+/** SQLite's page size. It is small to limit write amplification: each changed entry rewrites a whole page. */
 export const PAGE_BYTES = 2048
 
 /** Size of the log that triggers a checkpoint. SQLite cuts the file back to it whenever the log restarts. */

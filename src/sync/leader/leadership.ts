@@ -65,7 +65,7 @@ export class Leadership {
   }
 
   /**
-   * Durably replaces the leader's addresses, which are tried in order.
+   * Sets and stores the addresses at which this node dials its leader, in the order to try them.
    * @throws SKERRY_LEADER_MISSING if this node has no leader
    * @throws SKERRY_OPTION_INVALID for an invalid address
    */

@@ -291,9 +291,7 @@ export interface Relocation {
 
 /** The response to `relocation`, once the new address is saved. */
 export interface RelocationAnswer {
-  readonly kind: 'relocation-answer'
-  readonly stamp: bigint
-  /** The reason if the sender refuses to follow. */
+  /** A follower's reply to its leader's announcement of a new address: it has saved the address, or refuses it. */
   readonly refusal: string | undefined
 }
 

@@ -4,7 +4,7 @@ import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
  * The keys that a node offers to share over a link. A key in both `sends` and `takes` replicates in both directions.
  */
 export interface Offer {
-  /** Keys whose changes the node sends. */
+  /** The paths and globs whose changes the node offers to send to the peer. */
   readonly sends: readonly string[]
   /** Keys whose changes the node accepts. */
   readonly takes: readonly string[]

@@ -1,6 +1,6 @@
 import type { Peering } from '../protocol/peering.ts'
 
-/** An acknowledged position, with the peer's own sequence number at that time. */
+/** A peer's acknowledgement: how far it has this node's feed (`upTo`), and where its own feed ended then (`seq`). */
 interface Ack {
   readonly upTo: number
   readonly seq: number
