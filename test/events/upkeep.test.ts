@@ -189,6 +189,7 @@ describe('a coordinator', () => {
     [{ id: 'a' }, {}],
     [{ id: '' }, {}],
     [{ id: 'd' }, { zone: '' }],
+    [{ id: 'd' }, { zone: 7 as never }],
     [{ id: 'd' }, { region: '' }],
     [{ id: 'd' }, { zoneInRegion: '' }],
     [{ id: 'd' }, { weight: -1 }],

@@ -1,0 +1,99 @@
+import { describe, expect, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { PartSender } from '../../src/sync/parts/sender.ts'
+import { Traffic } from '../../src/sync/peers/traffic.ts'
+import { adoptOlder } from '../../src/sync/repair/following.ts'
+import { SealedChannel } from '../../src/sync/trust/channel.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { passTime } from '../rules/time.ts'
+
+const entry = (path: string, data = '1', created = 5n) => ({
+  path,
+  created,
+  updated: 0n,
+  origin: 'a',
+  data,
+})
+const opened = (env = new VirtualEnv()) => LocalStore.open(new MemoryEngine(), env, { nodeId: 'n' })
+
+describe('the sender of a large text', () => {
+  const large = [entry('a', '1'.repeat(4_000_000))]
+
+  test('ignores foreign and impossible answers, and sends again what the peer has lost', async () => {
+    const [env, starts] = [new VirtualEnv(), [] as number[]]
+    const sender = new PartSender(env, 800_000, ({ at }) => starts.push(at))
+    void sender.upload(large)
+    await passTime(env, 0)
+    const answered = (upTo: number, id = env.hash(large[0]!.data)) => {
+      starts.length = 0
+      sender.received({ kind: 'partReceived', id, upTo } as never)
+      return starts[0]
+    }
+    const sent = starts.length * 100_000
+    expect([answered(100_000, 'other'), answered(5_000_000)]).toEqual([undefined, undefined])
+    expect([answered(100_000), answered(0)]).toEqual([sent, 0])
+  })
+
+  test('fails the upload under way at its close, and those that wait', async () => {
+    const env = new VirtualEnv()
+    const sender = new PartSender(env, 800_000, vi.fn())
+    const outcomes = Promise.allSettled([sender.upload(large)!, sender.upload(large)!])
+    await passTime(env, 0)
+    sender.close(skerryError('STORE_CLOSED'))
+    expect((await outcomes).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+  })
+})
+
+test('a follower adopts an older version of its leader, but no newer one and not over a later write', async () => {
+  const store = await opened()
+  const held = ['older', 'newer', 'absent', 'rewritten'].map((path) => entry(path))
+  await store.merge(held, { peer: 'a' })
+  await store.write([{ path: 'rewritten', decide: () => '1.0' }])
+  const received = [entry('older', '2', 4n), entry('newer', '2', 6n), entry('rewritten', '2', 4n)]
+  await adoptOlder({ store } as never, held.map((one) => ({ entry: one })) as never, received)
+  const now = await Promise.all(held.map(({ path }) => store.read(path)))
+  expect(now.map((one) => one?.data)).toEqual(['2', '1', '1', '1.0'])
+})
+
+test('traffic is counted for 32 keys and the rest together, and leaves the disk after 31 idle days', async () => {
+  const env = new VirtualEnv()
+  const store = await opened(env)
+  const traffic = new Traffic(store, env)
+  const entries = Array.from({ length: 40 }, (_, n) => entry(`${n + 10}`))
+  traffic.counter('a', ['**'])('sent', 400, { entries } as never)
+  expect(traffic.status[0]?.today.slice(31)).toMatchObject([
+    { key: '41', sent: 10 },
+    { key: '**', sent: 80 },
+  ])
+  for (const [days, notes] of [
+    [30, 1],
+    [1, 0],
+  ] as const) {
+    env.advance(days * 86_400_000)
+    await traffic.save()
+    expect(await store.notes('traffic/')).toHaveLength(notes)
+  }
+})
+
+test('a sealed channel holds 16 frames back until it is agreed, and ends once', () => {
+  const inner = {
+    listen:
+      vi.fn<(listener: { frame(bytes: Uint8Array): void; closed(why: string): void }) => void>(),
+    send: vi.fn(),
+    close: vi.fn(),
+  }
+  const [channel, closed] = [new SealedChannel(inner, new VirtualEnv(), [], true), vi.fn()]
+  channel.listen({ frame: vi.fn(), closed })
+  for (let n = 0; n < 16; n++) channel.send(Uint8Array.of(n))
+  expect(closed).not.toHaveBeenCalled()
+  channel.send(Uint8Array.of(0))
+  channel.close('again')
+  inner.listen.mock.calls[0]![0].frame(Uint8Array.of(0))
+  inner.listen.mock.calls[0]![0].closed('again')
+  expect([closed.mock.calls, inner.close.mock.calls]).toEqual([
+    [['LINK_UNTRUSTED']],
+    [['LINK_UNTRUSTED']],
+  ])
+})
