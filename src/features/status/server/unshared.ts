@@ -72,8 +72,10 @@ export class Unshared {
     if (this.#missed) return void this.#missed.push(commit)
     // A range delete does not list its entries, so count again.
     if (rewound || deleted.length > 0) return void this.#count().catch(this.#failed)
-    for (const { entry, before, after } of changes) {
-      const change = Number(after !== undefined) - Number(before !== undefined)
+    for (const { entry, before, after, range } of changes) {
+      // The count after a range delete has left out the entries that its later tombstones replace.
+      const change =
+        Number(after !== undefined) - Number(before !== undefined && range === undefined)
       if (change !== 0) this.#add(entry.path, change)
     }
   }
