@@ -209,6 +209,9 @@ export function valueEnd(text: string, at: number): number {
   return at
 }
 
+/** The distance from one escape, in characters, within which the next is looked for by a loop. */
+const NEARBY = 8
+
 /** The end offset of the string that starts at `at` in valid JSON. */
 export function stringEnd(text: string, at: number): number {
   for (;;) {
@@ -218,6 +221,12 @@ export function stringEnd(text: string, at: number): number {
     while (text.charCodeAt(escapes - 1) === BACKSLASH) escapes--
     // A quote behind an odd number of backslashes is a character of the text.
     if ((at - escapes) % 2 === 0) return at + 1
+    // Escaped quotes come in runs, as in embedded JSON. There a loop is faster than a search for each.
+    for (let end = at + NEARBY; at < end;) {
+      const char = text.charCodeAt(++at)
+      if (char === QUOTE) return at + 1
+      if (char === BACKSLASH) end = ++at + NEARBY
+    }
   }
 }
 
