@@ -163,7 +163,7 @@ describe.each(['memory', 'SQLite'])('group commit on %s', (kind) => {
     const others = Array.from({ length: 40 }, (_, i) => set(store, `x/${i}`, large))
     gate.letGo()
     await Promise.all([first, ...others])
-    expect(gate.writes - writes).toBe(1 + 3)
+    expect(gate.writes - writes).toBe(1 + 20)
   })
 })
 

@@ -7,11 +7,14 @@ import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Withheld, Writer } from '../store.ts'
 
 /** Size multiplier for entries merged member by member. They are slow to build, so fewer fit into one commit. */
-const MERGED_WEIGHT = 128
+const MERGED_WEIGHT = 16
 
 /** A commit takes no further request once it has this many changes, or characters of paths and data. */
 const FULL_CHANGES = 5000
-const FULL_CHARACTERS = 16 * 1024 * 1024
+const FULL_CHARACTERS = 2 * 1024 * 1024
+
+/** The characters of stored entries that fill a commit. Reading them costs memory, but little time of the listeners. */
+const FULL_LOADED = 16 * 1024 * 1024
 
 /** The uncommitted changes of a group commit. A request that throws is rolled back. */
 export class Staging {
@@ -58,7 +61,7 @@ export class Staging {
 
   /** True once this commit has loaded so much stored data into memory that it should take no more changes. */
   get isHeavy(): boolean {
-    return this.loaded >= FULL_CHARACTERS
+    return this.loaded >= FULL_LOADED
   }
 
   /** Runs one request and then `check`, and rolls back the changes if either throws. */
