@@ -12,14 +12,12 @@ const LISTS = [
   'src/assembly/plugins.ts',
   'src/cli/commands.ts',
   'src/client/plugins.ts',
-  'src/client/plugins.ts',
   'dashboard/views.ts',
 ]
 
 /** Files outside a feature's folder that serve it alone, besides `src/NAME.ts` and `sim/NAME`. */
 const BELONGINGS: Record<string, string[]> = {
   dashboard: ['dashboard'],
-  offline: ['sim/tills'],
   offline: ['sim/tills'],
   pivot: ['sim/replacement'],
   rollouts: ['sim/rollout.ts'],
@@ -30,7 +28,6 @@ const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
   offline: [['sim/scenarios.ts'], /^.*tillsScenario.*\n/gm],
   pivot: [['sim/scenarios.ts'], /^.*replacementScenario.*\n/gm],
   rollouts: [['sim/scenarios.ts'], /^.*rolloutScenario.*\n/gm],
-  offline: [['sim/scenarios.ts'], /^.*tillsScenario.*\n/gm],
   indexes: [['sim/scenes/watching.ts', 'sim/audience.ts'], /^.*(with|check)Indexes.*\n/gm],
 }
 

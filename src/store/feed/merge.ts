@@ -4,13 +4,13 @@ import type { Group } from '../commit/group.ts'
 import type { CommitQueue } from '../commit/queue.ts'
 import type { Damage } from '../disk/damage.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
-import type { Reader } from '../reads/reader.ts'
+import type { Held } from '../held.ts'
 import type { Merged, MergeSource } from '../replication.ts'
 
 interface MergeParts {
   readonly queue: CommitQueue
   readonly damage: Damage
-  readonly pages: Pick<Reader, 'get'>
+  readonly pages: { get(path: string): Held | undefined }
   readonly ledger: PeerLedger
 }
 

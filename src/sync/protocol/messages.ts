@@ -289,9 +289,11 @@ export interface Relocation {
   readonly node: string
 }
 
-/** The response to `relocation`, once the new address is saved. */
+/** A follower's reply to its leader's announcement of a new address: it has saved the address, or refuses it. */
 export interface RelocationAnswer {
-  /** A follower's reply to its leader's announcement of a new address: it has saved the address, or refuses it. */
+  readonly kind: 'relocation-answer'
+  readonly stamp: bigint
+  /** The reason for refusing the address; undefined if it was saved. */
   readonly refusal: string | undefined
 }
 

@@ -7,14 +7,16 @@ import type { Held } from '../../../store/held.ts'
 import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
 
-/** Limit of paths changed by one call, since they must fit into one script. */
+/** Limit of paths changed by one request, since they must fit into one Lua script call. */
 const MAX_CHANGES = 20_000
 
 /** Limit of attempts for a request that conflicts with other servers. */
 const MAX_ATTEMPTS = 64
 
 export interface Work<T> {
-  /** The paths to prefetch. */
+  /**
+   * The paths that the operation will read. Their records are fetched from Redis before it runs.
+   */
   readonly paths: readonly string[]
   readonly run: (group: Group) => T | Steps<T>
   /** True if only the lease holder may run the operation. */
@@ -27,7 +29,7 @@ export interface Request {
   readonly work: Work<unknown>
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
-  /** Records read at submission, or after a conflict. */
+  /** The current records of the request's paths, as last fetched from Redis. */
   readonly loaded: Map<string, Held | undefined>
   attempts: number
 }
@@ -52,7 +54,10 @@ export interface Attempt {
 
 export interface AttemptContext {
   readonly clock: HybridClock
-  /** Timestamps reserved in Redis, after the first attempt's timestamps were too low. */
+  /**
+   * Timestamps reserved in Redis for a retry, because another server had issued higher ones than
+   * the first attempt.
+   */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
   /**
@@ -121,8 +126,8 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
 }
 
 /**
- * Picks the later of two records of a path. At equal sequence numbers, a visible version is later
- * than a deferred one.
+ * Picks the more recent of two copies of a path's record, by sequence number. On a tie, the copy
+ * whose future-dated version has become visible wins.
  */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b

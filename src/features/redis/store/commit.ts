@@ -15,16 +15,24 @@ export interface Commit {
   readonly group: Group
   /** The records read; the commit fails if any of them has changed. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
-  /** The sequence number from which the commit's changes were provisionally numbered. */
+  /**
+   * The sequence number that this server assumed before the commit. Redis renumbers the changes if
+   * others committed first.
+   */
   readonly provisional: number
   /** The highest sequence number seen by this server. A lower one in Redis proves data loss. */
   readonly seen: number
-  /** The lease term if the commit requires the lease, else empty. */
+  /** The lease term to check as a fencing token; empty if the commit needs no lease. */
   readonly term: string
   readonly server: string
-  /** The revision of the GC metadata that this commit read. */
+  /**
+   * The revision of the tombstone metadata that this commit is based on. Redis refuses a stale one.
+   */
   readonly remains: number
-  /** The commit's lowest timestamp, if it must exceed the high-water mark in Redis. */
+  /**
+   * The commit's first timestamp. Redis checks that no other server has issued a higher one;
+   * undefined skips that check.
+   */
   readonly first: bigint | undefined
   /** Number of timestamps to reserve for a retry, if the commit's timestamps are too low. */
   readonly stamps: number

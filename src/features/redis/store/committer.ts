@@ -45,11 +45,14 @@ export interface CommitHost {
   seq(): number
   term(): string | undefined
   remains(): number
-  /** Reloads the GC metadata after Redis has reported another revision. */
+  /**
+   * Reloads the metadata about purged tombstones, after Redis refused a commit because the cached
+   * copy was stale.
+   */
   reloadGcMetadata(): Promise<void>
   context(): Omit<GroupContext, 'held' | 'clock'>
   committed(group: Group, reached: CommitNotice, remains: number): void
-  /** Called when the store's epoch in Redis has changed, or Redis has lost writes. */
+  /** Called when a commit finds that Redis has lost writes, or that the change feed was reset. */
   syncEpoch(): Promise<void>
 }
 
@@ -108,7 +111,7 @@ export class Committer {
     this.#cache.set(entry.path, held, sizeOf(entry) + RECORD_OVERHEAD)
   }
 
-  /** Evicts a collected tombstone, unless a newer record is cached. */
+  /** Removes a purged tombstone from the cache, unless a newer record is cached. */
   collected(path: string, seq: number): void {
     if (this.#cache.get(path)?.seq === seq) this.#cache.delete(path)
   }
@@ -130,7 +133,10 @@ export class Committer {
     if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#finished = resolve))
   }
 
-  /** Reads the paths of all calls of one turn in one round trip. Calls resolve in order. */
+  /**
+   * Fetches the records of these paths from Redis. Calls within one event loop turn share a round
+   * trip, and resolve in order.
+   */
   #prefetch(paths: readonly string[]): Promise<ReadonlyMap<string, Held | undefined>> {
     for (const path of paths) this.#toPrefetch.add(path)
     return (this.#prefetching ??= Promise.resolve().then(async () => {
@@ -269,7 +275,10 @@ export class Committer {
     return rest
   }
 
-  /** Reloads the epoch or the GC metadata, and returns the requests to retry. */
+  /**
+   * Reloads the metadata for which Redis refused a commit as stale, and returns the requests to
+   * retry.
+   */
   async #reload(
     requests: readonly Request[],
     what: 'turned' | 'remains',

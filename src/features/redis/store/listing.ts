@@ -12,7 +12,10 @@ import {
 } from '../../../store/store.ts'
 import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 
-/** Limit of attempts at a consistent listing. An update that bypasses the feed forces a retry. */
+/**
+ * Limit of attempts to read a consistent list. A tombstone purge or a version becoming visible
+ * meanwhile forces a retry.
+ */
 const MAX_ATTEMPTS = 16
 
 /**
