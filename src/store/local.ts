@@ -369,7 +369,7 @@ export class LocalStore implements port.Store {
     const identity = begin(this.#env, this.#identity, group.seq + 1)
     group.epoch = identity.epoch
     group.keep({ key: layout.IDENTITY_KEY, value: identities.packIdentity(identity) })
-    const unsaved = group.kept('c').filter(endsWithEpoch)
+    const unsaved = group.kept(layout.KIND.checkpoint).filter(endsWithEpoch)
     for (const key of [...this.#ledger.checkpointKeys(), ...unsaved]) group.keep({ key })
     group.afterwards(() => {
       this.#identity = identity

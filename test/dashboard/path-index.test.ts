@@ -9,13 +9,14 @@ async function indexed(maxCharacters?: number) {
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const write = (paths: readonly string[], data: string | null = '1') =>
     store.write(paths.map((path) => ({ path, decide: () => data })))
-  const index = new PathIndex(store, env, maxCharacters)
+  const visit = vi.fn(store.visit.bind(store))
+  const index = new PathIndex({ visit, watch: store.watch.bind(store) }, env, maxCharacters)
   onTestFinished(async () => {
     index.close()
     await store.close()
   })
   const read = async () => (await index.read())?.slice(0, 100)
-  return { env, store, write, read, visit: vi.spyOn(store, 'visit') }
+  return { env, store, write, read, visit }
 }
 
 test('only the first page of paths goes through the store, and later ones show every change', async () => {
@@ -38,7 +39,7 @@ test('what changes while the paths are gathered is in them, or not, as readers s
   const { store, write, read, visit } = await indexed()
   await write(['a', 'b', 'box/1'])
   visit.mockImplementation(async (...asked) => {
-    const seq = await LocalStore.prototype.visit.apply(store, asked)
+    const seq = await store.visit(...asked)
     await write(['a'], null)
     await store.deleteAll('box/*', () => undefined)
     await write(['box/2'])

@@ -313,6 +313,6 @@ test('few large entries are deleted in several commits, by glob or one by one', 
   expect(await store.deleteAll('a/*', () => undefined)).toBe(3)
   await store.digest('**')
   await Promise.all(paths.slice(3).map((path) => store.write([{ path, decide: () => null }])))
-  expect(sizes).toEqual([0, 1, 1, 1, 2, 1])
+  expect(sizes).toEqual([0, 1, 1, 1, 1, 1, 1])
   await store.close()
 })

@@ -4,7 +4,7 @@ import type { Steps } from '../../core/turns.ts'
 import type { EngineOp } from '../engine.ts'
 import { conflictsOf } from './conflict.ts'
 import { type Held, visible } from '../held.ts'
-import { nameInKey, prefixRange } from '../layout.ts'
+import { KIND, nameInKey, prefixRange } from '../layout.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
 import type { Deletion, HistoryPage, HistoryRange, KeptVersion } from '../history.ts'
 import { MAX_PAGE_CHARACTERS } from '../store.ts'
@@ -138,7 +138,7 @@ export class Archive {
   async #due(expired: bigint): Promise<string[]> {
     const oldest: string[] = []
     let count = 0
-    for await (const chunk of this.#parts.engine.scan(prefixRange('y'))) {
+    for await (const chunk of this.#parts.engine.scan(prefixRange(KIND.gonePath))) {
       count += chunk.length
       oldest.push(...chunk.slice(0, GONE_BATCH - oldest.length).map(([key]) => key))
     }
@@ -159,7 +159,7 @@ export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly
   for await (const chunk of engine.walk({ by: 'deletion', after: 0 })) {
     yield chunk.map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))
   }
-  for await (const chunk of engine.scan(prefixRange('y'))) {
+  for await (const chunk of engine.scan(prefixRange(KIND.gonePath))) {
     const gone = chunk.map(([key]) => ({ path: pathOfGone(key), stamp: stampOfGone(key) }))
     // The record stays when its path is written again.
     yield gone.filter(({ path }) => engine.held(path) === undefined)

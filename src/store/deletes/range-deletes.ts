@@ -1,7 +1,7 @@
 import { sizeOf } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import type { Submit } from '../commit/queue.ts'
-import { rangeDeleteKey, recordsAt } from '../layout.ts'
+import { KIND, rangeDeleteKey, recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.ts'
 
@@ -42,7 +42,7 @@ export class RangeDeletes {
   }
 
   async load(): Promise<void> {
-    const items = await recordsAt(this.#engine, 'r')
+    const items = await recordsAt(this.#engine, KIND.rangeDelete)
     this.#pending = items.map(([, value]) => unpackRangeDelete(value))
   }
 

@@ -85,7 +85,11 @@ export function rolloutFeature({ env, options }: NodeContext): BuiltInFeature {
       )
     },
     routes: (app, node) => rolloutRoutes(app, node, links, rollouts),
-    start: () => void (site() === undefined ? reportApp() : appPolling.wake()),
+    start() {
+      void appPolling.wake()
+      // Without an app, one report is enough: it withdraws the version of an earlier start.
+      if (site() === undefined) void appPolling.stop()
+    },
     stop: () => appPolling.stop(),
   }
 }
