@@ -22,7 +22,7 @@ import { views } from './views.ts'
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** Number of status polls between list reloads, for a user who may not read the status and so can't detect changes. */
+/** Lists reload after this many status polls if the user may not read the status, which would signal changes. */
 const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */

@@ -12,7 +12,7 @@ export interface FleetView {
   readonly nodes: readonly FleetNode[]
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /** The unreachable leaders of this node. For an isolated node without a leader: all unreachable nodes. */
+  /** This node's unreachable leaders. If it has no leader and reaches no peer, all unreachable nodes instead. */
   readonly cutOffFrom: readonly FleetNode[]
 }
 

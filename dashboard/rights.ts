@@ -18,7 +18,7 @@ export interface RightsAnswer {
 export class Rights {
   readonly answer: RightsAnswer | undefined
 
-  /** @param answer undefined while loading and on older nodes, in which case every action is offered */
+  /** @param answer the visitor's rights; undefined (while loading, or from an older node) offers every action */
   constructor(answer?: RightsAnswer) {
     this.answer = answer
   }

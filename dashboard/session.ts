@@ -36,7 +36,7 @@ export class Session {
   #client: Client | undefined
   readonly #unauthenticated: () => void
 
-  /** @param unauthenticated called on each answer with status 401 */
+  /** Creates a dashboard session. `unauthenticated` is called for each HTTP response with status 401. */
   constructor(token: string | undefined, unauthenticated: () => void) {
     this.token = token
     this.#unauthenticated = unauthenticated

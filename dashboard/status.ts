@@ -9,7 +9,7 @@ export interface KeyLag {
   readonly key: string
   readonly entries: number
   readonly seconds: number
-  /** True if `entries` and `seconds` are only lower bounds. */
+  /** True if the lag may be greater than measured, so `entries` and `seconds` are lower bounds. */
   readonly more?: boolean
 }
 

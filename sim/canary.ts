@@ -6,7 +6,7 @@ import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 
-/** The delay between saving a replication checkpoint and its data in a broken store, so a crash can fall in between. */
+/** The delay by which a deliberately broken store saves data after its checkpoint, so a crash can hit the gap. */
 const AHEAD_MS = 100
 
 /** The storage key prefix of pending range deletes. */
@@ -48,7 +48,7 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, linked: false }),
   }),
   'tombstones never go': replaced({ collect: () => Promise.resolve(0) }),
-  /** Defect: a large range delete is not logged, so a crash leaves it half done. */
+  /** Injected defect: the store keeps no record of a large range delete, so a crash leaves the delete half done. */
   'a delete by glob is not recorded': (engine, env, options) => {
     const write: typeof engine.write = (steps, shown) =>
       engine.write(

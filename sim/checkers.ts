@@ -113,8 +113,8 @@ function isPurged({ node, horizons }: State, entry: Entry): boolean {
 }
 
 /**
- * True if two nodes agree on a path: they have the same version, or one has purged or withheld
- * the other's.
+ * True if two nodes agree on a path. They may also differ by a purged tombstone, or by a version that one node
+ * withholds for an operator's decision.
  */
 function alike(a: State, b: State, path: string): boolean {
   const [left, right] = [a.records.get(path)?.entry, b.records.get(path)?.entry]

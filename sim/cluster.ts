@@ -17,7 +17,7 @@ import type { World } from './world.ts'
 
 /** A variant of Skerry for a simulated node to run, such as an earlier release. */
 export interface Build {
-  /** Opens the store of this variant. Default: the current store. */
+  /** Opens the store of this Skerry variant. Default: the store implementation of the current release. */
   readonly open?: NonNullable<NodePlan['open']>
   readonly links: (options: SyncOptions) => Links
 }

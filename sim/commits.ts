@@ -22,7 +22,7 @@ const LINKED_MS = 60_000
 const LONGEST_WAIT_MS = 2000
 const ON_DISK_MS = 1000
 
-/** The faults to inject. None loses a disk, so that the scenario controls how many are lost. */
+/** The kinds of faults to inject at random. Disk loss is left out, since the scenario decides on that itself. */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause', 'part', 'isolate'] as const),
   ...(['deafen', 'reset', 'tarPit', 'disk', 'clock'] as const),
@@ -42,8 +42,8 @@ class CommitChecker {
   reached = 0
   short = 0
   /**
-   * Set before disks are wiped. Later acknowledgements are not checked, since they may describe the
-   * earlier state.
+   * True once the simulation is about to wipe disks. Write acknowledgements are then no longer checked, since they may
+   * describe a disk before the wipe.
    */
   closed = false
 
@@ -100,8 +100,8 @@ class CommitChecker {
 }
 
 /**
- * True if the stored version is this write or a later one. Writes of one node are also compared by
- * their serial number, since timestamps may have been corrected.
+ * True if the stored version `held` is `entry` or newer. Writes of the same node are also compared by the serial number
+ * in their data, since timestamps may have been corrected.
  */
 function follows(held: Entry, entry: Entry): boolean {
   if (compareVersions(held, entry, sha256) >= 0) return true

@@ -40,7 +40,7 @@ export class Contacts {
     return this.#collected.has(`${node} ${path}`)
   }
 
-  /** True if the node knew the other node when it purged its tombstone of the path. */
+  /** True if `node` already knew of `other` at the time when `node` purged its tombstone of `path`. */
   knewOf(node: string, other: string, path: string): boolean {
     return this.#collected.get(`${node} ${path}`)?.known.has(other) === true
   }

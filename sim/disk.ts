@@ -32,7 +32,7 @@ export interface SimulatedEngine extends StoreEngine {
 
 /** Failure modes of a write. */
 export type DiskFault =
-  /** The write has no effect; the next one may work. */
+  /** The disk write fails and stores nothing. Later writes may succeed. */
   | 'write'
   /**
    * The fsync fails. The write may or may not survive a restart, and all writes fail until then.

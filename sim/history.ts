@@ -42,7 +42,7 @@ export class History {
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Fingerprints of the versions that have reached a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /** Fingerprints of the writes that may legitimately arrive after a newer tombstone was purged. */
+  /** Fingerprints of the writes that may reach a node after it has purged a newer tombstone of their path. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new RequestedDeletes()
@@ -93,7 +93,7 @@ export class History {
     this.#requested.delete(name, path)
   }
 
-  /** Allows the tombstones that will finish an interrupted range delete after a restart. */
+  /** Tells the checker to expect the tombstones that a restarted node writes to finish a range delete. */
   #expectDueTombstones({ name, disk }: Witness): void {
     for (const path of disk.dueTombstones) this.#requested.delete(name, path)
   }
@@ -179,7 +179,7 @@ export class History {
     for (const [path, floor] of this.#floors) this.#acceptLoss(path, floor)
   }
 
-  /** Drops a disk's newest writes by `lose`, and accepts the loss of those that only it had. */
+  /** Calls `lose` to drop a node's newest writes from disk. Writes stored nowhere else may then be missing. */
   lostTail(witness: Witness, lose: () => void): void {
     const held = (path: string): Entry | undefined => witness.disk.record(path)?.entry
     const before = [...this.#paths].map((path) => [path, held(path)] as const)
@@ -212,7 +212,7 @@ export class History {
     }
   }
 
-  /** Accepts the loss of an acknowledged version if no disk has it any more. */
+  /** Stops expecting the acknowledged version `floor` to survive, if no simulated disk has it any more. */
   #acceptLoss(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
@@ -235,7 +235,7 @@ export class History {
 
   /**
    * Records that a node has begun to purge tombstones.
-   * @param remembered the path patterns that the node has ever replicated; undefined clears the record
+   * @param remembered every path pattern that the node has ever replicated; undefined marks the node as not purging
    */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
@@ -258,7 +258,7 @@ export class History {
     }
   }
 
-  /** Stops checking a path's earlier versions, after an operator has overridden its data. */
+  /** Exempts a path's earlier versions from the checks, because an operator has overridden the path's data. */
   decided(path: string): void {
     for (const published of this.#published.values()) published.delete(path)
     this.#floors.delete(path)
@@ -334,8 +334,8 @@ export class History {
   }
 
   /**
-   * Allows a write from a long-absent node to win over a newer, purged tombstone. Undoing a delete
-   * is preferred to losing a write.
+   * Tells the checker that a long-absent node's write may win over a newer delete whose tombstone was purged. Skerry
+   * prefers undoing a delete to losing a write.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
     // A late delete resurrects nothing, so it needs no allowance.
@@ -355,7 +355,7 @@ export class History {
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /** True if the version was allowed to arrive after the node had purged a newer tombstone. */
+  /** True if the version is a late write that may reappear, though the node has purged a newer tombstone. */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -413,7 +413,7 @@ export class History {
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
-  /** Updates the version that must survive, when its writer corrects its timestamp. */
+  /** Replaces the version of a path that must not be lost, after its writer has corrected its timestamp. */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
     if (floor === undefined || compareVersions(entry, floor, sha256) >= 0) return
@@ -421,7 +421,7 @@ export class History {
     if (knew && floor.origin === entry.origin) this.#floors.set(entry.path, entry)
   }
 
-  /** Checks that a version announced to listeners is on disk, and newer than the last one. */
+  /** Checks that a version announced to listeners is on disk, and not older than the path's previous version. */
   #checkShown(witness: Witness, entry: Entry, after: Entry | undefined): void {
     const durable = witness.disk.record(entry.path)?.entry
     if (durable === undefined || compareVersions(durable, entry, sha256) !== 0) {

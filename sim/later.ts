@@ -9,7 +9,7 @@ import type { World } from './world.ts'
 /** Time for the nodes to link and measure each other's clocks. */
 const LINKED_MS = 60_000
 
-/** Time limit for a node to serve, or to write. */
+/** Time limit for a restarted node to begin serving requests, and for a write to complete. */
 const ANSWER_MS = 5000
 
 /** The number of writes in a run. They are so far apart that the allowed clock drift can't reverse their order. */

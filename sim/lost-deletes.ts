@@ -8,7 +8,7 @@ export class LostDeletes {
   /** The newest tombstone of each path lost with a disk. */
   readonly #lost = new Map<string, Entry>()
 
-  /** Records that a node has a version, if it is a tombstone. */
+  /** Records that a node has stored the tombstone `entry`. Does nothing if `entry` is not a tombstone. */
   has(node: string, entry: Entry): void {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }

@@ -15,8 +15,8 @@ export const DISK_ERRORS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Starts timing a request. The returned function fails the simulation if it took longer than the
- * node's own disk explains.
+ * Starts timing a request, and returns a function to call at its end. That function fails the simulation if the request
+ * took longer than the latency of the node's disk allows.
  */
 export function stopwatch(world: World, process: Process, disk: Disk, what: 'read' | 'write') {
   const limitMs = what === 'read' ? 0 : 2 * disk.options.writeMs[1]

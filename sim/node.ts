@@ -50,7 +50,7 @@ export interface NodePlan {
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
   /** Alters the options of the node's data API, so that a test can inject a defect. */
   readonly state?: (options: StateOptions) => StateOptions
-  /** False to run without subscriptions, as the store of an older release needs. Default true. */
+  /** False to run the node without live subscriptions, which older releases' stores can't serve. Default true. */
   readonly hasViews?: boolean
 }
 
@@ -85,7 +85,7 @@ export class Node {
   #state: State | undefined
   /** The number of range deletes in progress since the node last started. */
   #pendingDeletes = 0
-  /** For each path, when replication last found its version unacknowledged by all peers. */
+  /** For each path: the version that the store last reported as acknowledged by no peer, and the time of that. */
   readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
@@ -385,7 +385,7 @@ export class Node {
     links.start()
   }
 
-  /** Opens the disk, and records writes made while the store is opening and has no listeners. */
+  /** Opens the simulated disk. Reports writes to the checker while the store is opening and has no listeners. */
   #recordingEngine(process: Process, isOpening: () => boolean): StoreEngine {
     const engine = this.disk.open(process)
     const plain = { ...engine }

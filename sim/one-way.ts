@@ -121,8 +121,8 @@ class Chain {
   }
 
   /**
-   * Checks that no change is replicated in the wrong direction, and that no entry deleted by the
-   * office comes back.
+   * Checks that no change is replicated in the wrong direction, and that no entry deleted by the leader reappears
+   * there.
    */
   #check({ nodeId }: Store, { entry, from }: Change): void {
     const { world } = this.cluster
@@ -172,7 +172,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   await stopAll(cluster)
 }
 
-/** Gives the shops newer prices than the office, before their first link. */
+/** Writes prices at the office and then newer ones at each shop, before the shops first connect to the office. */
 async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
   const { world, nodes, history } = cluster
   for (const shop of shops) cluster.isolate(shop)

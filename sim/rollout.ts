@@ -71,7 +71,7 @@ class RolloutRun {
   readonly #cluster: Cluster
   readonly #office: Node
   readonly #rollouts = new WeakMap<Links, Rollouts>()
-  /** The versions that shops have really applied, each as `shop version`. */
+  /** The rollout versions that simulated shops (nodes) have applied, each as the string `<shop name> <version>`. */
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
   /** For each shop and path, the version that its application has started to apply. */

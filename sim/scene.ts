@@ -28,7 +28,7 @@ export interface Scene {
    * 400 or 1500.
    */
   readonly faultPausesMs?: readonly number[]
-  /** Sets up the hooks, before the nodes start. */
+  /** Creates the scenario's hooks for each phase of the simulation. Called before the nodes start. */
   readonly begin?: (cluster: Cluster) => Act
 }
 
@@ -36,7 +36,7 @@ export interface Scene {
 export interface Act {
   /** Runs before any fault. */
   readonly calm?: () => Promise<void>
-  /** Runs during the workload and faults. */
+  /** Runs while the simulation applies its workload and injects random faults. */
   readonly storm?: () => Promise<void>
   /** Runs after the random faults have ended, to undo the scenario's own faults. */
   readonly mend?: () => Promise<void>
@@ -45,8 +45,8 @@ export interface Act {
 }
 
 /**
- * Makes a runnable scenario from a randomised one's description. `base` overrides its
- * configuration, to inject defects.
+ * Makes a runnable scenario from the description of a randomised test. `base` overrides the cluster's configuration, to
+ * inject defects.
  */
 export function played(scene: Scene, base: Partial<ClusterPlan> = {}): Scenario {
   const { name, summary } = scene

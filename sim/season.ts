@@ -22,7 +22,7 @@ const TRADE_MS = 25
 /** A pause long enough for nodes to measure each other's clocks and save their acknowledgements. */
 const LULL_MS = 12_000
 
-/** The number of sales of a busy shop in one day: more than a replicated counter records singly. */
+/** A busy shop's sales in one day. Chosen high enough that a replicated counter must compact its increments. */
 const RUSH = 10
 
 /** Time limit for linked nodes to converge. */

@@ -12,8 +12,8 @@ import type { Cluster } from './cluster.ts'
 import { HOUR_MS, RARE_REPAIRS_MS } from './plans.ts'
 
 /**
- * Time limit for convergence after faults end. It allows twice for an undetected dead link (40 s),
- * a connect timeout (10 s) and backoff (30 s).
+ * Time limit for convergence after faults end. It covers two rounds of detecting a dead link (40 s), a connect timeout
+ * (10 s) and backoff (30 s).
  */
 export const CONVERGENCE_LIMIT_MS = 180_000
 

@@ -7,7 +7,7 @@ export class Trace {
   #pending = ''
   #lines = 0
 
-  /** @param print gets each line as it comes; without it lines are only hashed */
+  /** Creates a trace that hashes its lines. `print`, if given, also receives each line as it is added. */
   constructor(print?: (line: string) => void) {
     this.#print = print
   }

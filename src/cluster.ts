@@ -32,9 +32,9 @@ export { Worker, type Assignment, type WorkerEvent } from './features/cluster/wo
 
 export interface ClusterOptions extends Options {
   /**
-   * The registry that all processes of the cluster share. Default: inside this process, in memory; with a
-   * `directory` on its disk. `http://host:port` is the registry that a Skerry server keeps there;
-   * another URL (`redis://…`, `rediss://…`) or {@link RedisOptions} is Redis or Valkey; or an own one.
+   * The registry that all processes of the cluster share. Default: in this process's memory. `{ directory }` keeps it
+   * in this process, on disk. `http://host:port` uses the registry of that Skerry server. A `redis://…` or `rediss://…`
+   * URL, or {@link RedisOptions}, uses Redis or Valkey. You can also pass your own `Registry`.
    */
   registry?: string | RedisOptions | { readonly directory: string } | Registry
   /** Options of health checks. Default: a plain GET. */

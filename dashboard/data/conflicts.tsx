@@ -70,7 +70,7 @@ export function Conflicts(props: ListProps) {
   )
 }
 
-/** Restores the overruled value, unless the entry has changed since. Members outside the conflict are kept. */
+/** Restores the value that lost a conflict, unless the entry has changed since. Keeps non-conflicting fields. */
 async function restore(
   session: Session,
   { path, winner, loser, current, partial }: Conflict,

@@ -14,7 +14,7 @@ export interface Line extends Previewed {
   readonly unread?: boolean
 }
 
-/** The answer of `GET /?api=browse`. */
+/** The response to `GET /?api=browse`: a page of entries, and the entry counts by first path segment. */
 export interface Browsed {
   /** The number of entries under each first path segment. */
   readonly groups: readonly { readonly name: string; readonly count: number }[]
@@ -35,7 +35,7 @@ const PAUSE_FACTOR = 9
 export interface ListProps {
   readonly session: Session
   readonly place: Place
-  /** A value that changes whenever the data does, to trigger a reload. */
+  /** A value that changes whenever the node's data changes, so that the list reloads. */
   readonly change: unknown
 }
 

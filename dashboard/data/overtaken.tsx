@@ -77,7 +77,7 @@ function headlineOf({ entry, current }: OvertakenProps): string {
 
 interface Choosing {
   readonly choices: ReadonlyMap<string, Choice>
-  /** Selects a side for a member; undefined if there is nothing to choose. */
+  /** Picks "theirs" or "mine" for a conflicting JSON field; undefined if the user has no conflict to resolve. */
   readonly choose: ((name: string, choice: Choice) => void) | undefined
 }
 

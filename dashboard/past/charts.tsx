@@ -24,12 +24,12 @@ export interface BarProps {
   /** The time at which recording of the node's outages began. Its uptime before then is drawn as unknown. */
   readonly sinceMs: number
   readonly incidents: readonly Incident[]
-  /** Outages of the nodes that relay this node's reports; its own state was unknown meanwhile. */
+  /** Periods in which the node's state is unknown, because the nodes that relay its health reports were down. */
   readonly blind: readonly Incident[]
   readonly conflicts: readonly LogLine[]
 }
 
-/** Draws a node's uptime as a bar, with a gap for each outage. */
+/** Draws a node's uptime over `period` as a horizontal bar, with a gap for each outage. */
 export function Bar({ period, sinceMs, incidents, blind, conflicts }: BarProps) {
   const around = (atMs: number): string => hashOf({ tab: 'fleet', at: String(atMs) })
   return (

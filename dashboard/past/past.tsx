@@ -28,7 +28,7 @@ export interface PastProps {
   readonly session: Session
   readonly place: Place
   readonly lastDay: Loaded<JournalPage | undefined>
-  /** True if another panel already lists the incidents of the last day. */
+  /** True if a panel higher on the page lists the last 24 hours' incidents, so this panel need not. */
   readonly isListedAbove: boolean
 }
 

@@ -62,7 +62,7 @@ export class AgeingScenario {
     return report
   }
 
-  /** Checks that half of the nodes, being no majority, delete nothing on their own. */
+  /** Crashes half of the nodes, and checks that the others delete no expired events without a majority. */
   async #checkHalf(): Promise<void> {
     // An export would fail without the others, and so prevent the drop by itself.
     for (const node of this.#all) {

@@ -29,8 +29,8 @@ interface Put {
   /** The number of disks that had the event when it was acknowledged. */
   copies: number
   /**
-   * The replicas guaranteed in each region. Computed twice, at the call and just after, since the
-   * peers may change in between.
+   * The number of replicas that this put is guaranteed, by region. Computed both when the put starts and just after,
+   * since the set of peers may change in between.
    */
   readonly promised: ReadonlyMap<string, number>[]
 }

@@ -11,8 +11,8 @@ import type { Machine } from './machine.ts'
 const SAME_TIME_MS = 10
 
 /**
- * The longest transit time of a delete. A Go leader ignores its timestamp, so it can remove writes
- * made meanwhile.
+ * The longest time for a delete to reach the leader. A leader running the Go server ignores the delete's timestamp, so
+ * the delete can remove writes made during that time.
  */
 const DELETE_TRANSIT_MS = 1500
 
@@ -70,7 +70,7 @@ export class Ledger {
     if (created >= updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
   }
 
-  /** Allows the loss of a value that a client replaces or deletes at a Go server. */
+  /** Marks a written value as allowed to disappear, because a client overwrites or deletes it at a Go server. */
   replaced(data: string | undefined): void {
     const write = this.#writeOf(data)
     if (write !== undefined) write.mustSurvive = false
@@ -96,7 +96,7 @@ export class Ledger {
     }
   }
 
-  /** Fails unless the machine has every write that must survive, or a later one. */
+  /** Checks that no write that must survive is lost: the machine must have its value or a later one. */
   check(machine: Machine): void {
     for (const write of this.#writes) {
       const { host, path, data, atMs, isAtSkerry, mustSurvive } = write

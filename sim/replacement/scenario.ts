@@ -141,8 +141,8 @@ class Replacement {
   }
 
   /**
-   * Makes a Go follower read a path or run a full sync. Under a Go leader it only reads, since a
-   * full sync would delete entries.
+   * Makes a follower running the Go server read a path or run a full sync. If the leader is a Go server too, the
+   * follower only reads, since a full sync would delete entries.
    */
   #readOrSynchronize(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine

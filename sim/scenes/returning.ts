@@ -10,7 +10,7 @@ import { converge, CONVERGENCE_LIMIT_MS } from '../settle.ts'
 
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** A path for which the leader's delete wins automatically over old data from a returning node. */
+/** A test path. The leader's delete of it must win automatically over a reconnecting node's stale copy. */
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 

@@ -29,10 +29,7 @@ class Season {
   readonly #cluster: Cluster
   readonly #shop: Shop
   readonly #tills: readonly Till[]
-  /**
-   * The sales made so far: the number of entries that each wrote, and whether the till confirmed it
-   * to the user.
-   */
+  /** The sales so far, each with the number of entries written and whether the till confirmed the sale to the user. */
   readonly #sales: { entries: number; isKept: boolean }[] = []
   #isFilterBroken = false
 

@@ -100,7 +100,7 @@ async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
   process.stdout.write(lines.join(''))
 }
 
-/** Makes the action of a command that sends JSON; `typeOf` picks the content type. */
+/** Creates the handler of a CLI command that sends a JSON body. `typeOf` picks the body's content type. */
 function sending(method: string, typeOf: (body: string) => string) {
   return async (path: string, json: string, flags: WriteFlags): Promise<void> => {
     const body = await jsonArgument(json)

@@ -9,8 +9,9 @@ export class Progress {
   readonly #bar: SingleBar | undefined
 
   /**
-   * @param what the name of the counted items; with `notes`, a whole cli-progress format
-   * @param total undefined if unknown
+   * Starts the progress bar.
+   * @param what the name of the counted items. If `notes` is given, a complete cli-progress format string instead.
+   * @param total the number of items; undefined if unknown
    */
   constructor(what: string, total: number | undefined, notes?: ProgressNotes) {
     if (bars === undefined) return

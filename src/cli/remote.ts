@@ -29,7 +29,7 @@ export interface Asked {
 export interface RemoteFeature {
   /** Makes the error for a node that runs without the feature. */
   missing(url: string): SkerryError
-  /** A path that the feature refuses with an error code, for a program that serves no other routes. */
+  /** A URL path requested to recognise a Skerry server by its error code. Default: `/_skerry/node`. */
   readonly probe?: string
 }
 
@@ -99,7 +99,7 @@ export class Remote {
     return answer
   }
 
-  /** Like {@link ask}, but reads the whole body. */
+  /** Sends an HTTP request to the node with {@link ask}, and returns the whole response body as text. */
   async text(method: string, target: string, asked?: Asked): Promise<string> {
     return (await this.ask(method, target, asked)).text()
   }

@@ -47,7 +47,7 @@ export async function* decoded(pieces: AsyncIterable<Uint8Array>): AsyncGenerato
   for await (const bytes of utf8Of(pieces)) yield Buffer.from(bytes).toString()
 }
 
-/** Like {@link decoded}, for a whole file. */
+/** Decodes a whole file from UTF-8, or from UTF-16 with a byte order mark. Throws for other encodings. */
 export function decodedText(bytes: Uint8Array): string {
   return decode(decoderFor(bytes), bytes, 0)
 }
@@ -77,7 +77,7 @@ export async function stdinText(): Promise<string> {
   }
 }
 
-/** Makes the error for undecodable bytes, with their line number; `lines` counts the earlier lines. */
+/** Makes the error for text in a wrong encoding, naming the line. `lines` is the line count before `bytes`. */
 function otherEncoding({ encoding }: TextDecoder, bytes: Uint8Array, lines: number): TypeError {
   if (encoding !== 'utf-8') return new TypeError(`it ${ENCODING_ADVICE}`)
   let from = 0

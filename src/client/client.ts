@@ -220,7 +220,8 @@ export class Client {
   }
 
   /**
-   * Reports to the node that a setting was applied, or refused. The version defaults to that of the open watch.
+   * Tells the node that this program has applied or refused the configuration entry at `path`. The reported version
+   * defaults to the one last received by watching `path`.
    * @throws ClientError
    */
   async applied(path: string, report: Applied = {}): Promise<void> {

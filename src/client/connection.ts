@@ -35,21 +35,21 @@ export interface Hello {
   readonly principal?: string
   /** True if the node accepts several requests in one message. */
   readonly joins?: boolean
-  /** True if the node accepts batches and additions. */
+  /** True if the node supports batch writes and counter increments (`add`). */
   readonly batches?: boolean
   /** The token's rights and the node's replication state; omitted by earlier nodes. */
   readonly rights?: Rights
   readonly leader?: LeaderStanding
-  /** True if the node accepts list options. */
+  /** True if the node supports conditions, ordering and paging when listing entries. */
   readonly finds?: boolean
-  /** True if the node accepts reports that a client has applied a setting. */
+  /** True if a client can tell this node which version of a setting it has applied. */
   readonly receipts?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
 
 export interface ConnectionUser {
-  /** Called before each connection attempt with its token: empty if there is none, undefined if it can't be had now. */
+  /** Called before each connection attempt. `token` is empty if none is set, undefined if it is unavailable. */
   identified(token: string | undefined): void
   opened(hello: Hello): void
   message(id: number, body: string): void

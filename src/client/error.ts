@@ -7,7 +7,7 @@ export interface Refusal {
   readonly code: string
   readonly status: number
   readonly message: string
-  /** The path written, with SKERRY_COMMIT_UNREACHED; omitted for a delete. */
+  /** The path that was written. Set only for the error SKERRY_COMMIT_UNREACHED, and never for a delete. */
   readonly path?: string
   /** The ids of the nodes that have the write, with SKERRY_COMMIT_UNREACHED. */
   readonly committed?: readonly string[]

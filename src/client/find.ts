@@ -20,14 +20,14 @@ export function targetFor(pattern: string, options: object | undefined): string 
   throw clientError('CLIENT_OPTION_INVALID', 'path', 'options need a glob')
 }
 
-/** Parses the node's answer to a read. Only a list with options says whether an index or a scan served it. */
+/** Parses the node's response to a read. For a query with options, also returns its source: index or scan. */
 export function answerIn(target: string, json: string): [Value, Source?] {
   if (target === patternOf(target)) return [readValue(target, json)]
   const members = membersIn(json)
   return [readValue(target, members.get('entries')!), JSON.parse(members.get('source')!) as Source]
 }
 
-/** Converts the error of a node that is too old for list options: it reports them as an invalid path. */
+/** Replaces an old node's "invalid path" error by SKERRY_FIND_UNSUPPORTED if the request had query options. */
 export function explained(
   error: ClientError,
   target: string,

@@ -8,16 +8,17 @@ import type { Draft, WriteOptions, Written } from './writes.ts'
 /** The port through which a client caches reads and queues writes on its device. */
 export interface OfflineMode {
   /**
-   * Selects the storage of the token's user; each user of a device has a separate one.
-   * @param token empty without one; undefined if unavailable, which keeps the last user's storage
+   * Switches to the offline storage of the token's user. Each user of a device has a separate storage.
+   * @param token empty if the client uses no token; undefined if the token is unavailable, which keeps the last user's
+   * storage
    */
   identify(token: string | undefined): void
-  /** Starts delivering queued writes on a new connection. Watches wait for this, since it may switch the storage. */
+  /** Starts delivering queued writes on a new connection. Watches wait for it, as the local storage may change. */
   opened(hello: Hello): Promise<void>
   lost(): void
   /**
    * Reads a path, glob or query from the cache, with pending writes applied; undefined if it is not cached.
-   * @param whole the unfiltered list of a query from an open watch, which is newer than the cache
+   * @param whole for a query: all entries of its glob, taken from an open watch and so newer than the cache
    */
   read(target: string, whole?: Value): Promise<Value | undefined>
   count(target: string, whole?: Value): Promise<Count | undefined>
@@ -25,20 +26,20 @@ export interface OfflineMode {
   cacheRead(target: string, value: Value): Promise<Value>
   /** Caches the value that a watch has just received. */
   cacheWatch(shared: SharedWatch): void
-  /** Gives a new watch its cached value, then subscribes it. */
+  /** Fills a new watch with the locally cached value, then subscribes the watch at the node. */
   openWatch(shared: SharedWatch): Promise<void>
   write(drafts: readonly Draft[], options: WriteOptions): Promise<Written[]>
   /** Counts undelivered writes in the storage. The sync state's count may be stale at startup, or with several tabs. */
   unsent(): Promise<number>
   /** Retries or discards the refused writes at a path or glob. */
   decide(what: 'retry' | 'dismiss', pattern: string): Promise<void>
-  /** @param erase true to remove all data of the signed-in user */
+  /** Stops offline mode. With `erase`, also removes all data of the signed-in user from this device. */
   close(erase: boolean): Promise<void>
 }
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineUser {
-  /** The base name of the device's storages; those of further users get a number appended. */
+  /** The name of the first user's offline storage on this device. Later users get it with a number appended. */
   readonly name: string
   readonly directory: string
   /** True to also deliver the writes of earlier users of this device. */
@@ -47,7 +48,7 @@ export interface OfflineUser {
   /** The open watches, by path, glob or query. */
   readonly watches: ReadonlyMap<string, SharedWatch>
   subscribe(shared: SharedWatch): void
-  /** Sends a request, given by its JSON members, and resolves with the result as JSON text. */
+  /** Sends a request to the node, and resolves to the result as JSON. `members` is its JSON text without braces. */
   ask(members: string): Promise<string>
   reconnect(): void
 }

@@ -37,7 +37,10 @@ const NAMES: readonly string[] = [
   'device',
 ] satisfies (keyof ClientOptions)[]
 
-/** @throws SKERRY_CLIENT_OPTION_INVALID */
+/**
+ * Validates a client's options and fills in the defaults.
+ * @throws SKERRY_CLIENT_OPTION_INVALID
+ */
 export function resolveClientOptions(url: string, options: ClientOptions): ResolvedClientOptions {
   for (const name of Object.keys(options)) {
     if (!NAMES.includes(name)) throw clientError('CLIENT_OPTION_INVALID', name, 'it is unknown')

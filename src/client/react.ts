@@ -18,7 +18,7 @@ export interface Seen<V> {
 
 const NOTHING: Seen<unknown> = Object.freeze({ value: undefined, live: false, failure: undefined })
 
-/** The state during server-side rendering, from which hydration must also start. */
+/** Returns the empty state of a watch, for server-side rendering and for the start of hydration. */
 const nothing = (): Seen<unknown> => NOTHING
 const unconnected = (): SyncState => UNCONNECTED
 

@@ -6,16 +6,17 @@ import { notify } from './platform.ts'
 import type { Watched } from '../core/watch.ts'
 
 /**
- * Applies a client's undelivered writes to the value of a path, glob or query. `whole` is a query's unfiltered list.
+ * Applies a client's undelivered writes to the value of a path, glob or query. For a query, `whole` is the list before
+ * filtering.
  */
 export type Overlay = (target: string, value: Value, whole?: Value) => Value
 
 /** The shared state of a watched path or glob: the node's value with local writes applied. */
 export class SharedWatch implements Watched<ClientError> {
   readonly id: number
-  /** The path or glob, with its options if it has any; see `targetOf`. */
+  /** The watched path or glob. Any query options follow it as JSON, after a line feed. */
   readonly pattern: string
-  /** The unfiltered list behind a query, if the device has it. */
+  /** For a watched query: all entries of its glob, unfiltered; undefined unless this device has them. */
   whole: Value | undefined
   /** The number of open watches that share this state. */
   watches = 0
@@ -35,7 +36,7 @@ export class SharedWatch implements Watched<ClientError> {
     this.#copy = new Copy(pattern)
   }
 
-  /** The node's latest value and version. */
+  /** The latest value of the watched path or glob that was received from the node, with its version. */
   get held(): Snapshot | undefined {
     return this.#copy.held
   }
@@ -66,7 +67,7 @@ export class SharedWatch implements Watched<ClientError> {
     this.#show()
   }
 
-  /** Drops the version, so that the next subscription gets a full snapshot. */
+  /** Forgets which version this client has, so that the node sends a full snapshot on the next subscription. */
   forget(): void {
     if (this.held !== undefined) this.#cached = this.held.value
     this.#copy = new Copy(this.pattern)
@@ -128,7 +129,7 @@ export class SharedWatch implements Watched<ClientError> {
     return this.#cached === undefined ? this.#blank() : this.#cached
   }
 
-  /** Returns an empty list or null to apply local writes to, so that they show before anything is loaded. */
+  /** Returns `[]` or null as the base for pending writes until data is loaded; undefined if no write applies. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank

@@ -11,9 +11,9 @@ export type Rights = Readonly<
 /** The state of a node's replication from its leader. */
 export interface LeaderStanding {
   readonly id: string
-  /** False while changes of the leader may be missing. */
+  /** False while the node may be missing changes from its leader. */
   readonly inStep: boolean
-  /** Unix milliseconds since which changes may be missing; omitted if in step or never linked. */
+  /** The Unix time (ms) since which the node may lack its leader's changes; omitted if in sync or never linked. */
   readonly sinceMs?: number
 }
 
@@ -101,7 +101,7 @@ export class SyncStatus {
 /** The time that a closing client waits for its pending writes to be delivered. */
 const DELIVERY_MS = 5000
 
-/** Resolves once `isDelivering` turns false after a change of the sync state, or after {@link DELIVERY_MS}. */
+/** Waits up to {@link DELIVERY_MS} for pending writes to be sent. Checks `isDelivering` at each status change. */
 export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

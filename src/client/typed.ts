@@ -32,9 +32,7 @@ export type DataAt<S, P> = string extends P
     ? S[P]
     : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
 
-/**
- * Resolves to the path `P` if the schema `S` covers it. Otherwise to the keys of `S`, which the compiler then lists.
- */
+/** The path `P` if the schema `S` covers it. Otherwise the keys of `S`, so that the type error lists them. */
 export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
 
 export type ListAt<S, P> = readonly Entry<DataAt<S, P>>[]

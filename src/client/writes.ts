@@ -52,11 +52,11 @@ export interface PendingWrite {
   /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
   /**
-   * The client id under which the write is delivered, if it was retried after a refusal or taken over from another
-   * user.
+   * The client id to send with the write. Set only if the write was retried after a refusal, or taken over from another
+   * user of the device.
    */
   readonly client?: string
-  /** The id of the client that made the write, if it was taken over from another user of the device. */
+  /** The id of the client that made the write. Set only if another user of this device has taken the write over. */
   readonly outbox?: string
 }
 

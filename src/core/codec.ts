@@ -14,8 +14,8 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
 /**
- * The packer returns views of a shared buffer. From this size on, a result is copied out unless it fills the buffer:
- * a view retains all of it, and a message to another thread copies all of it.
+ * The encoder's shared buffer size from which a result is copied out, unless it fills over half the buffer. A mere view
+ * would keep the whole buffer alive, and sending it to another thread would copy the whole buffer.
  */
 const SHARED_BYTES_MAX = 64 * 1024
 
@@ -107,7 +107,7 @@ export function entryFault(entry: Entry): string | undefined {
   }
 }
 
-/** Like {@link entryFault}, without checking that the data is JSON. */
+/** Validates an entry's path, times and author, but not its data. Returns the reason if one is invalid. */
 export function headFault(entry: Entry): string | undefined {
   const fault = pathFault(entry.path)
   if (fault !== undefined) return fault

@@ -1,4 +1,4 @@
-/** The nodes on which a write must be durable: one, more than half, or all that share its path. */
+/** How many of the nodes that replicate a path must store a write durably: one, a majority, or all. */
 export type CommitLevel = 'ONE' | 'QUORUM' | 'ALL'
 
 export const COMMIT_LEVELS: readonly CommitLevel[] = ['ONE', 'QUORUM', 'ALL']
@@ -35,13 +35,16 @@ export interface CommitPlace {
    * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
-  /** Frees the reservation when nothing was written. */
+  /** Frees this slot for a write awaiting acknowledgements. Call it instead of `wait` if nothing was written. */
   release(): void
 }
 
 /** Tracks the acknowledgements of writes by other nodes. */
 export interface Committer {
-  /** @throws SKERRY_COMMITS_TOO_MANY, SKERRY_CLIENT_COMMITS_TOO_MANY if no further write can wait */
+  /**
+   * Reserves a place for a write among those waiting for acknowledgements from other nodes.
+   * @throws SKERRY_COMMITS_TOO_MANY, SKERRY_CLIENT_COMMITS_TOO_MANY if too many writes are waiting
+   */
   reserve(asked: CommitAsked): Promise<CommitPlace>
 }
 

@@ -24,7 +24,8 @@ export class Copy {
   }
 
   /**
-   * Applies a snapshot or patch, given by the JSON members of its message.
+   * Updates this local copy of watched data from a snapshot or patch message.
+   * @param members the message's fields, each as JSON text
    * @param before the previous value; parts unchanged in a snapshot keep their object identity
    * @throws if a patch is out of sequence or does not fit; the copy is then unchanged
    */
@@ -56,7 +57,7 @@ interface Operation {
   readonly value: unknown
 }
 
-/** Parses an operation without rounding timestamps, including those of whole entries in a list. */
+/** Parses one JSON Patch operation. Entry timestamps in its value are read exactly, without rounding. */
 function readOperation(pattern: string, json: string): Operation {
   const members = membersIn(json)
   const names = text(members.get('path'))
@@ -72,7 +73,7 @@ function readOperation(pattern: string, json: string): Operation {
   }
 }
 
-/** Parses the value of a patch operation by its pointer: as an entry, an exact timestamp or plain JSON. */
+/** Parses a JSON Patch operation's value as an entry, a bigint timestamp or plain JSON, by its target path. */
 function readAt([, member, inner]: readonly string[], json: string): unknown {
   if (member === undefined) return readEntry(json)
   const isTime = inner === undefined && (member === 'created' || member === 'updated')

@@ -1,6 +1,6 @@
 import { NS_PER_MS } from './env.ts'
 
-/** An entry is deferred if its stamp is further than this ahead of the corrected clock. */
+/** Default limit on clock drift. An entry timestamped further in the future stays hidden until its time comes. */
 export const DEFAULT_MAX_CLOCK_DRIFT_MS = 60_000
 
 /**
@@ -19,7 +19,7 @@ export class HybridClock {
   readonly #maxDrift: bigint
   #last: bigint
   #correction = 0n
-  /** The offset added to the wall clock: the correction if it exceeds the drift limit, otherwise 0. */
+  /** The offset added to the wall clock: `#correction` if that exceeds the allowed clock drift, otherwise 0. */
   #applied = 0n
 
   /**
@@ -82,7 +82,7 @@ export class HybridClock {
     if (mark < this.#last) this.#last = mark
   }
 
-  /** Raises the high-water mark again, after the correction of stamps from a fast clock has failed. */
+  /** Raises the clock's highest issued timestamp to `mark`. Undoes `lower` if a timestamp correction fails. */
   raise(mark: bigint): void {
     if (mark > this.#last) this.#last = mark
   }

@@ -5,7 +5,7 @@ export const MAX_JOINED = 100
 
 const MAX_CHARACTERS = 64 * 1024
 
-/** Matches the lengths that precede joined texts. The bound keeps the match from overflowing the stack. */
+/** Matches the header of a multi-text message: the texts' lengths. The bound of 100 prevents a stack overflow. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Buffers texts and sends them as one message. */
@@ -22,7 +22,7 @@ export class Joining {
     return this.#texts.length === 0
   }
 
-  /** Buffers a text, and sends the buffer at once if that reaches its limit of texts or characters. */
+  /** Adds a text to the buffer. Flushes the buffer if it is full, by number of texts or by total length. */
   add(text: string): void {
     this.#texts.push(text)
     this.#characters += text.length
@@ -40,7 +40,8 @@ export class Joining {
 }
 
 /**
- * Splits a joined message into its texts. One with more than {@link MAX_JOINED} is returned whole, and fails to parse.
+ * Splits a message that packs several texts. A message with more than {@link MAX_JOINED} texts is returned unsplit, so
+ * the caller fails to parse it.
  */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]

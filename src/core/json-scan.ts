@@ -10,7 +10,7 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
-/** The most members and elements of a request outside its data: 50 for each write of the largest batch. */
+/** Limit on a request's JSON fields and array elements outside `data`: 50 per write of the largest batch. */
 const MAX_ENVELOPE_PARTS = 50_000
 
 interface JsonCounts {
@@ -39,21 +39,21 @@ export function scanningJson(text: string): Steps<void> {
 }
 
 /**
- * Checks a request: an object with the member `data`, or an array of such objects. Afterwards all but the data is
- * small enough to be split and parsed; {@link scanData} bounds the data.
- * @param tooLarge makes the error for a request of too many parts
- * @throws SKERRY_JSON_INVALID, SKERRY_DATA_TOO_COMPLEX if it is nested deeper than data can be
+ * Validates the JSON of a request: an object with the field `data`, or an array of such objects. Limits the size of
+ * everything outside `data`, so that the request is safe to split and parse. {@link scanData} limits `data` itself.
+ * @param tooLarge creates the error for a request with too many fields and elements
+ * @throws SKERRY_JSON_INVALID; SKERRY_DATA_TOO_COMPLEX if the request is nested deeper than an entry's data may be
  */
 export function scanRequest(text: string, tooLarge = tooManyParts): void {
   new JsonScan(text, REQUEST_BOUNDS, tooLarge).advance()
 }
 
-/** {@link scanRequest} in steps. */
+/** Validates a request's JSON like {@link scanRequest}, but as a generator that can pause. */
 export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<void> {
   return new JsonScan(text, REQUEST_BOUNDS, tooLarge).steps()
 }
 
-/** Like {@link scanRequest}, for a peer's entry. Any depth is accepted, or the nodes would never converge. */
+/** Checks the JSON syntax of a peer's entry. Any nesting depth is accepted, or the nodes would never converge. */
 export function scanEntry(text: string): void {
   new JsonScan(text, NO_BOUNDS, tooManyParts).advance()
 }
@@ -72,7 +72,7 @@ export function scanData(text: string): void {
   new JsonScan(text, DATA_BOUNDS).advance()
 }
 
-/** {@link scanData} in steps. */
+/** Checks that entry data is valid JSON within the complexity limits. Yields regularly, to allow pauses. */
 export function scanningData(text: string): Steps<void> {
   return new JsonScan(text, DATA_BOUNDS).steps()
 }
@@ -84,13 +84,13 @@ export const LONG_RUN = 32
 const CHARACTERS = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}){0,1024}/y
 const TEXT = /"[ !#-[\]-\uffff]{0,256}"/.source
 const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
-/** Runs of plain elements and members, each with its comma. Skipping them is faster, but counts nothing. */
+/** Matches a run of scalar array elements with their commas. Skipping a run is fast, but leaves them uncounted. */
 const ELEMENTS = new RegExp(`(?:${SCALAR},){0,256}`, 'y')
 const MEMBERS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
 const BLANKS = /[ \t\r\n]*/y
 const DIGITS = /\d*/y
 
-/** The end of the match at an offset, for a sticky expression that also matches the empty text. */
+/** Matches the sticky regex `run` at offset `at`, and returns the end offset. The match may be empty. */
 export function runEnd(run: RegExp, text: string, at: number): number {
   run.lastIndex = at
   return run.test(text) ? run.lastIndex : at
@@ -176,7 +176,7 @@ class JsonScan {
     return true
   }
 
-  /** Counts the next member or element of a request, unless it lies within `data`. */
+  /** Counts the next JSON member or element outside the request's `data`. True if there are too many of them. */
   #exceedsEnvelope(close: number): boolean {
     const open = this.#open
     if (open.length <= (open[0] === CLOSE_ARRAY ? 2 : 1)) {

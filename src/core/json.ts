@@ -6,7 +6,7 @@ import { atOnce, STEP_CHARACTERS, type Steps } from './turns.ts'
 // stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
 // printed again on its way through.
 
-/** The length from which scanning a text is faster than parsing it. */
+/** The text length, in characters, from which Skerry's JSON scanner validates faster than `JSON.parse`. */
 const LONG = 4096
 
 /**
@@ -53,7 +53,7 @@ export function membersIn(text: string, most = Infinity): Map<string, string> {
   return members
 }
 
-/** Counts the members of a valid JSON object, and stops at the first one above `most`. */
+/** Counts the members of a valid JSON object, up to `most + 1`. */
 export function countMembers(text: string, most: number): number {
   let count = 0
   for (
@@ -137,7 +137,7 @@ export function nameIn(text: string, start: number, end: number): string {
   return name.includes('\\') ? (JSON.parse(text.slice(start, end)) as string) : name
 }
 
-/** The offset of a member's value, from the end of its name. */
+/** Returns the offset at which a JSON property's value starts, given the offset at which its name ends. */
 export function valueStart(text: string, nameEnd: number): number {
   return skipSpace(text, skipSpace(text, nameEnd) + 1)
 }
@@ -209,7 +209,7 @@ export function valueEnd(text: string, at: number): number {
   return at
 }
 
-/** The distance from one escape, in characters, within which the next is looked for by a loop. */
+/** Number of characters after a JSON escape that are scanned one by one, before `indexOf` takes over again. */
 const NEARBY = 8
 
 /** The end offset of the string that starts at `at` in valid JSON. */
@@ -256,7 +256,7 @@ const PARTS_IN_STEP = 128
 
 type Container = unknown[] | Record<string, unknown>
 
-/** {@link equalJson} in steps, for valid JSON. It does not recurse: values of peers may have any depth. */
+/** Compares two valid JSON texts by value, with pauses. Not recursive, since peers may send any depth. */
 export function* comparing(left: string, right: string): Steps<boolean> {
   const pending = [yield* parsing(left, comparable), yield* parsing(right, comparable)]
   while (pending.length > 0) {

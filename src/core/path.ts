@@ -28,7 +28,7 @@ export const RESERVED_NAMES: ReadonlySet<string> = new Set([
 /** The read-only path at which the server publishes the status of its nodes. */
 export const STATUS_PATH = 'pivot/status'
 
-/** A fast check for common paths: a match is valid if it is short enough. */
+/** Matches common, simple paths. A matching path needs no further validation, except of its length. */
 const PLAIN = /^[A-Za-z0-9][\w-]*(?:\/[\w-]+)*(?<![_-])$/
 const MAX_PLAIN_LENGTH = 2 * MAX_SEGMENTS
 

@@ -4,14 +4,13 @@ export const APP_PATH = '_skerry/app'
 /** A program's report that it has applied a setting (an entry with configuration), or refuses it. */
 export interface Applied {
   /**
-   * The reported version: the later of the entry's `created` and `updated`, or the member `version`
-   * of its data. Default: the current version, which may be newer than the one that the program has
-   * read.
+   * The version of the configuration entry that was applied or refused: the later of its `created` and `updated`, or
+   * the field `version` of its data. Default: the current version, even if the program has not read it yet.
    */
   readonly version?: bigint | number | string | undefined
-  /** The reason for refusing that version. */
+  /** The reason why the program refuses to apply the reported version of the setting. */
   readonly error?: string | undefined
-  /** True once the version takes effect, if that is later than applying it. */
+  /** True once the applied setting has taken effect, for programs that activate a setting after applying it. */
   readonly inUse?: boolean | undefined
 }
 

@@ -3,13 +3,13 @@ import type { Env } from './env.ts'
 /** The time slice after which long work yields. */
 const TURN_MS = 8
 
-/** A pass over a long text pauses once in so many characters. */
+/** The number of characters of a long text to process between two chances to yield to the event loop. */
 export const STEP_CHARACTERS = 32 * 1024
 
 /** Synchronous work that can pause at each `yield`. Run it by {@link Turns.run} or {@link atOnce}. */
 export type Steps<T> = Generator<void, T, void>
 
-/** True for steps, as opposed to a finished result. */
+/** True if `value` is a generator (pausable work still to be run), rather than a finished result. */
 export function isSteps(value: unknown): value is Steps<unknown> {
   return (value as Record<symbol, unknown> | undefined)?.[Symbol.toStringTag] === 'Generator'
 }
@@ -22,7 +22,7 @@ export function atOnce<T>(steps: Steps<T>): T {
   }
 }
 
-/** True if a pass over a text should pause after it has moved between these offsets. */
+/** True if a text scan should yield to the event loop after advancing from offset `from` to offset `to`. */
 export function endsStep(from: number, to: number): boolean {
   return (from ^ to) >= STEP_CHARACTERS
 }
@@ -37,12 +37,12 @@ export class Turns {
     this.#sinceMs = env.monotonicMs()
   }
 
-  /** True if the work has gone on for long enough: time to await {@link Turns.next}. */
+  /** True once the current time slice is used up. The caller should then await {@link Turns.next}. */
   get isOver(): boolean {
     return this.#env.monotonicMs() - this.#sinceMs >= TURN_MS
   }
 
-  /** Visits all items, in as many turns as that takes. A promise of the visitor is awaited. */
+  /** Calls `visitor` for each item and awaits its result. Yields to the event loop after each time slice. */
   async each<T>(items: Iterable<T>, visitor: (item: T) => unknown): Promise<void> {
     for (const item of items) {
       const result = visitor(item)
@@ -51,7 +51,7 @@ export class Turns {
     }
   }
 
-  /** Runs all steps, in as many turns as that takes. */
+  /** Runs a generator to its end, and yields to the event loop whenever the time slice is used up. */
   async run<T>(steps: Steps<T>): Promise<T> {
     for (;;) {
       const step = steps.next()

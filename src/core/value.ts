@@ -7,9 +7,9 @@ export interface StateEntry<T = unknown> {
   readonly path: string
   /** The last segment of the path. */
   readonly index: string
-  /** When it was first written: nanoseconds since the Unix epoch, exactly. */
+  /** The time of the entry's first write, in nanoseconds since the Unix epoch, not rounded. */
   readonly created: bigint
-  /** When it was last overwritten, likewise; 0n if never. */
+  /** The time of the entry's last overwrite, in nanoseconds since the Unix epoch; 0n if never overwritten. */
   readonly updated: bigint
   /** The value, as `JSON.parse` reads it: integers beyond 2^53 are rounded. */
   readonly data: T
@@ -39,10 +39,10 @@ export function readValue(pattern: string, text: string): Value {
 }
 
 /**
- * The JSON text of a plain value. Members that are undefined are left out, as `JSON.stringify` does; whatever else it
- * would change or drop in silence is refused.
- * @throws TypeError or RangeError if the value has no form in JSON: undefined, a function, symbol or BigInt, a number
- * that is not finite, a hole of an array, a Map or Set, something that holds itself, or is nested too deep
+ * Serializes a value as JSON. Undefined object members are left out, as by `JSON.stringify`. Any other part that
+ * `JSON.stringify` would silently change or drop causes an error.
+ * @throws TypeError or RangeError for undefined, a function, a symbol, a BigInt, a non-finite number, a hole in an
+ * array, a Map, a Set, a circular reference, or too deep nesting
  */
 export function jsonOf(value: unknown): string {
   if (isPlain(value, PLAIN_DEPTH)) return JSON.stringify(value)

@@ -4,7 +4,7 @@ export interface Watched<E extends Error = Error> {
   readonly failure: E | undefined
   /** True once no more updates will come. */
   readonly ended: boolean
-  /** Calls back after each change of these fields. Returns a function that unsubscribes. */
+  /** Calls `listener` when `value`, `live`, `failure` or `ended` changes. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void
 }
 

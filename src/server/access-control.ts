@@ -33,10 +33,10 @@ type Watched = [TokenAuthenticator?, Certificates?, ClusterSecrets?]
 /** Guards a node's requests: TLS, host names, origins, tokens and limits. */
 export class AccessControl {
   readonly certificates: Certificates | undefined
-  /** Undefined: nodes need no cluster secret. */
+  /** The shared secrets with which nodes authenticate each other; undefined if none is required. */
   readonly secrets: ClusterSecrets | undefined
   readonly authenticator: Authenticator
-  /** Addresses that a signed request may have been sent to. */
+  /** This node's own addresses. A signed request must be addressed to one of them. */
   readonly names: OwnNames
   readonly capacity = new Capacity()
   readonly limits: Limits
@@ -46,7 +46,7 @@ export class AccessControl {
   /** Addresses from which nodes may link without a signature. */
   readonly #unsignedAddresses: AddressList
 
-  /** Use {@link open}. */
+  /** Takes credentials that are already loaded. Callers should create instances with {@link open} instead. */
   constructor(
     options: ResolvedOptions,
     env: Env,
@@ -82,8 +82,8 @@ export class AccessControl {
   }
 
   /**
-   * Reads certificate and secrets, and takes over the closing of `authentication`.
-   * @throws SKERRY_OPTION_INVALID if one of them can't be read
+   * Loads the TLS certificate and the cluster secrets. Takes ownership of `authentication`, and closes it later.
+   * @throws SKERRY_OPTION_INVALID if the certificate or the secrets can't be read
    */
   static async open(
     options: ResolvedOptions,
@@ -154,7 +154,7 @@ export class AccessControl {
     return this.#authentication?.follow({ principal, end })
   }
 
-  /** Also cuts off long-running responses when their token expires or is revoked. */
+  /** Monitors the HTTP responses in flight, and aborts each one when its caller's token expires or is revoked. */
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
     this.#authentication?.followAnswers(function* () {
       for (const [response, request] of answers()) {
@@ -164,7 +164,10 @@ export class AccessControl {
     })
   }
 
-  /** True if a linking node needs no token: it signs its frames, or (without authentication) its address is listed. */
+  /**
+   * True if a peer may connect without a token. It then proves the cluster secret by signing its frames. With
+   * authentication off, a listed IP address is enough too.
+   */
   #needsNoToken({ headers, socket }: IncomingMessage): boolean {
     if (this.#authentication === undefined) {
       return this.secrets !== undefined || this.#unsignedAddresses.has(socket.remoteAddress)
@@ -173,7 +176,7 @@ export class AccessControl {
     return this.secrets !== undefined && !/^bearer /i.test(headers.authorization ?? '')
   }
 
-  /** Stops watching the files. */
+  /** Stops watching the files of tokens, certificates and cluster secrets. */
   close(): void {
     for (const part of [this.#authentication, this.certificates, this.secrets]) part?.close()
   }

@@ -17,13 +17,13 @@ const HOOK_MS = 2000
 interface CloseHook {
   readonly phase: ClosePhase
   readonly run: () => unknown
-  /** The name of its feature; undefined for a hook of `onClose`. */
+  /** The name of the feature that added this hook; undefined if the program added the hook with `onClose`. */
   readonly feature: string | undefined
 }
 
 /**
- * The steps that a program and the features add to the stop of a node. In each phase the program's hooks run in their
- * order, and then those of the features in reverse.
+ * The shutdown hooks of a node. In each shutdown phase, the application's hooks run first, in the order added. Then the
+ * hooks of features run, in reverse order.
  */
 export class CloseHooks {
   readonly #hooks: CloseHook[] = []
@@ -36,7 +36,7 @@ export class CloseHooks {
     this.#hooks.splice(firstOfFeatures, 0, { phase, run, feature })
   }
 
-  /** Goes on after a hook that fails or hangs: the store must still be closed. */
+  /** Runs a phase's shutdown hooks. Continues if a hook fails or hangs, since the store must still be closed. */
   async run(phase: ClosePhase, budget: TimeBudget, logger: Logger): Promise<void> {
     for (const { run, feature } of this.#hooks.filter((hook) => hook.phase === phase)) {
       try {

@@ -44,25 +44,25 @@ export interface FeatureNode {
 export interface Feature {
   /** Names the feature in the status and the log. */
   readonly name: string
-  /** Runs at once, for instance to add metrics. */
+  /** Runs as soon as the feature is added to a node, for instance to register metrics. */
   setup?(node: FeatureNode): void
   /** Adds routes. They need the right `admin` unless their `config.access` names other rights. */
   routes?(app: FastifyInstance, node: FeatureNode): void
-  /** Describes those routes for `/openapi.json`, by method and pattern. */
+  /** OpenAPI descriptions of the feature's routes for `/openapi.json`, keyed by HTTP method and URL pattern. */
   readonly operations?: Readonly<Record<string, Operation>>
   /** Returns JSON for the status of the node, which shows it under `name`. */
   status?(): unknown
-  /** Runs once the node listens. `listen()` waits for it, and fails with it. */
+  /** Runs once the server is listening. The server's `listen()` awaits this hook, and rejects if the hook fails. */
   start?(node: FeatureNode): unknown
-  /** Runs first in a stop, while requests are still in flight. The node waits up to 2 s. */
+  /** Runs as the first step of a node's shutdown, while requests are still in flight. The node waits up to 2 s. */
   leave?(): unknown
-  /** Runs after the last answer, while links and store are still open. The node waits up to 2 s. */
+  /** Runs at shutdown after the last response, before replication and the store close. The node waits up to 2 s. */
   stop?(): unknown
 }
 
-/** A feature of this package. It may also keep files beside the store, or speak to peers. */
+/** A plugin that ships with Skerry. Unlike other plugins, it may keep its own files or talk to peers. */
 export interface BuiltInFeature extends Feature {
-  /** Getters and methods that the node gains. */
+  /** The getters and methods that this feature adds to the node's public object. */
   readonly members?: Partial<FeatureNode>
   /** Runs once, before any route exists: takes the inner parts of the node, and adds hooks for all routes. */
   attach?(parts: NodeParts): void
@@ -72,19 +72,19 @@ export interface BuiltInFeature extends Feature {
   refused?(code: string, request?: FastifyRequest): void
   /** Runs for each version that lost to a concurrent write. */
   conflict?(conflict: Conflict): void
-  /** Returns fields for the top level of the status; `caller` is missing inside the process. */
+  /** Returns the feature's top-level fields of the node status. `caller` is undefined for an in-process call. */
   statusFields?(caller?: Principal): Partial<NodeStatus>
-  /** Handles operations of the live socket that the core leaves to features. */
+  /** Handlers for the WebSocket API operations that this feature adds, by operation name. */
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly indexes?: SecondaryIndexes
   readonly protocol?: PeerProtocol
-  /** Files that are served in front of the data. */
+  /** The static files of a web app. A request for one of them takes precedence over the data routes. */
   readonly site?: {
-    /** Returns the target under which a request is routed. */
+    /** Returns the URL by which to route a request. A request for one of the site's files gets a rewritten URL. */
     targetOf(request: IncomingMessage): string
-    /** Returns the version of the files for the fleet report; `watch` signals a change. */
+    /** Returns the version of the site's files, which this node reports to other nodes. `watch` signals a change. */
     version(): string
     watch(listener: () => void): void
   }
@@ -98,26 +98,26 @@ export interface NodeParts {
   readonly features: readonly BuiltInFeature[]
   /** The built-in features and those of the program; the list grows until the node listens. */
   readonly allFeatures: readonly Feature[]
-  /** Waits briefly for up-to-date figures of replication lag. */
+  /** Measures the replication lag again, and waits a short time for the result. */
   fresh(): Promise<void>
 }
 
 /** One database in a backup: its name and its bytes. */
 export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 
-/** A second protocol that keeps the store in step, for peers without native links. */
+/** An additional replication protocol, for peers that don't speak Skerry's own protocol. */
 export interface PeerProtocol {
   /** Serves the status of the peers at `STATUS_PATH`. */
   readonly board: State
-  /** Adjusts the options of Skerry's own links for this protocol. `linked` lists the peers of those links. */
+  /** Adapts the native replication options to this peer protocol. `linked` lists the natively connected peers. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
   /** Called before each REST read. The read does not wait. */
   beforeRead(pattern: string): void
-  /** Counts the changes that its peers lack. */
+  /** Measures replication lag: counts the changes that this protocol's peers have not received. */
   measureLag(): Promise<unknown>
-  /** Returns each peer's replication lag, as last counted. */
+  /** Returns each peer's replication lag, as of the last call of `measureLag`. */
   lags(): { peer: string; lag: readonly KeyLag[] }[]
-  /** Runs after the native links have stopped. */
+  /** Shuts this protocol down. Called after Skerry's own replication links have stopped. */
   close(): Promise<void>
 }
 
@@ -132,7 +132,7 @@ export interface NodeContext {
   readonly streams: Streams
 }
 
-/** The entry of a built-in feature: its options, and the way to open it. `assembly/plugins.ts` lists all. */
+/** A built-in feature's options and the function that opens it. `assembly/plugins.ts` lists all plugins. */
 export interface Plugin {
   readonly options?: Table
   /** Adjusts the options only if the node is started by `skerry serve`, and not embedded in a program. */
@@ -141,7 +141,7 @@ export interface Plugin {
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
-  /** Opens the check of tokens, before the store; called if `adjust` has set `authenticates`. */
+  /** Creates the token authenticator, before the store opens. Called only if `adjust` has set `authenticates`. */
   authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
   open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
   /** Prepares the feature's parts of a restored backup for their first start. */

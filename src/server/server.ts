@@ -47,10 +47,10 @@ import { VERSION } from './version.ts'
 /** The time that a stop waits for requests in flight. */
 const DRAIN_MS = 5000
 
-/** The time that a stop waits for each closing step, such as the handshake of sockets. */
+/** Timeout for each step of a server shutdown, such as the closing handshake of WebSockets. */
 const CLOSE_MS = 2000
 
-/** The deadline of a stop, without and with closing the store. */
+/** The time limit for a shutdown before the store is closed. The next constant includes closing the store. */
 const STOP_MS = 9000
 const STOP_WITH_STORE_MS = 10_000
 
@@ -61,18 +61,18 @@ export interface Server extends FeatureNode {}
  * A node: its store, the state in it, and the HTTP server in front. Made by {@link createServer}.
  */
 export class Server {
-  /** The state for use in this process, as plain values. `state.text` has the exact JSON text. */
+  /** The database API for this process, with parsed values. `state.text` is the API with exact JSON text. */
   readonly state: ValueState
   readonly store: Store
   /** The HTTP application; add routes and hooks of your own before {@link listen}. */
   readonly app: FastifyInstance
-  /** The registry behind `GET /metrics`, of prom-client; add metrics of your own, without the prefix `skerry_`. */
+  /** The prom-client registry served at `GET /metrics`. Add your own metrics, without the prefix `skerry_`. */
   readonly metrics = new Registry()
   readonly #text: State
   readonly #options: ResolvedOptions
   readonly #site: BuiltInFeature['site']
   readonly #builtIn: readonly BuiltInFeature[]
-  /** The built-in features, and then those of the program. */
+  /** The node's features (plug-ins): first the built-in ones, then those added by the application. */
   readonly #features: Feature[] = []
   readonly #streams: Streams
   readonly #env: Env
@@ -87,7 +87,7 @@ export class Server {
   readonly #space: DiskSpace
   readonly #inFlight: InFlight
   readonly #startedMs: number
-  /** By the wall clock. */
+  /** The wall-clock time at which the server started, in milliseconds since the epoch. */
   readonly #startedAtMs: number
   #phase: 'starting' | 'ready' | 'draining' | 'stopping' = 'starting'
   #endDrain: () => void = () => undefined
@@ -201,7 +201,7 @@ export class Server {
     return serverUrl(host, address?.port ?? port, tls !== undefined)
   }
 
-  /** The response of `GET /_skerry/status`. The lag is that of the last measurement. */
+  /** Returns the response of `GET /_skerry/status`. Replication lag is reported as last measured. */
   status(): NodeStatus {
     return this.#status()
   }

@@ -38,7 +38,7 @@ export function stateOn(
   )
 }
 
-/** Warns of a limit with `order: 'asc'`: Skerry then removes the newest entries, while ooo removes the oldest. */
+/** Warns of retention limits with `order: 'asc'`: Skerry evicts the newest entries, Go's ooo the oldest. */
 function warnOfOrder({ filters, logger }: ResolvedOptions): void {
   for (const [pattern, filter] of Object.entries(filters)) {
     const { order, keep } = filter?.limit ?? {}

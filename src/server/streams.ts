@@ -25,7 +25,7 @@ export interface LiveStream {
   /** False once the stream has ended; later lines are dropped. */
   readonly open: boolean
   send(line: string): void
-  /** Fulfilled when there is room for more, or the stream is over. */
+  /** Resolves when the stream's buffer has room for more lines, or when the stream has ended. */
   drained(): Promise<void>
   end(): void
 }
@@ -46,8 +46,8 @@ export class Streams {
   }
 
   /**
-   * Answers with a stream.
-   * @param over called once when it is over, whoever ended it
+   * Starts a streaming HTTP response, and returns the stream to write lines to.
+   * @param over called once when the stream ends, whichever side ended it
    * @throws SKERRY_SOCKETS_FULL, SKERRY_CLIENT_SOCKETS_FULL, SKERRY_NOT_READY
    */
   begin(reply: FastifyReply, over: () => void): LiveStream {

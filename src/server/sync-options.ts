@@ -64,7 +64,7 @@ export function syncOptions(
   }
 }
 
-/** Names the leaders to link with, and the keys to share with each. */
+/** Builds the replication options for this node's leaders: their URLs, and the paths to replicate with each. */
 function leadersOf({ leader, allKeys }: ResolvedOptions): Partial<SyncOptions> {
   if (leader === undefined) return {}
   const main = httpUrl(leader)

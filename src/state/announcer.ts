@@ -4,7 +4,7 @@ import type { Change } from '../store/entry-store.ts'
 import { Backlog, weightOf } from './live/backlog.ts'
 import type { Rules } from './rules/rules.ts'
 
-/** The characters of waiting changes beyond which the hooks run without pauses, so that writers must wait for them. */
+/** The backlog of changes, in characters, above which `onChange` hooks stop yielding and so block writers. */
 const MAX_WAITING = 32 * 1024 * 1024
 
 /** Makes a listener that calls the `onChange` hooks in order: at once for a small commit, otherwise in time slices. */

@@ -4,7 +4,7 @@ import { serial } from '../core/serial.ts'
 import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../core/turns.ts'
 
 export interface HookFailure {
-  /** Such as `write` or `onChange`. */
+  /** The name of the hook that failed, such as `write` or `onChange`. */
   readonly hook: string
   readonly path: string
   readonly error: unknown
@@ -48,7 +48,7 @@ export class Hooks {
   }
 
   /**
-   * Like {@link call}, for an asynchronous hook.
+   * Runs and awaits a user's asynchronous hook. An error from the hook refuses the request.
    * @throws SKERRY_FILTER_REFUSED
    */
   async callAsync(hook: string, path: string, run: () => unknown): Promise<void> {
@@ -60,7 +60,7 @@ export class Hooks {
   }
 
   /**
-   * Runs steps that read a hook's result.
+   * Runs a generator that reads the result of a user's hook, and turns its errors into a refusal of the request.
    * @throws SKERRY_FILTER_REFUSED
    */
   *guard<T>(hook: string, path: string, steps: Steps<T>): Steps<T> {

@@ -4,22 +4,22 @@ import type { Place, Query } from '../core/query/query.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 
 /**
- * The port to secondary indexes. An index only yields candidates, and the caller tests each against the query.
- * `select` and `each` resolve to false if no index can answer; the caller then scans.
+ * The interface to secondary indexes. An index yields only candidate entries, and the caller tests each against the
+ * query. `select` and `each` resolve to false if no index can serve the query; the caller then scans.
  */
 export interface SecondaryIndexes {
-  /** The check of unique members; undefined if no member is unique. */
+  /** Enforces unique constraints on JSON fields; undefined if no index declares one. */
   readonly uniqueness: Uniqueness | undefined
-  /** True if an index covers a member of the query's conditions, or the sort member of a limited list. */
+  /** True if the query can use an index: on a JSON field in its conditions or, with a limit, on its sort field. */
   serves(glob: string, query: Query): boolean
-  /** Visits candidate entries, and stops beyond `selection.last`, which the visitor sets once its page is full. */
+  /** Visits a query's candidate entries up to the sort position `selection.last`, set once the page is full. */
   select(
     glob: string,
     query: Query,
     selection: { readonly last: Place | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
-  /** Visits all candidates of a query, with the values of `members` and of the members in its conditions. */
+  /** Visits each index row that may match a query. Passes the fields named in `members` or in the conditions. */
   each(
     glob: string,
     query: Query,
@@ -28,7 +28,7 @@ export interface SecondaryIndexes {
   ): Promise<boolean>
 }
 
-/** Enforces unique members. All writes must pass through it to the store. */
+/** Enforces unique constraints on JSON fields. Every write to the store must go through this interface. */
 export interface Uniqueness extends Pick<EntryStore, 'write' | 'deliver'> {
   /**
    * Reserves the unique values in the data of a write. Call it inside the write's `decide`.

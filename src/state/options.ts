@@ -13,13 +13,13 @@ export interface StateOptions {
   readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
-  /** The size limit of all watched lists together: paths, data, and 90 characters per entry. Default: no limit. */
+  /** Limit on the characters of all watched lists: paths and data, plus 90 per entry. Default: no limit. */
   readonly maxWatchedCharacters?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
   /** Paths and globs where a patch changes only the members that it names. Default none. */
   readonly merge?: readonly string[] | undefined
-  /** True refuses every read, write and delete that no filter opens. Default false. */
+  /** True refuses every read, write and delete unless a filter allows it for that path. Default false. */
   readonly static?: boolean
   /** Paths and globs that are replicated from a leader, and can't be written on this node. Default none. */
   readonly readOnly?: readonly string[]

@@ -52,7 +52,7 @@ export type PatchOptions = WriteOptions & {
  * const entry = await state.get(path) // entry.data is '{"name":"Ada","born":1815}'
  */
 export class State extends Queries {
-  /** Inner parts for built-in features; not meant for programs, and free to change. */
+  /** Internal components for Skerry's built-in features. Not a public API: they may change in any release. */
   readonly parts: StateParts
   readonly #live: Live
   readonly #planner: Planner
@@ -63,7 +63,10 @@ export class State extends Queries {
   readonly #evictors: readonly Evictor[]
   #unfollow: () => void = () => undefined
 
-  /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED for bad filters */
+  /**
+   * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if
+   * `options.filters` is invalid
+   */
   constructor(options: StateOptions) {
     const { store, env, maxDataCharacters = DEFAULT_MAX_DATA_CHARACTERS } = options
     const report = options.hookFailed ?? (() => undefined)
@@ -114,14 +117,18 @@ export class State extends Queries {
   }
 
   /**
-   * True if reading, writing or deleting is allowed at a path or glob. Only a node with the option `static` refuses:
-   * there, one filter must open the verb for the whole pattern. Reads and writes check this themselves.
+   * True if the operation `verb` (read, write or delete) is allowed at a path or glob. Always true unless the node has
+   * the option `static`. With that option, a single filter must allow the operation for the whole pattern. Reads and
+   * writes make this check themselves.
    */
   isOpen(pattern: string, verb: StateVerb): boolean {
     return this.#rules.isOpen(pattern, verb)
   }
 
-  /** @throws SKERRY_ROUTE_CLOSED unless {@link State.isOpen} allows the verb */
+  /**
+   * Checks that {@link State.isOpen} allows the verb on a path or glob.
+   * @throws SKERRY_ROUTE_CLOSED
+   */
   assertOpen(pattern: string, verb: StateVerb): void {
     this.#rules.assertOpen(pattern, verb)
   }
@@ -190,8 +197,8 @@ export class State extends Queries {
   }
 
   /**
-   * Performs one write, and resolves once it is durable locally. The commit level can be awaited separately.
-   * @param turns slices the work of a large write; later writes may then overtake it
+   * Performs one write, and resolves once it is durable locally. Await the result's `commitment` for replication.
+   * @param turns splits a large write into time slices; later writes may then finish first
    */
   perform(
     request: WriteRequest,
@@ -234,8 +241,8 @@ export class State extends Queries {
   }
 
   /**
-   * Returns, as JSON, this node's record of the client's increments to the counters that `items` change. The client
-   * attaches the record to later increments, so that any node can apply each increment exactly once.
+   * Returns, as JSON, the increments that this node has applied for `client` to the counters changed by `items`. The
+   * client sends that list with later increments, so that any node can apply each increment exactly once.
    */
   receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
     return receiptsOf(this.parts.store, client, items)
@@ -270,7 +277,7 @@ export class State extends Queries {
     return this.set(path, await this.versionData(path, version), options)
   }
 
-  /** Reads the stored JSON text of a version. It throws the errors of {@link State.restore}. */
+  /** Reads the JSON text of one version from a path's history. Throws the same errors as {@link State.restore}. */
   versionData(path: string, version: string): Promise<string> {
     return this.parts.history.dataOf(path, version)
   }

@@ -48,10 +48,10 @@ export type ValueResult = { readonly entry: VersionedEntry } | { readonly delete
 export interface ValueVersion<T = unknown>
   extends Author, Pick<PathVersion, 'version' | 'kind' | 'keptAt' | 'members'> {
   readonly path: string
-  /** The times of this version, in nanoseconds since the Unix epoch. */
+  /** The entry's creation time in this version, in nanoseconds since the Unix epoch. `updated` has the same unit. */
   readonly created: bigint
   readonly updated: bigint
-  /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
+  /** The id of the writing node; `client.<digits>` for an offline client; empty for a Go-protocol (pivot) peer. */
   readonly origin: string
   /** True if this version deleted the path; then the data is null. */
   readonly deleted: boolean
@@ -83,7 +83,7 @@ type ListenerFailed = (pattern: string, error: unknown) => void
  * for await (const users of state.watch<User>('users/*')) console.log(users.length)
  */
 export class ValueState {
-  /** The same state with data as JSON text: exact to the digit, as it was written. */
+  /** Access to the same entries with data as raw JSON text, so that numbers keep every digit as written. */
   readonly text: State
   readonly #listenerFailed: ListenerFailed
   readonly #mirrors = new Map<string, Mirror>()
@@ -123,8 +123,8 @@ export class ValueState {
   }
 
   /**
-   * Counts the entries of a glob; on request by group, and with the sum of a member.
-   * @throws what {@link ValueState.list} throws
+   * Counts the entries that match a glob. Options can group the entries by a field, and sum a field.
+   * @throws the same errors as {@link ValueState.list}
    * @example
    * const { count, groups } = await state.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
    */

@@ -5,7 +5,7 @@ export interface CreationRange {
   /** Inclusive lower bound of the creation time; `to` is the inclusive upper bound. */
   readonly from?: bigint | undefined
   readonly to?: bigint | undefined
-  /** True begins with the newest entry. */
+  /** True to read from newest to oldest. */
   readonly reverse?: boolean
   /** Hint: the number of entries that the caller expects to read. */
   readonly expected?: number

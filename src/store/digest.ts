@@ -6,10 +6,10 @@ export const DIGEST_LEVELS = 4
 /** Children per hash tree node. Each hex digit of a path's hash selects one child. */
 export const DIGEST_FANOUT = 16
 
-/** Bytes of one node's digest on the link. */
+/** The size in bytes of a hash tree node's digest, as sent to peers. */
 export const DIGEST_BYTES = 8
 
-/** The hash of a path decides its place in the digest and in the store's index by hash. */
+/** Hashes a path. The result determines the path's position in the Merkle tree and in the store's hash index. */
 export function pathHash(path: string, hash: Hash): string {
   return hash(path).slice(0, 16)
 }
@@ -29,7 +29,7 @@ export type DigestScope = 'all' | 'live'
 export class Digest {
   readonly #hash: Hash
   readonly #live = newSums()
-  /** Tombstones are summed apart, because nodes collect them at different times. Allocated for the first one. */
+  /** Hash sums of tombstones, allocated on first use. Kept apart, as nodes purge tombstones at different times. */
   #deleted: Uint32Array | undefined
 
   constructor(hash: Hash) {
@@ -54,7 +54,7 @@ export class Digest {
     return this.#lane(firstNode(level) + index, COUNT, scope)
   }
 
-  /** The digest of the node, as {@link DIGEST_BYTES} bytes. */
+  /** Returns the digest of the hash tree node at `level` and `index`, as {@link DIGEST_BYTES} bytes. */
   sum(level: number, index: number, scope: DigestScope = 'all'): Uint8Array {
     const bytes = new DataView(new ArrayBuffer(DIGEST_BYTES))
     bytes.setUint32(0, this.#lane(firstNode(level) + index, HIGH, scope))
@@ -62,7 +62,7 @@ export class Digest {
     return new Uint8Array(bytes.buffer)
   }
 
-  /** Digest and count of the root, as text: equal if and only if two stores hold the same. */
+  /** Returns the hash tree's root hash and entry count as text. Equal texts mean that two stores have equal data. */
   root(scope: DigestScope = 'all'): string {
     const [high, low] = [this.#lane(0, HIGH, scope), this.#lane(0, LOW, scope)]
     return `${hex32(high)}${hex32(low)}-${this.count(0, 0, scope)}`
@@ -88,7 +88,7 @@ export class Digest {
   }
 }
 
-/** Each tree node has three lanes of 32 bits: two for the sum, and one for the count. */
+/** Layout of a hash tree node: three 32-bit words, two for the sum of entry hashes and one for the entry count. */
 const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
 
 function addSums(sums: Uint32Array, more: Uint32Array): void {
@@ -108,7 +108,7 @@ export function hashRange(level: number, index: number): { from: string; to: str
   return { from, to }
 }
 
-/** Nodes lie level by level in one array: 1, then 16, 256, 4,096 and 65,536 of them. */
+/** The array index at which each level of the hash tree starts. Levels have 1, 16, 256, 4,096 and 65,536 nodes. */
 const FIRST_NODES = [0, 1, 17, 273, 4369, 69905]
 
 function firstNode(level: number): number {

@@ -10,7 +10,7 @@ export interface DamageHealth {
   list(limit: number): readonly string[]
   /** Paths of all damaged entries. */
   paths(): readonly string[]
-  /** Calls `listener` at each new damage or loss, and at once if there is any. */
+  /** Calls `listener` whenever corruption or data loss is found, and immediately if some is already known. */
   watch(listener: () => void): void
 }
 
@@ -34,6 +34,6 @@ export interface DiskHealth {
   /** Set while the database is reopened; resolves at the end. */
   readonly reopening: Promise<void> | undefined
   readonly damage: DamageHealth
-  /** Calls `listener` at each change of `trouble`. */
+  /** Calls `listener` whenever the disk starts or stops rejecting writes, or the reason changes. */
   watch(listener: TroubleListener): void
 }

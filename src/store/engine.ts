@@ -15,7 +15,7 @@ export interface EngineRange {
   readonly limit?: number
   /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
-  /** True lets an engine leave the values empty. */
+  /** True if only keys are needed, so the storage engine may return empty values. */
   readonly keysOnly?: boolean
   /** Gets the key of each damaged record that the scan skips. */
   readonly damaged?: DamageListener | undefined
@@ -31,16 +31,16 @@ export interface Trouble {
 /** Called with the reason when the engine starts rejecting writes, and with undefined on recovery. */
 export type TroubleListener = (trouble: Trouble | undefined) => void
 
-/** Gets the key of a record with a wrong checksum. */
+/** A callback that receives the key of each record found with a wrong checksum. */
 export type DamageListener = (key: string) => void
 
 /** Acknowledged writes that were missing when an engine was opened. */
 export interface Loss {
   /** A description of the loss, in words. */
   readonly why: string
-  /** True if any record may be missing, including metadata; false if only the latest writes were lost. */
+  /** True if records of any age may be lost, including metadata; false if only the latest writes were lost. */
   readonly isOfAnyAge: boolean
-  /** Marks the loss as repaired. An unrepaired loss is reported again at each start. */
+  /** Marks this data loss as repaired. Until then, the engine reports the loss again at each start. */
   settle(): Promise<void>
 }
 
@@ -55,7 +55,7 @@ export interface Engine {
   /** False if the data ends with the process. */
   readonly durable: boolean
   get(key: string): Uint8Array | undefined
-  /** The range in chunks, as it was at the moment of the call, whatever is written meanwhile. */
+  /** Streams a key range in chunks, from a snapshot taken when `scan` is called. Later writes are not seen. */
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]>
   /**
    * Applies the operations atomically. On success they are durable; on rejection they never take effect.

@@ -12,10 +12,10 @@ import type { RangeDelete } from './range-delete.ts'
  */
 export type Decide = (held: Entry | undefined, isDamaged?: boolean) => string | null | undefined
 
-/** A principal with its rights. */
+/** The caller that makes a write: a name, and a check of the caller's write permissions. */
 export interface Writer {
   readonly name?: string
-  /** True if a token proves the name. */
+  /** True if the writer has proved its `name` with a token. */
   readonly authenticated?: boolean
   may(verb: 'write', pattern: string): boolean
 }
@@ -32,12 +32,12 @@ export function authorName(writer: Writer | undefined): string | undefined {
 
 /** A local write; the store stamps it. */
 export interface Write {
-  /** The principal whose rights listeners check. Default: this process. */
+  /** The principal that makes the write; change listeners check its rights. Default: this process. */
   readonly by?: Writer | undefined
-  /** The path, or a function that mints one from the stamp and is called again if the path is taken. */
+  /** The path to write, or a function that generates it from a timestamp. The function is retried on a collision. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
-  /** Does the long work of `decide` in advance, in steps. A store may skip it. */
+  /** Precomputes the slow part of `decide`, with pauses for the event loop. A store need not call it. */
   readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
   /** Returns the JSON fields that the write changes, for a field-by-field merge. Default: the whole entry is replaced. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
@@ -60,7 +60,7 @@ export interface Written {
   readonly seq: number
 }
 
-/** A write that a client stamped by its own clock, maybe long ago while it was cut off. */
+/** A write from an offline-capable client. Its timestamp comes from the client's clock, and may be long past. */
 export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   /** The principal that made the write. Default: this process. */
   readonly by?: Writer | undefined
@@ -69,7 +69,7 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   readonly decide: Decide
   /** Computes the data to record in the history if the write loses to a newer version. Default: nothing is recorded. */
   readonly lost?: Decide
-  /** For a counter increment: the receipts for this client's earlier increments. */
+  /** For a counter increment: the client's earlier increments, as last confirmed by a node. */
   readonly receipts?: Receipts | undefined
   /** The write's position in the client's outbox, stable across changes of client id. Older clients omit it. */
   readonly place?: OutboxPlace | undefined
@@ -79,7 +79,7 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
 export interface OutboxPlace {
   /** The client id under which the write was first sent. */
   readonly outbox: string
-  /** The timestamp range of this write or batch. It starts after the client's previous unconfirmed write, or at 0. */
+  /** The write's timestamp range: from the client's previous unconfirmed write (or 0) to its own last stamp. */
   readonly span: readonly [after: bigint, last: bigint]
 }
 
@@ -97,7 +97,7 @@ export interface Delivered {
   readonly outcome: 'written' | 'overruled' | 'known' | 'left' | 'ahead' | 'passed'
 }
 
-/** A change of the feed: the newest version of a path, with the visible entries before and after. */
+/** An item of the change feed: a path's newest version, and the entry that readers saw before and after it. */
 export interface Change {
   readonly seq: number
   readonly entry: Entry
@@ -111,18 +111,18 @@ export interface Change {
   readonly by?: Writer | undefined
 }
 
-/** Changes that became durable together; those of one atomic write are never split, except after `bulk`. */
+/** Changes that became durable together. An atomic write spans several commits only if it is very large. */
 export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
   /** Set if the store missed intermediate versions, so `before` may be wrong in these changes. */
   readonly summarized?: true
-  /** Globs that were emptied before these changes; their tombstones come in later commits. */
+  /** Globs whose entries were all deleted before this commit's `changes`. The tombstones follow in later commits. */
   readonly deleted?: readonly string[]
-  /** Announces a commit that is too large for one turn of the event loop. Listeners must reload cached entries. */
+  /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
   readonly bulk?: Bulk
-  /** Set on the parts in which the changes of a bulk commit follow. Readers have seen all of them since `bulk`. */
+  /** Set if these changes are one part of a large commit, which `bulk` announced earlier and readers already see. */
   readonly late?: true
   /** Set if the store lost unknown changes. Listeners must reload any cached entries. */
   readonly rewound?: true
@@ -170,7 +170,7 @@ export interface EntryStore {
   readonly creations?: CreationIndex
   /** The entry that readers see at the path. */
   read(path: string): Promise<Entry | undefined>
-  /** Reads without waiting. Only local stores have it, and it fails while the disk is reopened. */
+  /** Reads an entry synchronously. Only local stores offer this. Throws while the database is being reopened. */
   readNow?(path: string): Entry | undefined
   /** The entries that readers see under the path, glob or `**`, in no particular order. */
   list(pattern: string): Promise<Listing>
@@ -189,8 +189,8 @@ export interface EntryStore {
   /** Deletes all matches of a glob atomically, and resolves to their number. If `allow` throws, nothing is deleted. */
   deleteAll?(glob: string, allow: (path: string) => void, by?: Writer): Promise<number>
   /**
-   * Applies a client's writes under its own stamps and origin; each counts only if it is the newest version. Clients
-   * deliver in the order of their stamps. A repeated write is `known` and changes nothing.
+   * Applies an offline client's writes with the client's timestamps and id; the newest version of a path wins. Clients
+   * send in timestamp order. A duplicate write changes nothing, and has the outcome `known`.
    */
   deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]>
   /** Calls the listener with each commit, in order. Returns a function that unsubscribes. */

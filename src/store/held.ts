@@ -1,17 +1,20 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * Timestamps of a path's overwritten versions, or of its garbage-collected tombstone. A clock correction must keep the
- * current version's timestamp above them, or an older version could win on a peer.
+ * The timestamps of a path's overwritten versions or purged tombstone. When a clock error is corrected, the current
+ * version's new timestamp must stay above these. Otherwise an older version could win on a peer.
  */
 export interface Replaced {
   /** The highest timestamp of an overwritten version that peers are known to have; 0 if none. */
   readonly known: bigint
-  /** Summarises the overwritten local versions that no peer had acknowledged: lowest sequence number, highest timestamp. */
+  /**
+   * Describes the local writes that were overwritten before any peer acknowledged them: their lowest sequence number
+   * and highest timestamp.
+   */
   readonly own?: { readonly seq: number; readonly stamp: bigint }
 }
 
-/** Placeholder peer id for a version that this node merged from two versions, so no peer has it yet. */
+/** A placeholder for the sending peer's id. It marks a version made here by merging two, which no peer has yet. */
 export const JOINED = '+'
 
 /** The stored record of a path. */
@@ -19,7 +22,7 @@ export interface Held {
   /** The newest version, possibly a tombstone. The change feed, digests and replication use this version. */
   readonly entry: Entry
   readonly seq: number
-  /** The peer that sent the version; empty for a local write; {@link JOINED} for a local merge. */
+  /** The version's source: a peer's id, empty for a local write, or {@link JOINED} if merged on this node. */
   readonly from: string
   /** The entry shown while the newest version is hidden for its future timestamp; null if there is none. */
   readonly visibleEntry?: Entry | null

@@ -3,7 +3,7 @@ import type { Entry } from '../core/entry.ts'
 /** A version in a path's history: overwritten, or the loser of a conflict. */
 export interface KeptVersion {
   readonly entry: Entry
-  /** `superseded`: a later version replaced it here. `overruled`: it lost to a concurrent version, maybe on arrival. */
+  /** Why the version is in the history: overwritten (`superseded`), or lost to a concurrent write (`overruled`). */
   readonly kind: 'superseded' | 'overruled'
   /** The time at which the version entered the history, in nanoseconds of this node's clock. */
   readonly keptAt: bigint
@@ -33,7 +33,7 @@ export interface HistoryPage {
 export interface Deletion {
   readonly path: string
   readonly stamp: bigint
-  /** Absent once the tombstone has been garbage-collected. */
+  /** The tombstone that the delete wrote; absent once it has been garbage-collected. */
   readonly tombstone?: Entry
 }
 

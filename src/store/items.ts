@@ -16,7 +16,7 @@ export function itemOf(held: Held): EngineItem {
   return [heldKey(held.entry.path), packHeld(held)]
 }
 
-/** Converts exported key-value pairs into the writes that load them into an empty storage engine. */
+/** Converts exported key-value pairs into writes for an empty storage engine. Index records are skipped. */
 export function stepsOf(items: readonly EngineItem[]): StoreStep[] {
   const steps: StoreStep[] = []
   for (const [key, value] of items) {

@@ -19,7 +19,7 @@ import type { Held, Replaced } from './held.ts'
  * characters. Two more prefixes are taken: `m` for the store's own metadata, and `e` for entries in backups.
  */
 export const KIND = {
-  /** `<stamp><path>`: a future-dated version that was overwritten before it became visible. */
+  /** Prefix of keys `<stamp><path>`, which hold future-dated versions overwritten before they became visible. */
   overruled: 'o',
   /** `<peer> <key>`: how far the peer's change feed is merged here. */
   checkpoint: 'c',
@@ -27,15 +27,15 @@ export const KIND = {
   acknowledgement: 'k',
   /** `<name>`: a small metadata record of another component. */
   note: 'n',
-  /** `<key>`: how far tombstones have been garbage-collected. */
+  /** Key prefix for the progress of tombstone garbage collection. A replicated path or glob follows it. */
   horizon: 'z',
   /** `<path>`: a peer's version that may resurrect a deleted entry, hidden until an operator decides. */
   withheld: 'w',
-  /** `<stamp>`: a range delete whose tombstones are not all written yet. */
+  /** Key prefix for deletes of a whole glob whose tombstones are not all written yet. A timestamp follows it. */
   rangeDelete: 'r',
-  /** `<seq>`: a clock sample, taken when that sequence number was written. */
+  /** Key prefix of clock samples. The rest of the key is the sequence number of the write that was sampled. */
   clockSample: 'p',
-  /** `<path>`: the summary of a path's history. */
+  /** Key prefix, followed by `<path>`, of the record that summarises a path's version history. */
   history: 'u',
   /** `<path> <position>`: one version in a path's history. */
   earlierVersion: 'v',
@@ -146,7 +146,7 @@ export function patternRange(pattern: string): EngineRange {
   return prefixRange(prefix)
 }
 
-/** Stored in place of `visibleEntry` when the newest version is itself visible. */
+/** Marks a stored record whose newest version is not future-dated. It fills the slot of `visibleEntry`. */
 const NOT_DEFERRED = false
 
 export function packHeld({ entry, seq, from, visibleEntry, replaced }: Held): Uint8Array {

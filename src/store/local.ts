@@ -356,7 +356,7 @@ export class LocalStore implements port.Store {
     await this.#engine.close()
   }
 
-  /** Starts a new epoch, which forces a full comparison with each peer and so restores missing entries. */
+  /** Starts a new change feed epoch. Peers then compare all entries with this store, and restore missing ones. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     if (loss !== undefined) this.pages.clearCache()
@@ -422,7 +422,7 @@ export class LocalStore implements port.Store {
     if (late) await turns.run(late)
   }
 
-  /** Shows a durable commit to readers and listeners. For a bulk commit, returns the steps that remain. */
+  /** Shows a durable commit to readers and listeners. For a very large commit, returns the unfinished work. */
   #publish(group: Group, bulk: Bulk | undefined): Steps<void> | undefined {
     if (bulk) this.pages.clearCache()
     else this.pages.follow(group)

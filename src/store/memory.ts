@@ -17,7 +17,7 @@ type Key = string | number
 type Tree<Value> = BTree<Key, Value>
 type Range = Pick<EngineRange, 'reverse'> & { readonly from: Key; readonly to: Key }
 
-/** The most operations that are applied to the trees in place, without a pause. */
+/** The most B-tree operations that run in one go. Larger jobs pause in between, to free the event loop. */
 const STEPS_AT_ONCE = 2048
 
 const INDEXED: readonly Order[] = [

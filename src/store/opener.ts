@@ -8,7 +8,7 @@ export interface StoreNode {
   readonly nodeId?: string
   /** A peer's entry stays hidden while its timestamp is more than this far in the future. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
-  /** The history to keep. Default none. A store without history must lack the method `history`. */
+  /** The policy for keeping earlier versions. Default: none, and the store must then have no `history` method. */
   readonly history?: HistoryPolicy
 }
 

@@ -14,7 +14,7 @@ export interface RangeDelete {
   readonly by?: string | undefined
 }
 
-/** The oldest of these deletes that is younger than the record and matches its path. */
+/** Finds the oldest range delete that matches the record's path and came after the record was written. */
 export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDelete | undefined {
   const { path } = held.entry
   return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))

@@ -22,8 +22,8 @@ export interface Checkpoint {
   readonly key: string
   readonly position: Position
   /**
-   * This store's epoch when replication from the peer began. After a new epoch the checkpoint is void, since the merged
-   * data may have been lost.
+   * The epoch (change-feed id) of this store when replication from the peer began. A new epoch voids the checkpoint,
+   * since data merged from the peer may have been lost.
    */
   readonly ownEpoch: string
 }
@@ -34,8 +34,8 @@ export interface Acknowledgement {
   readonly key: string
   readonly epoch: string
   /**
-   * The highest sequence number that the peer has acknowledged, counted only once all changes that the peer made before
-   * that acknowledgement have arrived here.
+   * The highest sequence number acknowledged by the peer that is safe for tombstone collection. It is safe once this
+   * store has all changes that the peer made before acknowledging.
    */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
@@ -53,7 +53,7 @@ export interface AckRange {
   readonly upTo: number
 }
 
-/** The newest version of a path with its place in the feed and the peer that it came from. */
+/** A path's newest version, with its sequence number in the change feed and the id of the peer that sent it. */
 export type SequencedEntry = Pick<Change, 'seq' | 'entry' | 'from'>
 
 /** Describes a batch of entries to merge: the peer that sent it, and the replication checkpoints to save with it. */
@@ -63,16 +63,16 @@ export interface MergeSource {
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
   /**
-   * Paths at which the incoming entry may resurrect a delete whose tombstone was garbage-collected. The entry is held
-   * for an operator's decision if this store lacks the path and the entry is no newer than the collected tombstones.
+   * Paths whose incoming entry may undo a delete, because the tombstone may have been purged. Such an entry is held for
+   * an operator's decision if this store lacks the path and has purged tombstones at least as new.
    */
   readonly doubted?: ReadonlySet<string>
   /**
-   * Paths that this store is known to have had. If an incoming entry would resurrect one after its tombstone was
-   * garbage-collected, the entry is deleted again without asking an operator.
+   * Paths that this store is known to have held. An incoming entry at such a path may undo a delete whose tombstone is
+   * purged. In that case the entry is deleted again, without asking an operator.
    */
   readonly deleted?: ReadonlySet<string>
-  /** True if the entries come from anti-entropy repair. Versions that await an operator's decision then stay hidden. */
+  /** True if the entries come from anti-entropy repair. A repair never releases entries held for operator review. */
   readonly repair?: boolean
 }
 
@@ -82,7 +82,7 @@ export interface StoredConflict {
   readonly loser: Entry
   /** The JSON fields whose values lost; absent if the whole version lost. */
   readonly members?: readonly string[]
-  /** Set if per-field metadata proves that the writes were concurrent, regardless of acknowledgements. */
+  /** Set if per-field metadata proves that the two writes were concurrent, whatever the peer has acknowledged. */
   readonly isCertain?: true
   /** The sequence number of the locally written version. */
   readonly seq: number
@@ -111,7 +111,8 @@ export interface Horizon {
   readonly stamp: bigint
   /**
    * The highest sequence number of a garbage-collected tombstone. A peer that has not replicated this far may have
-   * missed a delete. Set to the store's next sequence number when the horizon is adopted from a peer.
+   * missed a delete. If this node adopts a peer's garbage-collection state, the value becomes the store's next sequence
+   * number.
    */
   readonly seq: number
 }
@@ -138,7 +139,7 @@ export interface HashedPage {
 export interface OrderedReads {
   /** Streams the entries of {@link EntryStore.list} in chunks, with backpressure. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
-  /** A page of the newest versions that match `key`, tombstones included, starting after the cursor `mark`. */
+  /** Reads a page of entries and tombstones under the path or glob `key`, starting after the cursor `mark`. */
   after(key: string, mark: string): Promise<OrderedPage>
 }
 
@@ -154,7 +155,7 @@ export const MAX_OVERRULED = 1000
 
 /** The part of a store that replication needs: epochs, digests, checkpoints and tombstone collection. */
 export interface ReplicationStore {
-  /** Epochs before this one that ended without any loss, newest first. */
+  /** The earlier epochs (identities) of the store's change feed that ended without data loss, newest first. */
   readonly formerly: readonly string[]
   /** Reads in storage order; absent if the store has no cheap scan order. */
   readonly pages?: OrderedReads
@@ -168,28 +169,29 @@ export interface ReplicationStore {
   digest(key: string): Promise<Digest>
   /** A page of the entries that match `key`, with `from` ≤ path hash < `to`, in hash order. */
   hashed(key: string, from: string, to: string, limit: number): Promise<HashedPage>
-  /** The checkpoint for a peer's feed, if there is one. */
+  /** Returns how far this node has merged a peer's change feed for the path pattern `key`, if recorded. */
   checkpoint(peer: string, key: string): Position | undefined
   /** Saves replication checkpoints on their own, without merging entries. */
   saveCheckpoints(checkpoints: readonly Checkpoint[]): Promise<void>
-  /** The last acknowledgement of a peer. */
+  /** Returns how far the peer has acknowledged this store's changes under the replicated path or glob `key`. */
   acknowledged(peer: string, key: string): Acknowledgement | undefined
   /** True if any peer, in any epoch, has acknowledged the path's change with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean
-  /** Records a peer's acknowledgement in memory only, so that `wasAcknowledged` knows it before it is saved. */
+  /** Records a peer's acknowledgement in memory, so that `wasAcknowledged` reflects it before it reaches disk. */
   hear(heard: AckRange): void
   /** Stores how far peers have acknowledged the feed. The stored positions may be out of date, but never too high. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
   /** True if this store has reached the feed position. An unknown position in one of its own epochs proves a rollback. */
   knows(position: Position): boolean
-  /** True if the position is from a store start that is still on record. Replication resumes only from such positions. */
+  /** True if the store still records the startup that issued this feed position. Only then can a peer resume. */
   remembers(position: Position): boolean
   /**
-   * Begins a new epoch after the store has lost data, so that peers compare all entries again. Drops all replication
-   * checkpoints but {@link HIGH_WATERMARK}. Changes from before the store was opened are assumed to have reached peers.
+   * Gives the change feed a new epoch (identity) after data loss, so that peers compare all entries again. Drops all
+   * replication checkpoints except {@link HIGH_WATERMARK}. Changes made before the store was opened are assumed to have
+   * reached peers.
    */
   renewEpoch(): Promise<void>
-  /** Removes a batch of the tombstones that the rule allows, and atomically raises the garbage-collection horizons. */
+  /** Purges a batch of tombstones as `rule` allows, and atomically records how far each key has been purged. */
   collect(rule: CollectionRule): Promise<number>
   /** The garbage-collection horizons: how far tombstones have been removed, per replicated key. */
   horizons(): readonly Horizon[]
@@ -213,7 +215,7 @@ export interface ReplicationStore {
   restamp(): Promise<number>
   /** Versions hidden because their timestamps are in the future, soonest due first. */
   aside(limit: number): Promise<Entry[]>
-  /** The last {@link MAX_OVERRULED} future-dated versions that were overwritten while hidden, oldest first. */
+  /** Lists future-dated versions overwritten while hidden, oldest first. The last {@link MAX_OVERRULED} are kept. */
   overruled(limit: number): Promise<Entry[]>
 }
 
@@ -225,7 +227,7 @@ export interface CollectionRule {
     readonly epoch: string
     /** The paths and globs replicated with the peer. */
     readonly keys: readonly string[]
-    /** False for paths that the peer can't store, and so never acknowledged. Default: all paths are accepted. */
+    /** Returns false if the peer can't store the path, and so has never acknowledged it. Default: always true. */
     readonly takes?: ((path: string) => boolean) | undefined
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
@@ -234,10 +236,10 @@ export interface CollectionRule {
   readonly isOwed?: (path: string, seq: number) => boolean
   /** True if deletes at the path must reach another node. A local tombstone is kept until a peer acknowledges it. */
   readonly isAwaited?: (path: string) => boolean
-  /** True if a send-only peer would offer the deleted entry again. The tombstone is then kept even after it expires. */
+  /** True to keep a path's tombstone even after it expires, since a send-only peer would resurrect the entry. */
   readonly stays?: (path: string) => Promise<boolean>
-  /** Replicated paths and globs to start tracking a garbage-collection horizon for. */
+  /** The replicated paths and globs. For each one, the store records how far its tombstones have been purged. */
   readonly keys: readonly string[]
-  /** False if no other node can have the deleted entries, so collected timestamps need not be remembered. */
+  /** False if no other node can have the deleted entries. The timestamps of purged tombstones are then not kept. */
   readonly linked: boolean
 }

@@ -10,16 +10,16 @@ import type { StoreEngine } from './store-engine.ts'
 export interface EngineOptions {
   /** True reserves disk space, so that deletes still work when the disk is full. Default false. */
   readonly reserve?: boolean
-  /** Gets the progress of a conversion from an earlier release. */
+  /** Receives progress reports while an earlier release's LevelDB data is converted to SQLite. */
   readonly converting?: ConversionListener
 }
 
 /**
- * Opens (or makes) the data directory `dir` as an engine: a database of SQLite, each write synced to the disk. After a
- * failure of the disk it goes on by itself.
- * @throws SKERRY_DATA_DIR_IN_USE if another process holds it
- * @throws SKERRY_DATA_DIR_UNREADABLE if it can't be made, opened or understood
- * @throws SKERRY_DATA_DIR_DAMAGED if its database is missing, empty or wholly unreadable
+ * Opens or creates a SQLite storage engine in the data directory `dir`. Each write is synced to disk. The engine
+ * recovers from disk failures by itself.
+ * @throws SKERRY_DATA_DIR_IN_USE if another process holds the directory
+ * @throws SKERRY_DATA_DIR_UNREADABLE if the directory can't be created, opened or understood
+ * @throws SKERRY_DATA_DIR_DAMAGED if the database is missing, empty or wholly unreadable
  */
 export async function openEngine(
   dir: string,

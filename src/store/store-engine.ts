@@ -9,7 +9,7 @@ export interface HeldStep {
   readonly path: string
   /** The new record; left out to remove the path. */
   readonly held?: Held
-  /** The previous record. The engine may rely on it. */
+  /** The path's record before this operation. The engine may trust this value instead of reading the record. */
   readonly old: Held | undefined
 }
 
@@ -38,16 +38,16 @@ export type Walk = Order & {
   readonly damaged?: DamageListener | undefined
 }
 
-/** The port from a store to its disk: an {@link Engine} that also keeps the record of each path, in several orders. */
+/** A store's interface to its disk: a key-value {@link Engine} that also keeps a sortable record per path. */
 export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
   readonly maxLoadedCharacters?: number
   held(path: string): Held | undefined
-  /** Returns the steps that build a missing index by hash. No write may run meanwhile. */
+  /** Returns a generator that builds the index by path hash, if that is missing. No write may run meanwhile. */
   indexingByHash?(hash: Hash): Steps<void> | undefined
   /** Reads records in chunks, from a snapshot taken at the call. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
-  /** @param turns slices a long write; readers see none of it until `shown` */
+  /** @param turns splits a long write into time slices; readers see no change until `shown` is called */
   write(steps: readonly StoreStep[], shown?: () => void, turns?: Turns): Promise<void>
 }
 

@@ -10,7 +10,7 @@ export * from './replication.ts'
 
 /** A small, durable metadata record, such as another protocol's replication cursor. */
 export interface Note {
-  /** 1 to 2,048 printable ASCII characters without spaces at the ends; no peer ever sees it. */
+  /** The record's name, never sent to peers: 1 to 2,048 printable ASCII characters, with no space at either end. */
   readonly name: string
   /** Omit the value to delete the record. */
   readonly value?: Uint8Array
@@ -21,15 +21,18 @@ export const MAX_PAGE_CHARACTERS = 256 * 1024
 
 /** A request for the leader among the servers that share a store, since only the leader runs replication. */
 export interface LeaderRequest {
-  /** The id of a node that won't come back. */
+  /** The id of a permanently removed node, for which tombstones need no longer be kept. */
   readonly forget: string
 }
 
 /** Carries requests from any server of a shared store to the one that leads. */
 export interface LeaderRelay {
-  /** Answers requests; set only while this server leads. */
+  /** Handles requests from the servers that share this store. Set only while this server is their leader. */
   handler: ((request: LeaderRequest) => Promise<void>) | undefined
-  /** @throws the error of the handler, or SKERRY_LEASE_LOST if no server answers */
+  /**
+   * Sends a request to the leading server, and waits until it is handled.
+   * @throws the error of the leader's handler, or SKERRY_LEASE_LOST if no server answers
+   */
   ask(request: LeaderRequest): Promise<void>
 }
 

@@ -22,7 +22,7 @@ export class PeerClocks {
     this.#emit = emit
   }
 
-  /** Records a link's measurement, and corrects the store's clock. */
+  /** Records the peer's clock offset as measured on a link, and corrects the local store's clock. */
   note({ peer, leads, clockOffsetNs }: Link): void {
     if (peer === undefined || clockOffsetNs === undefined) return
     // The other peers' offsets were measured before any local clock jump.

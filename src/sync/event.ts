@@ -39,15 +39,15 @@ export type SyncEvent =
     }
   | {
       /**
-       * More versions wait for an operator's decision, since they may undo a delete: the peer's versions at this node
-       * (`withheld`), or this node's versions at the peer (`unaccepted`).
+       * The number of versions held for an operator's decision has changed. Such versions may undo a delete.
+       * `withheld`: this node holds the peer's versions. `unaccepted`: the peer holds this node's versions.
        */
       readonly type: 'withheld' | 'unaccepted'
       readonly peer: string
       readonly count: number
     }
   | {
-      /** The leader announced its new address (`relocation`), or a follower answered that (`relocation-known`). */
+      /** `relocation`: the leader announced its new address. `relocation-known`: a follower replied to the leader. */
       readonly type: 'relocation' | 'relocation-known'
       readonly peer: string
       /** The new address; undefined if the announcement was withdrawn. */

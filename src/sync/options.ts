@@ -58,8 +58,8 @@ export interface SyncOptions {
    */
   readonly tombstoneTtlMs?: number
   /**
-   * Paths and globs where the leader's data wins over that of a peer that has missed purged deletes. Default: an
-   * operator decides.
+   * Paths and globs where the leader's data wins if a peer has missed deletes whose tombstones are already purged.
+   * Default: an operator decides whether to keep such a peer's entries.
    */
   readonly leaderWins?: readonly string[]
   /**
@@ -75,7 +75,7 @@ export interface SyncOptions {
   readonly metered?: boolean
   /** Paths and globs to replicate first, highest priority first. Default: none. */
   readonly first?: readonly string[]
-  /** Peers that share keys of the store by another protocol. Default: none. */
+  /** Peers that replicate this store's data by another protocol than Skerry's own links. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers
   /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number

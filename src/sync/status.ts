@@ -23,20 +23,20 @@ export interface LinkStatus {
   readonly pulled: readonly string[]
   /** Shared keys that this node only sends. */
   readonly pushed: readonly string[]
-  /** Offered keys that the peer accepts only in part (see `keys`), or not at all. */
+  /** Paths and globs that this node offers but the peer refuses, wholly or in part. `keys` has the accepted part. */
   readonly unshared: readonly string[]
-  /** True if the rights of this node at the peer limit what is shared. */
+  /** True if the peer restricts the replicated paths, because this node's token has limited rights. */
   readonly bounded?: true
   /**
    * The distance between the end of this node's change feed and the peer's acknowledged position; 0 means caught up.
    */
   readonly unacknowledged: number
-  /** Shared keys that the repair has not finished. */
+  /** The replicated paths and globs whose anti-entropy repair with the peer has not finished. */
   readonly unrepaired: readonly string[]
   readonly repairing: RepairProgress | undefined
   /**
-   * Keys for which this node may have missed deletes whose tombstones the peer has purged. The peer holds this node's
-   * old versions under these keys for an operator's decision, until a repair has brought both nodes up to date.
+   * Replicated keys for which this node may have missed deletes, since the peer has purged their tombstones. Until a
+   * repair finishes, the peer quarantines this node's old versions under these keys for an operator's review.
    */
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured with each ping; undefined before the first pong. */
@@ -51,8 +51,8 @@ export interface LinkStatus {
   readonly bytesReceived: number
   readonly refused: { readonly count: number; readonly named: readonly RefusedEntry[] }
   /**
-   * Count and first paths of this node's versions that the peer withholds for an operator, since they may undo
-   * deletes.
+   * Versions from this node that could undo deletes, so the peer hides them until an operator decides. Gives their
+   * number and the first paths.
    */
   readonly unaccepted: WithheldFromPeer
   /** Entries held back as too large for the peer's release. */

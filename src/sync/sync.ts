@@ -68,7 +68,7 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #admission: Admission
-  /** The last count of versions that wait for an operator's decision, by event type and peer. */
+  /** The counts from the latest `withheld` and `unaccepted` events of each peer, to report only increases. */
   readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
   /** The epoch (identity) of the store's change feed at the last check, to detect a new one. */
@@ -315,7 +315,7 @@ export class Sync {
     this.#admission.assertFirst(link)
   }
 
-  /** Admits and records a peer, unless the link is a duplicate or another process is linked under the same id. */
+  /** Accepts a peer's link and records the peer. Refuses a duplicate link, or a second process with the same id. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
     await this.fleet.load()
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
@@ -328,7 +328,7 @@ export class Sync {
     return this.#known.note(hello, sharing, store.time())
   }
 
-  /** True if the changes are durable and visible at the node. */
+  /** True if the given local changes are durable and visible to readers on the node `nodeId`. */
   #isCommittedAt(nodeId: string, changes: ReadonlyMap<string, number>, seq: number): boolean {
     if (nodeId === this.#options.store.nodeId) return true
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
@@ -377,7 +377,7 @@ export class Sync {
     dialer?.ended(error)
   }
 
-  /** Closes all links if the store's feed has a new epoch (identity), so that they repeat their handshake. */
+  /** Closes all peer connections if the change feed's epoch (id) has changed, to force a new handshake. */
   #closeLinksOfOldEpoch(): void {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return

@@ -40,7 +40,7 @@ export interface PeerReport {
   readonly missing?: number | undefined
   /** The time of the oldest change that the peer lacks, in milliseconds since the epoch. */
   readonly behindSinceMs?: number | undefined
-  /** True if `missing` is only a lower bound. */
+  /** True if the peer may lack more changes than the field `missing` counts. */
   readonly more?: boolean | undefined
   /** The id of another node that now answers at the peer's address. */
   readonly replacedBy?: string | undefined

@@ -32,7 +32,7 @@ import { isObject, lastWrite, type Member, valuesOf, type Version } from './vers
 
 const HEX_END = /^(.*)([0-9a-f]{32})$/
 
-/** Encodes the per-member merge metadata of an entry with that stamp. Equal versions give equal bytes. */
+/** Encodes an entry's per-field merge metadata, relative to the entry's `stamp`. The encoding is canonical. */
 export function packMembers(version: Version, stamp: bigint): Uint8Array {
   const { whole, members } = version
   const last = lastWrite(version).author
@@ -119,7 +119,7 @@ export function unpackMembers(entry: Entry): Version {
   return { whole, members }
 }
 
-/** Restores the original order of an object's members: `placed` ones go to their positions, the rest fill the gaps. */
+/** Restores an object's field order: `placed` fields go to their positions, and `unchanged` ones fill the gaps. */
 function interleaved(
   unchanged: ReadonlyMap<string, string>,
   placed: ReadonlyMap<number, [string, string]>,
@@ -133,7 +133,7 @@ function interleaved(
   return all
 }
 
-/** Decodes the parts of merge metadata that are relative to the entry's stamp and its list of authors. */
+/** Decodes an entry's per-field merge metadata, where timestamps are stored as ages and authors as indexes. */
 class MemberReader {
   readonly #stamp: bigint
   readonly #authors: readonly Signature[]

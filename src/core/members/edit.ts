@@ -28,27 +28,27 @@ export type Edit = ReadonlyMap<string, bigint | undefined>
 /** Changes by member: the amount to add, the JSON text to assign, or undefined for a removal. */
 export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
-/** The writer of member changes: author, stamp, and the settings of the writer's tallies of additions. */
+/** The author and timestamp of a field-level write, with settings for storing its counter increments. */
 export interface Editor extends Stamped {
-  /** Selects one of the writer's tallies; see {@link Tally.slot}. */
+  /** Selects the subtotal that receives this writer's increments of a counter; see {@link Tally.slot}. */
   readonly slot: number
-  /** Returns how many of the writer's earlier increments of a counter stay separate; the others are summed. */
+  /** Returns how many of the writer's earlier increments of the counter `name` are stored singly, not as a sum. */
   readonly steps: (name: string) => number
 }
 
 /** An offline client's own increments of an entry's counters, by member name, as last confirmed by a node. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** The counter slot of every offline client. It is constant, so all nodes add a client's increments to one tally. */
+/** The CRDT counter slot of offline clients. It is fixed, so all nodes add a client's increments to one sum. */
 export const CLIENT_SLOT = 0
 
-/** The number of tallies per member above which old ones are compacted. */
+/** A counter keeps a subtotal (tally) per writer. Above this many subtotals, the old ones are compacted. */
 const MAX_UNSETTLED_TALLIES = 64
 
 /** The minimum age of additions that are compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** Derives the member changes of a write from the data before and after it, since filters may change further members. */
+/** Finds the JSON fields that a write changed. Compares the data, as filters may change fields beyond `edit`. */
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()
@@ -69,8 +69,8 @@ export function isSame(a: string | undefined, b: string | undefined): boolean {
 }
 
 /**
- * Computes the timestamp that a change of a member must exceed to take effect. An increment need not be newer than
- * other writers' increments, so one fast clock does not push all later timestamps ahead.
+ * Returns the timestamp that a change of a JSON field must exceed to take effect. An increment need not be newer than
+ * other writers' increments. So one writer's fast clock does not push everybody's timestamps ahead.
  */
 export function floorFor(
   { whole, members }: Version,
@@ -119,7 +119,7 @@ function talliesOf(
   return new Map([[tallyKey(tally), tally]])
 }
 
-/** Compacts old additions into an assignment, dropping the tallies of inactive writers. Undefined if not due. */
+/** Folds a counter's old increments into its base value, to forget inactive writers. Undefined if not yet due. */
 function settlement(version: Version, name: string): Assignment | undefined {
   const { tallies } = version.members.get(name) ?? UNCHANGED
   if (tallies.size <= MAX_UNSETTLED_TALLIES) return undefined
@@ -135,7 +135,7 @@ export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
 
-/** Computes a counter's value from its base and its increments up to `stamp`; undefined if it has none that old. */
+/** Adds a counter's increments up to time `stamp` to its base value; undefined if no increment is that old. */
 export function sumUpTo(
   { whole, members }: Version,
   name: string,
@@ -148,7 +148,7 @@ export function sumUpTo(
   return plus(start, sumOf(old))
 }
 
-/** Merges in the counter increments that an offline client delivered to other nodes, so its next one adds to them. */
+/** Merges in counter increments that an offline client sent to other nodes, so later increments build on them. */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()
   for (const [name, receipt] of receipts) {

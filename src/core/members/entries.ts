@@ -9,11 +9,11 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // it, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** Limits on an entry's merge metadata. Above them it is dropped; if the entry has counters, the write is refused. */
+/** Limits on an entry's merge metadata. Larger metadata is dropped; with counters, the write is refused. */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/** Size limit of merge metadata with counters. It is above the limit for local writes, as a merge can't be refused. */
+/** Size limit of an entry's merge metadata with counters. Higher than for writes, as merges can't be refused. */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
@@ -24,11 +24,11 @@ const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
-/** A cache of decoded merge metadata by origin, oldest first, since links, commits and history decode the same entry. */
+/** Caches decoded merge metadata by writer id, oldest first. Links, commits and history decode the same entry. */
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
-/** Decodes an entry into its last whole write and the members changed since then. */
+/** Decodes an entry into two parts: its last full overwrite, and the JSON fields changed since then. */
 export function versionIn(entry: Entry): Version {
   if (entry.members === undefined) {
     const { created, data: text, origin, by, via } = entry
@@ -105,7 +105,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** True if `entry` is a real overwrite. False for an old copy of `merged` that has merely lost its merge metadata. */
+/** True if `entry` is a write that replaced all data; false if it is an old copy of `merged` without metadata. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -120,7 +120,7 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-/** The timestamp of the last write that replaced all the data. Deletes compete with it, so a patch can't undo one. */
+/** The timestamp of the entry's last full overwrite. Deletes are compared with it, so patches can't undo them. */
 export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }
@@ -130,7 +130,7 @@ export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }
 
-/** The id of the writer that issued the entry's timestamp; a synthetic `merged.…` id if a merge issued it. */
+/** Returns the id of the writer that issued the entry's timestamp, or a synthetic `merged.…` id for a merge. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))

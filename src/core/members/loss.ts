@@ -6,7 +6,7 @@ import { compareWholes, lastWrite, type Member, valuesOf, type Version } from '.
 
 /** The part of a version that was overwritten in a merge. */
 export interface Loss {
-  /** The members whose values lost; left out if the version lost as a whole. */
+  /** The JSON fields whose values were overwritten in the merge; omitted if the whole version was overwritten. */
   readonly members?: readonly string[]
 }
 
@@ -37,7 +37,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
-/** Lists the members of `entry` that a merge overwrote; undefined unless this node accepted one of those changes. */
+/** Lists the JSON fields of `entry` that lost in a merge; undefined unless node `nodeId` accepted a lost write. */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,
@@ -59,7 +59,7 @@ export function ownLossOf(
   return [...new Set([...lost, ...miscounted])]
 }
 
-/** Finds counters that lost increments in a merge although nobody reset them, each with the overwrite's timestamp. */
+/** Yields the counters whose increments an overwrite lost unintentionally, with that overwrite's timestamp. */
 function* miscounts(before: Version, after: Version): Generator<[name: string, stamp: bigint]> {
   let carried: ReadonlyMap<string, string> | undefined
   for (const [name, { assignment, tallies }] of before.members) {
@@ -75,8 +75,9 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * Finds the fields to which an overwrite of the whole entry gave the same value as the previous overwrite, as a stale
- * read-modify-write does. Absent fields count as 0. Finds none if all data is the same: that may be a deliberate reset.
+ * Finds the fields with equal values in the whole-entry writes of `before` and `after`. A stale read-modify-write
+ * copies values in this way. An absent field counts as 0. Finds none if both writes have identical data, since that may
+ * be a deliberate reset.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

@@ -3,8 +3,9 @@ import type { Step } from './tally.ts'
 import { lastWrite, type Member, type Version } from './version.ts'
 
 /**
- * Corrects a version's timestamps after a node's clock was wrong. The newest becomes `right`, and the others above
- * `floor` move by the same amount. They keep their order and stay above `floor`, so the merged data is unchanged.
+ * Corrects a version's timestamps after a node's clock was wrong. The newest timestamp is set to `right`. Other
+ * timestamps above `floor` shift by the same amount, but stay in order and above `floor`. So the merged data is
+ * unchanged.
  */
 export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
   const shift = right - lastWrite(version).stamp

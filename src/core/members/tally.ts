@@ -9,25 +9,25 @@ export interface Signature extends AuthorFields {
 /** One or more consecutive additions to a number: the stamp of the first, and their sum. */
 export type Step = readonly [stamp: bigint, amount: bigint]
 
-/** One writer's additions to one number. Only that writer extends the tally, so a later copy includes earlier ones. */
+/** One writer's increments of one counter. Only that writer adds to it, so a newer copy includes older ones. */
 export interface Tally {
-  /** The author of the last addition. */
+  /** The author of the most recent increment of this counter by this writer. */
   readonly author: Signature
-  /** Distinguishes several tallies of one writer, so that a writer that lost data does not reuse an old tally. */
+  /** Distinguishes a writer's running sums of one counter, so that it does not reuse an old sum after data loss. */
   readonly slot: number
-  /** A version number that grows with each increment: the last one's original timestamp plus their count. */
+  /** Version of one writer's counter: the latest increment's original timestamp plus the number of increments. */
   readonly serial: bigint
   /** The additions, oldest first. Their stamps decide which ones apply on top of a concurrent assignment. */
   readonly steps: readonly Step[]
 }
 
-/** How many of a writer's increments of a counter keep their own timestamps while replication keeps up. */
+/** How many of a writer's counter increments stay separate while peers are in sync. Older ones are summed. */
 export const STEPS_IN_TOUCH = 8
 
-/** How many of a writer's increments of a counter keep their own timestamps while peers have not acknowledged them. */
+/** Maximum increments per writer and counter that keep separate timestamps while peers' acks are outstanding. */
 export const STEPS_CUT_OFF = 128
 
-/** How many unconfirmed increments of an offline client keep their own timestamps, by which duplicates are detected. */
+/** Maximum unconfirmed increments of an offline client that keep separate timestamps, to detect duplicates. */
 export const STEPS_UNCONFIRMED = 1024
 
 /** Divides time into periods of 2^52 ns (52 days). A counter's increments are compacted only within one period. */
@@ -49,7 +49,7 @@ export function sumOf(steps: readonly Step[]): bigint {
   return steps.reduce((sum, [, amount]) => sum + amount, 0n)
 }
 
-/** The part of a tally that is newer than `floor`; undefined if there is none. */
+/** Keeps only one writer's counter increments with timestamps after `floor`; undefined if none remain. */
 export function above(tally: Tally, floor: bigint): Tally | undefined {
   if (tally.steps[0]![0] > floor) return tally
   const steps = tally.steps.filter(([stamp]) => stamp > floor)
@@ -62,7 +62,7 @@ export function isLaterCopy(a: Tally, b: Tally): boolean {
 }
 
 /**
- * Adds an increment to one writer's increments of a counter, sorted by timestamp, since a retried one may come late.
+ * Adds an increment to one writer's increments of a counter. Sorts them by timestamp, since a retry may come late.
  * @param most how many earlier increments keep their own timestamps; the others are summed
  */
 export function extended(
@@ -75,7 +75,7 @@ export function extended(
   return { steps, serial: steps.at(-1)![0] + additions + 1n }
 }
 
-/** Compacts a counter's increments by summing neighbours, to `most` plus one for each earlier 52-day period. */
+/** Merges adjacent increments of a counter until `most` remain, plus one per extra 52-day period they span. */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps
   const kept = [...steps]

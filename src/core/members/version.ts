@@ -20,7 +20,7 @@ export interface Whole extends Stamped {
 /** A write of one member of an entry's data; an undefined `text` removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /** The timestamp of the last write to this field by others that the author had seen, or 0. Reveals conflicts. */
+  /** Timestamp of others' last write to this field, as known to the author when writing, or 0. Shows conflicts. */
   readonly knew: bigint
 }
 
@@ -32,16 +32,16 @@ export interface Member {
 
 export interface Version {
   readonly whole: Whole
-  /** The members changed since the whole write, sorted by name. */
+  /** The JSON fields changed since the entry was last written in full, sorted by name. */
   readonly members: ReadonlyMap<string, Member>
 }
 
 export const UNCHANGED: Member = { tallies: new Map() }
 
 /**
- * Merges two versions of an entry, as a CRDT: keeps the newest whole write, assignment and tally, and drops changes
- * older than a write that replaces them. The merge is commutative, associative and idempotent. For equal stamp and
- * origin, `a` wins. Returns `a` itself if `b` adds nothing.
+ * Merges two versions of an entry as a CRDT. Keeps the newest whole-entry write, the newest assignment of each field,
+ * and each writer's newest increments. Drops changes that a later write replaces. The merge is commutative, associative
+ * and idempotent. For equal timestamp and origin, `a` wins. Returns `a` itself if `b` adds nothing.
  */
 export function join(a: Version, b: Version): Version {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole
@@ -76,7 +76,7 @@ function hasSameValues<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>):
   return true
 }
 
-/** Computes the JSON data of a version: the whole write with its members' changes. New members follow by name. */
+/** Computes a version's JSON: the last full write plus later field changes. New fields go last, sorted by name. */
 export function dataOf({ whole: { text }, members }: Version): string | null {
   if (members.size === 0 || !isObject(text)) return text
   const values = membersIn(text)

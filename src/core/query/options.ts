@@ -8,7 +8,7 @@ export interface Operators<V = Operand> {
   readonly lte?: V
   readonly gt?: V
   readonly gte?: V
-  /** Equal to one of at most 1,000 values. */
+  /** Matches if the field equals one of these values. At most 1,000 values are allowed. */
   readonly in?: readonly V[]
   readonly startsWith?: V extends string ? string : never
   /** True matches entries that have the member, even as null; false matches entries without it. */
@@ -45,7 +45,7 @@ export interface MatchOptions<T = unknown> {
 export interface ListOptions<T = unknown> extends MatchOptions<T> {
   /** Sorts by this member, then by path. Default: by the time of creation. */
   readonly orderBy?: Member<T> | undefined
-  /** Default `asc` with `orderBy`; without it `desc`, newest first. */
+  /** The sort direction. Default: `asc` if `orderBy` is set; otherwise `desc`, which lists the newest first. */
   readonly order?: 'asc' | 'desc' | undefined
   /** The most entries to return, from the start of the order. Default all. */
   readonly limit?: number | undefined
@@ -58,7 +58,7 @@ export interface ListOptions<T = unknown> extends MatchOptions<T> {
 export interface CountOptions<T = unknown> extends MatchOptions<T> {
   /** Counts separately for each value of this member; at most 10,000 values. */
   readonly groupBy?: Member<T> | undefined
-  /** Adds up this member where it is a number. */
+  /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
   readonly sum?: Member<T> | undefined
 }
 
@@ -68,7 +68,7 @@ export type Source = 'index' | 'scan' | 'device'
 /** A list of entries. Its non-enumerable property `source` says whether an index, a scan or a cache answered. */
 export type Found<E> = E[] & { readonly source?: Source }
 
-/** A number of entries, and their sum if one was asked for. */
+/** The result of a count query: the number of entries, and the sum of a field if requested. */
 export interface Total {
   readonly count: number
   readonly sum?: number

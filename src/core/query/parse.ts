@@ -22,10 +22,10 @@ const NAMES = [
   'sum',
 ]
 
-/** The options of a list, or with `count` those of a count. */
+/** The options of a list query, or of a count query if `count` is set. */
 export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
 
-/** Parses the JSON options that follow a glob and a line feed; undefined without any. Their values are not validated. */
+/** Parses the JSON query options after a glob and a line feed; undefined if absent. Values are not validated. */
 export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {
   const at = target.indexOf('\n{')
   if (at === -1) return undefined
@@ -41,7 +41,7 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   return { ...options, from: asTime(from), to: asTime(to), after: place }
 }
 
-/** Converts the sort value of a paging cursor, as a program passes it, to the form that queries compare. */
+/** Returns a paging cursor's sort value in comparable form: its path if sorted by path, else its `key`. */
 export function keyAt({ path, key }: Place, orderBy: string | undefined): Key {
   return orderBy === PATH ? path : keyOf(key)
 }

@@ -32,7 +32,7 @@ export type Refuse = (name: string, value: unknown, why: string) => never
 export interface Clause {
   readonly member: string
   readonly operator: keyof Operators
-  /** A single operand, except for `in`. */
+  /** The values to compare the JSON field with: a list for the operator `in`, otherwise exactly one. */
   readonly operands: readonly Key[]
   readonly holds: (key: Key) => boolean
 }
@@ -42,12 +42,12 @@ export function isEquality({ operator }: Clause): boolean {
   return operator === 'eq' || operator === 'in'
 }
 
-/** A query operator: the types of its operands, and its test of a member's value against the operand. */
+/** A query operator, as a pair: the operand types allowed, and a function to test a field against the operand. */
 type Operator = readonly [takes: readonly string[], test?: (key: Key, operand: Key) => boolean]
 
 const ORDERED = ['string', 'number', 'bigint']
 
-/** The operators `eq` and `in`. They need no test function, since their operands are looked up in a set. */
+/** Defines the query operators `eq` and `in`. They need no test function: operands are looked up in a set. */
 const ONE_OF: Operator = [[...ORDERED, 'boolean', 'null']]
 
 function comparison(holds: (sign: number) => boolean): Operator {

@@ -11,7 +11,7 @@ const SIGNS: Readonly<Record<string, string>> = {
   ...{ '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte' },
 }
 
-/** Unsupported operators of other query languages. They are recognised and refused, or `a:ne:5` would match nothing. */
+/** Operators of other query languages. The parser refuses them; otherwise `a:ne:5` would just match nothing. */
 const FOREIGN = 'ne|neq|not|nin|le|ge|like|contains|endsWith|startswith'
 
 const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')
@@ -19,7 +19,7 @@ const CONDITION = new RegExp(`^([^:<>=!]+)(?::(${WORDS}):|([<>=]=?|:))(.*)$`, 's
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
 const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g
 
-/** @throws SKERRY_RANGE_INVALID */
+/** Throws the error for an invalid query option. @throws SKERRY_RANGE_INVALID */
 export function invalidRange(name: string, value: unknown, why: string): never {
   const isObject = typeof value === 'object' && value !== null
   throw skerryError('RANGE_INVALID', name, isObject ? 'this object or list' : value, why)
@@ -53,7 +53,7 @@ function operationOf(operator: string, text: string): [operator: string, operand
   return ['in', (text.match(ELEMENT) ?? []).flatMap((element) => readings(element.trim()))]
 }
 
-/** Lists the values that an untyped operand may mean: `5` is the number or the text, `"5"` only the text. */
+/** Lists the possible values of a query operand: `5` may be a number or a string, `"5"` is only a string. */
 function readings(text: string): unknown[] {
   if (text.startsWith('"')) return [parseExact('where', text, invalidRange)]
   return LITERAL.test(text) ? [parseExact('where', text, invalidRange), text] : [text]

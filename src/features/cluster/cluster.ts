@@ -253,7 +253,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     return sorted(this.#replica.view)
   }
 
-  /** @throws SKERRY_MEMBER_UNKNOWN */
+  /** Returns the health of a cluster member. @throws SKERRY_MEMBER_UNKNOWN */
   getNodeHealth(id: string): NodeHealth {
     this.#assertNotWaiting()
     return healthOf(this.#member(id))

@@ -14,7 +14,7 @@ export interface Incident {
   readonly kind: 'away' | 'stopped' | 'crashed' | 'restarted' | 'left' | 'disk-full' | 'disk-failed'
   readonly node: string
   readonly fromMs: number
-  /** Omitted while the incident lasts. */
+  /** The end of the incident, in milliseconds since the Unix epoch; omitted while the incident lasts. */
   readonly toMs?: number
 }
 
@@ -31,7 +31,7 @@ export type Figures = readonly [
 ]
 
 export interface Sample {
-  /** A multiple of {@link SAMPLE_MS}. */
+  /** The start time of the sampled interval, in milliseconds; a multiple of {@link SAMPLE_MS}. */
   readonly fromMs: number
   readonly nodes: readonly Figures[]
   /** The number of events that this node acknowledged during the sample. */

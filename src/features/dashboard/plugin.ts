@@ -17,8 +17,8 @@ export const dashboard: Plugin = {
 declare module '../../state/state.ts' {
   interface State {
     /**
-     * Returns all paths, sorted, from a cache for paging. Returns undefined if they don't fit the cache, or if a read
-     * filter may hide entries; use {@link State.keys} then.
+     * Returns the sorted paths of all entries, from a cache for paging. Returns undefined if the paths don't fit the
+     * cache, or if a read filter may hide entries. In that case, use {@link State.keys}.
      * @throws SKERRY_ROUTE_CLOSED
      */
     paths(): Promise<SortedPaths | undefined>

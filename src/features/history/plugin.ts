@@ -30,7 +30,7 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Adds the routes that list, restore and clear earlier versions. The store keeps those versions without it too. */
+/** Adds the routes that list, restore and clear earlier versions. History is kept even without this plugin. */
 export const history: Plugin = {
   async open() {
     const { historyRoutes } = await import('./server/versions.ts')

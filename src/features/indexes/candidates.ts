@@ -3,10 +3,10 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import type { Row, Rows } from './rows.ts'
 
-/** The number of candidates sorted beyond a page's limit, since some may fail a condition on a member without index. */
+/** The extra index rows to sort beyond a query's limit, since some may fail a condition on an unindexed field. */
 const SPARE_PLACES = 64
 
-/** Lists the candidates of a query from an index. For a limited list they are sorted, so that few entries are read. */
+/** Lists a query's possible matches from an index. Sorts them if the query has a limit, to save entry reads. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
@@ -20,7 +20,7 @@ export function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Sorts lazily, in passes of growing size. Yields undefined during a pass, so that the caller can pause. */
+/** Yields index matches in query order, sorting ever larger batches lazily. Yields undefined to allow pauses. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
@@ -35,7 +35,7 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Plac
   }
 }
 
-/** Tests rows against the conditions on indexed members. Yields undefined for a mismatch, to allow pauses. */
+/** Yields the index rows that match the query's indexed conditions, and undefined for others to allow pauses. */
 export function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
   const clauses = query.clauses.filter(({ member }) => rows.has(member))
   for (const row of candidates) {

@@ -28,7 +28,7 @@ const TAGS = new Map<Key, number>([
 ])
 const CONSTANTS = new Map<number, Key>([...TAGS].map(([key, tag]) => [tag, key]))
 
-/** The escape byte before a two-byte UTF-16 unit in an encoded text. 0 ends a text; another byte is a unit plus 1. */
+/** Marks a two-byte UTF-16 code unit in an encoded string. Small units take one byte (unit + 1); 0 is the end. */
 const WIDE = 255
 
 const SIGN_BIT = 1 << 31
@@ -40,7 +40,7 @@ const pair = new DataView(new ArrayBuffer(8))
 export class RecordWriter {
   words = new Int32Array(64)
   length = 0
-  /** The length of the record's key, in words. The rest of the record is its value. */
+  /** The number of 32-bit words in the key of the record being encoded. The remaining words hold its value. */
   keyLength = 0
 
   reset(): this {

@@ -28,8 +28,9 @@ export interface IndexStatus {
   readonly unique: readonly string[]
   /**
    * - `building`: queries wait for the index.
-   * - `checking`: the index answers lists while it is built anew, after a start or a large delete.
-   * - `failed`, `too-large`: queries scan. The index is built again at its next use, or at the next start.
+   * - `checking`: the index serves list queries while it is rebuilt, after a restart or a large delete.
+   * - `failed`: queries scan the store. The index is rebuilt at its next use.
+   * - `too-large`: queries scan the store. The index is rebuilt when the node restarts.
    */
   readonly state: 'building' | 'checking' | 'ready' | 'failed' | 'too-large'
   readonly error?: string
@@ -59,7 +60,7 @@ export class Index {
   readonly definition: IndexDefinition
   readonly snapshot: IndexSnapshot | undefined
   state: IndexStatus['state'] = 'building'
-  /** The rows that queries read. While the state is `checking`, they may include deleted entries. */
+  /** The index rows that queries read. They may include deleted entries while `state` is `checking`. */
   rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean
@@ -69,7 +70,7 @@ export class Index {
   #error = ''
   /** The running restore from a snapshot, or scan of the store. */
   #build: Promise<void>
-  /** The paths that commits changed during the restore or scan. Both skip them, as they may read older versions. */
+  /** Paths written while the index is being built. The build skips them, since it may read older versions. */
   #changedDuringBuild: Set<string> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
@@ -90,7 +91,7 @@ export class Index {
   }
 
   /**
-   * Waits until the index is built, and restarts a failed build. A scan by each reader would only delay the build.
+   * Waits until the index is built, and restarts a failed build. Readers wait because scanning would delay the build.
    * @param isExact true to also wait until the rows of deleted entries are gone
    */
   async built(isExact: boolean): Promise<void> {
@@ -101,8 +102,8 @@ export class Index {
   }
 
   /**
-   * Resolves to true once the index has every write that was acknowledged before the call.
-   * @param isExact true if the caller does not read the entries, and so can't notice rows of deleted ones
+   * Waits until the index includes all writes acknowledged so far; resolves to false if that fails.
+   * @param isExact true to also wait until rows of deleted entries are removed, for callers that read only the index
    */
   async isCurrent(isExact = false): Promise<boolean> {
     const { store, env } = this.#options
@@ -110,7 +111,7 @@ export class Index {
     return (await caughtUp(store, env)) && (isExact ? this.state === 'ready' : this.isUsable)
   }
 
-  /** The paths of the entries with this value in the member. Consume the result before the index changes. */
+  /** Yields the paths of the entries whose field `member` equals `key`. Iterate before the index changes. */
   *holders(member: string, key: Key): Iterable<string> {
     for (const path of this.rows.holders(member, key)) {
       if (this.state === 'ready' || this.#options.store.readNow!(path) !== undefined) yield path
@@ -172,7 +173,7 @@ export class Index {
     }
   }
 
-  /** Abandons the running build. The rows for queries are dropped too, unless the new state is `checking`. */
+  /** Sets the index's state and abandons any running build. Also empties the index, unless `state` is `checking`. */
   #reset(state: IndexStatus['state']): void {
     this.state = state
     this.#scanned = new Rows(this.definition.members, this.definition.unique)

@@ -95,7 +95,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Visits the candidates of a query. If one index has all needed members, no entry is read from the store. */
+  /** Visits the entries that may match a query. Reads none from the store if one index has all needed fields. */
   async each(
     glob: string,
     query: Query,
@@ -119,7 +119,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Finds an index on a member of the query's conditions, or on the sort member of a limited list. */
+  /** Finds an index on a JSON field in the query's conditions. With a limit, the sort field qualifies too. */
   #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
     const members = clauses.map(({ member }) => member)
     if (orderBy !== undefined && limit < Infinity) members.push(orderBy)
@@ -127,7 +127,7 @@ export class Indexes implements SecondaryIndexes {
     return members.some((member) => index?.rows.has(member)) ? index : undefined
   }
 
-  /** Among the indexes that cover the glob, returns the one with most of these members. */
+  /** Picks the index on the most of the given JSON fields, among the indexes that cover the glob. */
   #best(glob: string, members: readonly string[]): Index | undefined {
     const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
     return this.#all
@@ -157,7 +157,7 @@ export class Indexes implements SecondaryIndexes {
   }
 }
 
-/** Skips a damaged entry, as scans do. */
+/** Returns undefined for the error of a corrupt entry, so that the entry is skipped. Rethrows other errors. */
 function skipDamaged(error: unknown): undefined {
   if (error instanceof SkerryError && error.code === 'SKERRY_ENTRY_DAMAGED') return undefined
   throw error

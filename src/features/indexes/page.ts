@@ -9,7 +9,7 @@ export const FRESH = 1
 
 /** A page of index records in one typed array. A record that consists of its key only is a tombstone. */
 export class Page {
-  /** The records fill the array from the front, and one 32-bit slot per record fills it from the back. */
+  /** The page's memory. Records fill it from the front, and one 32-bit slot per record from the back. */
   readonly words: Int32Array
   count: number
 
@@ -31,7 +31,7 @@ export class Page {
     return (this.words[this.words.length - 1 - at]! >> 1) & KEY_MASK
   }
 
-  /** The flag {@link FRESH} of a record, or 0. */
+  /** Returns {@link FRESH} if the key of record `at` is in no older run of the LSM tree; otherwise 0. */
   freshness(at: number): number {
     return this.words[this.words.length - 1 - at]! & FRESH
   }
@@ -59,7 +59,7 @@ export class Page {
     return this.#append(words, 0, length, (keyLength << 1) | freshness)
   }
 
-  /** Appends a record of another page. Returns false if this page has no room. */
+  /** Appends a copy of record number `at` of the page `other`. Returns false if this page has no room. */
   copy(other: Page, at: number, freshness: number): boolean {
     const start = other.start(at)
     const flags = (other.keyLength(at) << 1) | freshness
@@ -73,7 +73,7 @@ export class Page {
     target.set(words.subarray(words.length - count), offset + this.start(count))
   }
 
-  /** Compares a record's key with a key in an array. No encoded key is a prefix of another, so one length is enough. */
+  /** Compares record `at` with a key stored in `key`. One `length` suffices: no key is a prefix of another. */
   #compare(at: number, key: Int32Array, from: number, length: number): number {
     const { words } = this
     const start = this.start(at)

@@ -32,9 +32,9 @@ export interface Row extends Place {
 /** A change of one path's row in an index. */
 export interface Update {
   readonly path: string
-  /** Undefined if the entry is deleted. */
+  /** The path's new row in the index; undefined if its entry was deleted. */
   readonly row: Row | undefined
-  /** The replaced row, or null for a new path. If omitted, it is looked up, the slowest part of an update. */
+  /** The previous row; null for a new path. Pass it if known: looking it up is the slowest part of an update. */
   readonly old?: Row | null | undefined
 }
 
@@ -47,7 +47,7 @@ interface Walk {
   readonly spans: readonly Span[]
   readonly isDescending?: boolean
   readonly after?: Place | undefined
-  /** True to look up the keys of the other members too. */
+  /** True if each scanned row needs the values of all indexed fields, not only that of `member`. */
   readonly needsAllKeys?: boolean
 }
 
@@ -61,7 +61,7 @@ export interface Candidates {
 
 /** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed member. */
 export class Rows {
-  /** The tree of records (path, created, all values), then for each member a tree of records (value, path, created). */
+  /** The index's trees. The first is sorted by path and has all values; each other is sorted by one field. */
   readonly trees: readonly RecordTree[]
   size = 0
   /** For each unique member, the values that several entries have. */
@@ -76,7 +76,7 @@ export class Rows {
     this.trees = trees ?? [PATH, ...members].map(() => new RecordTree())
   }
 
-  /** The memory of the records. A running compaction needs as much again for its runs. */
+  /** The memory used by the index records, in bytes. A running compaction needs the same amount again. */
   get bytes(): number {
     let words = 0
     for (const tree of this.trees) words += tree.words
@@ -126,14 +126,15 @@ export class Rows {
     }
   }
 
-  /** The paths of the entries with this value in the member. Consume the result before the rows change. */
+  /** Yields the paths of the entries whose field `member` equals `key`. Iterate before the index changes. */
   *holders(member: string, key: Key): Iterable<string> {
     for (const { path } of this.#walk({ member, spans: [[key, key]] })) yield path
   }
 
   /**
-   * Plans a query: scans the tree of its most selective member or, if none is selective, that of its sort member.
-   * @param wanted further members whose values the rows must have
+   * Chooses the index tree to scan for a query. Prefers the most selective field, or the sort field if no field is
+   * selective.
+   * @param wanted further fields whose values the returned rows must include
    */
   candidates(query: Query, wanted: readonly string[] = []): Candidates {
     const { clauses, options, limit, isDescending } = query
@@ -224,20 +225,20 @@ export class Rows {
     return record && this.#rowIn(path, record)
   }
 
-  /** Decodes a record of the tree by path. The reader must already be past the path. */
+  /** Decodes a row from the index tree that is sorted by path. `record` must be positioned just after the path. */
   #rowIn(path: string, record: RecordReader): Row {
     return { path, created: record.time(), keys: this.#members.map(() => record.key()) }
   }
 }
 
-/** Decodes a record (value, path, created). `at` is the position of its member among the indexed members. */
+/** Decodes an index record (value, path, creation time). `at` is the field's position among the indexed fields. */
 function memberRowIn(record: RecordReader, at: number): Row {
   const keys: Key[] = []
   keys[at] = record.key()
   return { path: record.text(), created: record.time(), keys }
 }
 
-/** True for values that must be unique in a unique member: texts, numbers and booleans. */
+/** True if a unique constraint applies to the value: it is a string, a number or a boolean. */
 export function isClaimable(key: Key): boolean {
   return key !== undefined && key !== null && key !== COMPOSITE
 }

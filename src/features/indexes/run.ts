@@ -36,7 +36,7 @@ export class Run {
     return builder.finish()
   }
 
-  /** Places a cursor at the key, or at the next record in the given direction. The key may be a prefix of records. */
+  /** Returns a cursor at the first record at or past `key` in the scan direction. `key` may be just a prefix. */
   seek(key: RecordWriter, isDescending: boolean): Cursor {
     const [number, rank] = this.#locate(key, isDescending)
     const cursor = new Cursor(this.pages, number, isDescending ? rank : rank - 1)
@@ -44,7 +44,7 @@ export class Run {
     return cursor
   }
 
-  /** Counts the records before the key. Records with the key as a prefix count only if `isInclusive`. */
+  /** Counts the records that sort before `key`. With `isInclusive`, also counts records that start with `key`. */
   rank(key: RecordWriter, isInclusive: boolean): number {
     const [number, rank] = this.#locate(key, isInclusive)
     return this.#offsets[number]! + rank
@@ -62,7 +62,7 @@ export class Run {
 
 /** An iterator over the records of a sorted run, in either direction. */
 export class Cursor {
-  /** Undefined once the cursor has left the run. */
+  /** The page that holds the cursor's current record; undefined once the cursor has passed either end. */
   page: Page | undefined
   at: number
   readonly #pages: readonly Page[]
@@ -89,7 +89,7 @@ export class Cursor {
 export class MergedCursor {
   page!: Page
   at = 0
-  /** The flag {@link FRESH} of the oldest record with the current key, or 0. */
+  /** {@link FRESH} if the oldest merged record of the current key is flagged as absent from older runs; else 0. */
   freshness = 0
   #cursors: Cursor[]
   readonly #step: 1 | -1
@@ -144,7 +144,7 @@ export class Merge {
     this.#builder = new RunBuilder(runs.reduce((sum, { words }) => sum + words, 0))
   }
 
-  /** Merges up to this many records. Returns the merged run once it is complete. */
+  /** Advances the merge of sorted LSM runs by at most `records` records. Returns the merged run when done. */
   step(records: number): Run | undefined {
     const cursor = this.#cursor
     for (let left = records; left > 0; left--) {
@@ -159,7 +159,7 @@ export class Merge {
 class RunBuilder {
   readonly #pages: Page[] = []
   #page: Page | undefined
-  /** An upper bound of the 32-bit words still to be added, for sizing the next page. */
+  /** An upper bound on the size of the records still to be added, in 32-bit words. Used to size the next page. */
   #remainingWords: number
   #tombstones = 0
 

@@ -16,7 +16,7 @@ const FORMAT = 2
 /** The fewest changes in the store for which a new snapshot of an index is saved. */
 const MIN_CHANGES = 1000
 
-/** A new snapshot is due once the changes since the last exceed this share of the rows: while running, and at a stop. */
+/** The ratio of unsaved changes to index rows at which a running node saves a new snapshot of the index. */
 export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
@@ -34,7 +34,7 @@ const CHUNK_PAGES = 64
 const HEAD_WORDS = 4
 const FEED_PAGE = 500
 
-/** The port to the files that keep snapshots. */
+/** The interface to the files in which snapshots of secondary indexes are saved. */
 export interface SnapshotFiles {
   /** Yields the chunks of a file, or none if it is missing. Throws at a damaged chunk. */
   read(name: string): AsyncIterable<Uint8Array>
@@ -63,7 +63,7 @@ interface Source {
 interface Header {
   readonly epoch: string
   readonly run: string
-  /** The rows have at least the changes up to this sequence number. */
+  /** The store's sequence number up to which the saved index includes all changes. It may include later ones. */
   readonly seq: number
   readonly size: number
   /** The total size of all pages in 32-bit words, to detect a truncated file. */
@@ -95,9 +95,10 @@ export class IndexSnapshot {
   }
 
   /**
-   * Loads the saved rows, and applies the later changes from the store's feed.
-   * @param attach gets the loaded rows; it must apply new commits to them, and return a live set of the changed paths
-   * @returns false if no saved snapshot fits the store
+   * Loads the index rows from the snapshot file, and applies the later changes from the store's change feed.
+   * @param attach receives the loaded rows. It must apply new commits to them, and return a growing set of the paths
+   * changed by those commits.
+   * @returns false if no saved snapshot matches the store
    */
   async restore(attach: (rows: Rows) => ReadonlySet<string>): Promise<boolean> {
     try {
@@ -112,7 +113,7 @@ export class IndexSnapshot {
     }
   }
 
-  /** Saves in the background if the snapshot is outdated. */
+  /** Saves a snapshot of the index in the background, if the last snapshot is outdated. */
   refresh(): void {
     if (this.#isClosed || this.#saving || this.#cancelPause || !this.#lags(LAG_RUNNING)) return
     this.#saving = this.#save().then(() => {
@@ -173,7 +174,7 @@ export class IndexSnapshot {
     return { header, rows: Object.assign(new Rows(members, [], trees), { size: header.size }) }
   }
 
-  /** False if the snapshot is too old, belongs to another store, or is ahead of a rewound disk. */
+  /** True if a saved index snapshot is usable: recent, from this store, and not ahead of the store's data. */
   #fits(header: Header): boolean {
     const { store } = this.#options
     const isRecent = store.seq - header.seq <= MIN_CHANGES + LAG_USELESS * header.size
@@ -245,7 +246,7 @@ function readHeader(chunk: Uint8Array): Header {
   }
 }
 
-/** Reads the pages of a snapshot's chunk into `pages`, which is indexed by tree and run. */
+/** Decodes the index pages in one chunk of a snapshot file, and appends each to `pages[LSM tree][sorted run]`. */
 function readPages(chunk: Uint8Array, pages: Page[][][]): void {
   const words = new Int32Array(chunk.buffer, chunk.byteOffset, chunk.length / 4)
   for (let at = 0; at < words.length;) {

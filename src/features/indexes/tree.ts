@@ -6,15 +6,16 @@ import { Merge, MergedCursor, Run } from './run.ts'
 const BUFFER_WORDS = 8192
 
 /**
- * A sorted run is compacted with all newer runs once they are this many times its size. A higher ratio saves copies,
- * but slows reads. The oldest run has the ratio 1, which bounds the memory of replaced records.
+ * Compaction threshold: a sorted run is merged with all newer runs once they total this multiple of its size. A higher
+ * ratio means less copying, but slower reads. The oldest run uses a ratio of 1, to bound the memory held by replaced
+ * records.
  */
 const SIZE_RATIO = 3
 
 /** A tombstone counts as this many records towards a full compaction, since reads must skip it until then. */
 const TOMBSTONE_WEIGHT = 8
 
-/** The records that each compaction merges per flushed record: about a millisecond of work for a full buffer. */
+/** Records that a compaction merges for each record flushed. A full write buffer thus costs about 1 ms. */
 const MERGE_SPEED = 24
 const MIN_MERGE_STEP = 1024
 
@@ -23,9 +24,9 @@ const MIN_MERGE_STEP = 1024
  * of a million keys would wait for main memory a dozen times in each write. A read searches each of the few runs.
  */
 export class RecordTree {
-  /** The sorted runs, oldest first. */
+  /** The sorted runs of the LSM tree, oldest first. */
   readonly #runs: Run[]
-  /** The unfinished compactions, ordered like their runs. */
+  /** The compactions in progress, in the same order as the sorted runs that they merge. */
   #merges: Merge[] = []
   #buffer: Page | undefined
 
@@ -85,7 +86,7 @@ export class RecordTree {
     }
   }
 
-  /** Turns the write buffer into a sorted run, and advances compactions. Reads flush too, as writes may cease. */
+  /** Turns the write buffer into a sorted run and advances compactions. Reads call this too, in case writes stop. */
   #flush(): void {
     const count = this.#buffer?.count ?? 0
     if (count > 0) {
@@ -104,7 +105,7 @@ export class RecordTree {
     })
   }
 
-  /** Starts a compaction of the newest runs if their sizes call for one. Runs of other compactions are left out. */
+  /** Starts compacting the newest sorted runs if they have grown large enough. Skips runs already in compaction. */
   #startMerge(): void {
     const runs = this.#runs
     const lastBusy = this.#merges.at(-1)?.runs.at(-1)

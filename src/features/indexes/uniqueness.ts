@@ -25,8 +25,8 @@ interface Claim {
 }
 
 /**
- * The unique values reserved so far by one atomic batch of writes, by path. Later writes of the batch are checked
- * against these rather than the index's outdated rows for those paths.
+ * The unique values that one atomic batch of writes has reserved so far, by path. The index is outdated for these
+ * paths, so later writes of the batch are checked against this map instead.
  */
 type Call = Map<string, readonly Claim[]>
 
@@ -34,7 +34,7 @@ type Call = Map<string, readonly Claim[]>
 interface Decision {
   readonly call: Call
   held?: Entry | undefined
-  /** The path for which the write has claimed values. */
+  /** The path of the entry being written, once the write has reserved its values of unique fields. */
   path?: string
 }
 

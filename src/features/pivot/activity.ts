@@ -45,8 +45,8 @@ export class Activity {
   }
 
   /**
-   * Loads the saved state and applies the changes made since. The caller must already be passing
-   * new changes to `note`.
+   * Loads the key's last activity times, and catches up with the change feed. Start passing new changes to the method
+   * `note` before calling this.
    */
   async open(): Promise<void> {
     const { store } = this.#key
@@ -77,9 +77,9 @@ export class Activity {
   }
 
   /**
-   * Raises the key's last-change time although nothing changed, so that followers with different
-   * data pull again.
-   * @param above a timestamp that the new value must exceed
+   * Raises the last-change time of a replicated key without a write. Followers poll that time, so this makes them pull
+   * again.
+   * @param above a timestamp that the new last-change time must exceed
    */
   bump(above = 0n): void {
     const isAhead = above > this.#key.store.time() + MAX_AHEAD_NS

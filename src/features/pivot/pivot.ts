@@ -37,8 +37,8 @@ export interface PivotOptions
   /** The HTTP client for calling leaders. Their addresses come from the configuration. */
   readonly leaderHttp: HttpClient
   /**
-   * Returns the keys replicated with a linked peer. Followers registered through that peer may
-   * change only these. Default: none.
+   * Returns the path patterns replicated with a WebSocket peer. A follower registered through that peer may write only
+   * to those patterns. Default: none.
    */
   readonly sharedWith?: (peer: string) => readonly string[]
   /**
@@ -60,20 +60,17 @@ export interface PivotStatus {
   readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
   readonly leaders: readonly FollowerStatus[]
   /**
-   * The peers that use the pivot protocol. It has no acknowledgements, so tombstones are kept for
-   * them until they expire.
+   * The peers that replicate by the pivot HTTP protocol. These peers never acknowledge a delete, so each tombstone is
+   * kept until it expires.
    */
   readonly peers: readonly PivotPeer[]
 }
 
 export interface ListRequest {
   readonly caller?: Caller
-  /** A position in the change feed. If set, only later changes are returned where possible. */
+  /** A position in the change feed. Requests only the changes after it; the full list may still be returned. */
   readonly since?: string | undefined
-  /**
-   * True if the caller accepts every entry. Otherwise entries that Go followers can't parse are
-   * left out.
-   */
+  /** True to list every entry. Otherwise the list omits entries that followers written in Go can't parse. */
   readonly anyPath?: boolean
 }
 

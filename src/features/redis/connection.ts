@@ -91,7 +91,7 @@ export function newClient(given: RedisOptions): Client {
   return new Redis(common)
 }
 
-/** A signal that never aborts; see {@link guarded}. */
+/** An abort signal that never fires. It makes Node handle every error of a TLS socket; see {@link guarded}. */
 const NEVER_ABORTED = new AbortController().signal
 setMaxListeners(0, NEVER_ABORTED)
 

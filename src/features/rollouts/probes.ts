@@ -2,15 +2,15 @@ import type { Env } from '../../core/env.ts'
 import { UNANSWERED_MS } from '../../sync/fleet/fleet.ts'
 import type { Link } from '../../sync/link/link.ts'
 
-/** Silence after which a peer is pinged. Only a metered link, which pings rarely, stays silent for so long. */
+/** Time without traffic after which a peer is pinged. Only metered links, which ping rarely, get that quiet. */
 const QUIET_MS = 20_000
 
 /** Timeout of a ping. It slightly exceeds the time after which a silent peer is shown as away. */
 const PROBE_MS = UNANSWERED_MS + 100
 
 /**
- * Size of each peer's token bucket for pings: enough for an hour of polling. It refills by one ping every 30 minutes,
- * which limits the traffic to 0.5 MB a month.
+ * Capacity of each peer's token bucket for pings: enough for a dashboard to poll for an hour. The bucket gains one ping
+ * every 30 minutes, which limits the traffic to 0.5 MB a month.
  */
 const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000
@@ -21,7 +21,7 @@ const REFILL_MS = 1_800_000
  */
 export class Probes {
   readonly #env: Env
-  /** The time at which each peer's budget is full again. It outlives the link, so that a new link does not refill it. */
+  /** The time at which each peer's token bucket for pings is full again. Reconnecting does not refill a bucket. */
   readonly #refilledMs = new Map<string, number>()
 
   constructor(env: Env) {

@@ -24,7 +24,7 @@ function labelOf({ data }: Entry): string | undefined {
   return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
 }
 
-/** Resolves the version named in a report. An outdated version gets an empty id, so it never counts as applied. */
+/** Resolves the setting version that a node reports. An old one gets an empty id, to never count as applied. */
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
@@ -51,8 +51,8 @@ export function assertApplied(given: unknown): asserts given is Applied {
 }
 
 /**
- * Updates a node's receipt for a setting with a new report. A repeated report keeps the time of the first, and a
- * refusal keeps the version applied earlier.
+ * Updates the record of which version of a setting a node has applied or refused. A repeated report keeps the time of
+ * the first report. A refusal keeps any other version applied earlier on record.
  */
 export function amended(
   { path, applied }: Receipt,
@@ -70,8 +70,8 @@ export function amended(
 }
 
 /**
- * Looks up whether the receipt says that a version is refused, applied or in use; undefined if it is about other
- * versions.
+ * Returns a node's state for one version of a setting: refused, applied or in use. Undefined if the node's report
+ * (`receipt`) does not mention that version.
  */
 export function stateOf(
   receipt: Receipt | undefined,

@@ -8,9 +8,9 @@ export type RolloutState = (typeof ROLLOUT_STATES)[number]
 /** One node in a rollout. Times are milliseconds since the epoch. */
 export interface RolloutNode {
   readonly node: string
-  /** The progress of the present version at this node. */
+  /** How far the rollout of the configuration entry's current version has got on this node. */
   readonly state: RolloutState
-  /** The version that the node applied last, and the time of that by its own clock. */
+  /** The version of the setting that the node applied last. `sinceMs` says when, by that node's clock. */
   readonly version?: string | undefined
   readonly sinceMs?: number | undefined
   readonly error?: string | undefined
@@ -29,12 +29,12 @@ export interface Trial {
 export interface Rollout {
   readonly path: string
   /**
-   * The member `version` of the setting, or else its stamp in nanoseconds; undefined if nothing is
-   * stored.
+   * The `version` field in the setting's data, or else the setting's timestamp in nanoseconds. Undefined if the setting
+   * does not exist.
    */
   readonly version: string | undefined
   readonly nodes: readonly RolloutNode[]
-  /** The latest trial started by this node. */
+  /** The latest trial (canary release) of the setting that this node started. */
   readonly trial?: Trial | undefined
 }
 

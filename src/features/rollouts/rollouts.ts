@@ -24,7 +24,7 @@ import { Receipts } from './receipts.ts'
 import type { Rollout, RolloutNode } from './rollout.ts'
 import { Trials } from './trials.ts'
 
-/** Age up to which a version counts as still being rolled out. Its peers are then pinged without a rate limit. */
+/** Age up to which a setting's version is still rolling out. Until then, pings to peers have no rate limit. */
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
@@ -140,7 +140,7 @@ export class Rollouts implements SyncExtension {
     return this.#rollout(path)
   }
 
-  /** The first 100 paths that nodes report on, without the temporary entries of trials. */
+  /** The first 100 setting paths with a rollout report from any node. Omits temporary canary-release entries. */
   get #reportedPaths(): string[] {
     const isOfTrial = (path: string) =>
       path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
@@ -208,8 +208,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Lists the peers that replicate the path from this node, except its leader. For the web app, lists the peers that
-   * serve one.
+   * Lists the peers that replicate the path from this node, except this node's leader. For `APP_PATH`, lists the peers
+   * that serve a web app.
    */
   #peersOf(path: string): string[] {
     const { known, admitted } = this.#context

@@ -8,7 +8,7 @@ import type { Trial } from './rollout.ts'
 
 interface Plan {
   readonly trial: Trial
-  /** The hash of the data on trial. */
+  /** The hash of the setting's new data, which the trial (a canary release) tests on some nodes. */
   readonly hash: string
   /** The id of the setting's version when the trial (a canary release) began. */
   readonly base: string

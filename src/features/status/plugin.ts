@@ -11,7 +11,7 @@ export const status: Plugin = {
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** The latest versions that lost to a concurrent write; `sync.conflicts` counts all. */
+    /** The most recent versions that lost to a concurrent write. `sync.conflicts` has the total number. */
     readonly overruled: readonly OverruledVersion[]
     /** Counter fields in entries that have become negative since the node started; limited to the latest 20 entries. */
     readonly belowZero: readonly NegativeCount[]

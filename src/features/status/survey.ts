@@ -112,14 +112,14 @@ export interface FleetNode {
   readonly state: NodeState
   /** The start of the node's current state, in milliseconds since the epoch. */
   readonly sinceMs: number | undefined
-  /** True if the state may have begun before `sinceMs`. */
+  /** True if the node's current state may have begun earlier than the reported start time, `sinceMs`. */
   readonly atLeast: boolean
   /** The time at which the node's previous replication connection ended, in milliseconds since the epoch. */
   readonly endedMs: number | undefined
-  /** The next hop from the node towards the queried node; undefined for that node itself. */
+  /** The next hop on the route from this row's node to the node that serves the status; undefined for the latter. */
   readonly via: string | undefined
   readonly missing: number | undefined
-  /** True if `missing` is only a lower bound. */
+  /** True if the node may lack more changes than the field `missing` counts. */
   readonly more: boolean
   /** The age of the oldest change that the node lacks. */
   readonly behindMs: number
@@ -188,7 +188,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
 }
 
-/** Returns the node reports in a status. An earlier release has none, so one is built from its list of peers. */
+/** Returns the per-node health reports in a status. For older releases, builds one from the list of peers. */
 function reportsOf(
   { id, version, fleet, sync }: FleetStatus,
   nowMs: number,
@@ -226,7 +226,7 @@ interface Route {
  * to routes over lost ones.
  */
 class Routes {
-  /** Leaders of reachable nodes. */
+  /** The ids of the nodes that some reachable node follows as its leader. */
   readonly leaders = new Set<string>()
   /** Nodes that every report describes as having no disk. */
   readonly inMemory = new Set<string>()
@@ -258,7 +258,7 @@ class Routes {
     if (!this.#routes.has(route.id)) this.#routes.set(route.id, route)
   }
 
-  /** Adds the peers of all known nodes, breadth first. */
+  /** Surveys the peers in each known node's report, breadth first. With `linked`, only connected peers count. */
   #follow(state: 'linked' | 'far'): void {
     for (const [by, { offsetMs: base }] of this.#routes) {
       const report = this.#reports.get(by)
@@ -283,7 +283,7 @@ class Routes {
     }
   }
 
-  /** Adds the nodes that a reachable node reports as away; the latest report counts. */
+  /** Adds the nodes that a reachable node reports as disconnected. Of several reports, the latest is used. */
   #addAway(): void {
     const reachable = [...this.#routes.values()]
     const missed = reachable.flatMap(({ id: by, offsetMs: base }) => {

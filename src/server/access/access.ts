@@ -31,7 +31,7 @@ export interface Principal {
   readonly nodes?: readonly string[] | undefined
   /** True if the verb is allowed on every path that the pattern can match. */
   may(verb: Verb, pattern: string): boolean
-  /** The paths and globs on which the verb is allowed. Absent if no token limits them: use {@link may}. */
+  /** Lists the paths and globs on which `verb` is allowed. Only tokens have this method; else use {@link may}. */
   paths?(verb: Verb): readonly string[]
 }
 
@@ -71,7 +71,7 @@ export interface Open {
 
 /** A socket or link that a token has opened. */
 export interface Session {
-  /** Switches to a new token. @throws SKERRY_UNAUTHENTICATED if it has another holder or fewer rights */
+  /** Replaces the session's token. @throws SKERRY_UNAUTHENTICATED if the new one has another user or fewer rights */
   renew(token: string): Promise<void>
   close(): void
 }
@@ -81,7 +81,7 @@ export interface TokenAuthenticator extends Authenticator {
   /** The error of the last attempt to reload the tokens or JWT signing keys, if it failed. */
   readonly fault: string | undefined
   follow(open: Open): Session
-  /** Takes a function that lists the responses in flight. */
+  /** Registers a source of the HTTP responses in flight, so that each is ended when its token becomes invalid. */
   followAnswers(answers: () => Iterable<Open>): void
   close(): void
 }
@@ -145,9 +145,9 @@ export function principalOfRequest(request: IncomingMessage): Principal | undefi
 
 /** Recognises routes that need no authentication. The first segment of the URL rules out most requests cheaply. */
 class OpenRoutes {
-  /** The first segments of the open routes. */
+  /** The first URL segment of each route that needs no token. */
   readonly #heads = new Set<string>()
-  /** True if an open route begins with a parameter. */
+  /** True if the first URL segment of some route without authentication is a parameter or a wildcard. */
   #anyHead = false
 
   constructor(app: FastifyInstance) {
@@ -159,7 +159,7 @@ class OpenRoutes {
     })
   }
 
-  /** A URL spelled differently from its route, such as percent-encoded, does not count as open. */
+  /** True if the request's route needs no authentication. False for other spellings, such as percent-encoding. */
   has(request: FastifyRequest): boolean {
     if (!this.#anyHead && !this.#heads.has(headOf(request.raw.url!))) return false
     return isOpen(request.routeOptions.config)
@@ -170,7 +170,7 @@ function isOpen(config: FastifyContextConfig | undefined): boolean {
   return config?.open === true || config?.access === 'nothing'
 }
 
-/** `/users/42?v` → `users` */
+/** Returns the first path segment of a request URL: `/users/42?v` gives `users`. */
 function headOf(target: string): string {
   let end = 1
   while (end < target.length && target[end] !== '/' && target[end] !== '?') end++

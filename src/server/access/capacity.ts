@@ -18,7 +18,7 @@ const LARGE_BYTES = 1024 * 1024
 /** Writes below this size skip admission control: even a socket's full queue of them can't block the event loop. */
 const TINY_BYTES = 1024
 
-/** Limit on the total size of small writes that run without yielding to the event loop. Patches count fourfold. */
+/** Size limit for all small writes between two yields to the event loop. A patch counts four times its size. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
 const PATCH_COST = 4
 
@@ -29,10 +29,10 @@ export interface Load {
   readonly patched?: string | undefined
 }
 
-/** Performs a write. Given `turns`, it yields to the event loop between its steps. */
+/** A function that performs a write. If given the time slicer `turns`, it yields to the event loop at times. */
 type Perform<T> = (turns?: Turns) => Promise<T>
 
-/** Fractions of the heap that large requests may use, in total and per caller. Large responses have an equal budget. */
+/** Fraction of the heap for the large requests of all callers together. Large responses get as much again. */
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
@@ -55,7 +55,7 @@ type Room = (characters: number) => Promise<void>
 
 /** Divides memory and event-loop time fairly among the callers of a node. */
 export class Capacity {
-  /** Bytes of requests while they are received and performed. */
+  /** The memory budget, in bytes, for the requests that are being received or executed. */
   readonly requests: Shares
   /**
    * The memory budget for patches and responses, in characters. To avoid deadlock, never wait for {@link requests}
@@ -109,7 +109,7 @@ export class Capacity {
     raw.setTimeout(STUCK_MS, () => raw.destroy())
   }
 
-  /** Reads an entry for a response. A large one yields to other callers and waits for a memory reservation. */
+  /** Reads an entry for a response. If the entry is large, waits for memory and lets other clients go first. */
   entry(client: string, read: () => Found, room: Room): Found {
     const pause = this.#pauses.size === 0 ? undefined : this.#pauses.get(client)
     if (pause !== undefined) return pause.then(() => this.entry(client, read, room))

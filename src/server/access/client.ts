@@ -34,7 +34,7 @@ export class ClientCounts {
     this.#max = max
   }
 
-  /** Increments the client's count; false if it is at the limit. */
+  /** Counts one more use of the limited resource by a client. Returns false if the client is at its limit. */
   take(client: string): boolean {
     const count = this.#counts.get(client) ?? 0
     if (count >= this.#max) return false
@@ -49,10 +49,10 @@ export class ClientCounts {
   }
 }
 
-/** The close callbacks of each connection. */
+/** The callbacks to run when a socket closes, by socket. */
 const endings = new WeakMap<Socket, Connection['ended']>()
 
-/** The connection of a request. Behind a proxy, several callers may share its socket. */
+/** Returns a request's caller and its socket's close callbacks. Behind a proxy, callers may share a socket. */
 export function connectionOf({ principal, ip, raw }: FastifyRequest): Connection {
   let ended = endings.get(raw.socket)
   if (ended === undefined) {

@@ -26,8 +26,9 @@ export class HostPolicy {
   readonly #remembered = new Set<string>()
 
   /**
-   * @param host the listening address; unless it is loopback, names are checked only if `allowed` has some
-   * @param allowed names besides those of loopback, without a port; `*` allows all
+   * Sets the host names accepted in a request's `Host` header.
+   * @param host the listening address. If it is not loopback and `allowed` is empty, every name is accepted.
+   * @param allowed accepted names besides the loopback names, without a port; `*` allows all
    * @param own further names of the node, such as the advertised one
    */
   constructor(host: string, allowed: readonly string[], own: readonly string[] = []) {
@@ -38,7 +39,7 @@ export class HostPolicy {
   }
 
   /**
-   * @param host the header of a request
+   * Checks that a request's `Host` header names a permitted host.
    * @throws SKERRY_HOST_REFUSED
    */
   assertPermitted(host: string | undefined): void {

@@ -55,7 +55,7 @@ export function enforceAccess(app: FastifyInstance): void {
   })
 }
 
-/** @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED if one of the rights is missing */
+/** Checks that the principal has every demanded right. @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED */
 function assertAll(principal: Principal, demands: readonly Demand[]): void {
   for (const [verb, pattern] of demands) assertMay(principal, verb, pattern)
 }
@@ -90,7 +90,7 @@ export function isNode(principal: Principal): boolean {
 
 declare module 'fastify' {
   interface FastifyInstance {
-    /** See {@link declareAccess}. */
+    /** The default access rule for the routes of this Fastify scope, set by {@link declareAccess}. */
     readonly routeAccess?: Access
   }
   interface FastifyContextConfig {

@@ -10,7 +10,7 @@ const HIDDEN = '(hidden)'
 /** Members of the status that list paths. */
 const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 
-/** Status fields that are redacted together with the `path` of their object, since they reveal it or its data. */
+/** Fields of a status object that are redacted if the caller may not read the object's `path`. */
 const DETAILS: ReadonlySet<string> = new Set(['path', 'below', 'members', 'reason', 'why'])
 
 /**
@@ -30,7 +30,7 @@ export function redactedStatus<T>(status: T, principal: Principal): T {
   return JSON.parse(text) as T
 }
 
-/** Errors of a patch that reveal something about the stored value. */
+/** Error codes of a failed patch that would leak the stored value to a caller without read access. */
 const REVEALING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['SKERRY_PATCH_INVALID', 'SKERRY_PATCH_TEST_FAILED', 'SKERRY_NOT_FOUND'] as const),
   ...(['SKERRY_DATA_TOO_LARGE', 'SKERRY_DATA_TOO_COMPLEX'] as const),
@@ -51,7 +51,7 @@ export function redactedError(
   return skerryError('PATCH_INVALID', 'it does not fit what is there, which you may not read')
 }
 
-/** Like {@link redactedError}, for the failed write of a batch. */
+/** Redacts a batch's error if the principal may not read the path of the write that caused the error. */
 export function redactedBatchError(
   principal: Principal,
   writes: readonly WriteRequest[],

@@ -20,7 +20,7 @@ export interface SharesOptions {
  */
 export class Shares {
   readonly #options: SharesOptions
-  /** Callers that hold or await a share; the most recently served is last. */
+  /** The callers that hold or wait for part of the resource. The most recently served caller is last. */
   readonly #callers = new Map<string, Caller>()
   #held = 0
   #waiting = 0
@@ -38,8 +38,8 @@ export class Shares {
   }
 
   /**
-   * Waits for the amount, and resolves to a function that releases it.
-   * @param asked capped at the quota of one caller
+   * Acquires part of the shared resource for the caller `name`. Resolves to a function that releases that part.
+   * @param asked the amount wanted; capped at the per-caller quota
    */
   take(name: string, asked: number): Promise<() => void> {
     const amount = Math.min(asked, this.#options.each)
@@ -77,7 +77,7 @@ export class Shares {
     }
   }
 
-  /** Finds the first caller whose next request fits its quota. */
+  /** Finds the first waiting caller whose next request keeps it within the per-caller quota `each`. */
   #next(each: number): [string, Caller] | undefined {
     for (const found of this.#callers) {
       const [, { held, waiting }] = found

@@ -5,7 +5,7 @@ import type { Logger } from '../log.ts'
 
 const POLL_INTERVAL_MS = 1000
 
-/** The log lines of a reload that succeeds and one that fails, and the prefix of its error in the status. */
+/** Texts about reloading files: log lines for success (`read`) and failure (`unread`), and an error prefix. */
 interface ReloadWords {
   readonly read: string
   readonly unread: string

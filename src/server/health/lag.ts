@@ -4,17 +4,17 @@ import { PeriodicTask } from '../../core/periodic-task.ts'
 /** The interval for measuring replication lag in the background. */
 export const LAG_INTERVAL_MS = 2000
 
-/** The longest wait for fresh figures: a hanging store must not block the status. */
+/** The longest wait for a new measurement of replication lag, so a hanging store can't block a status request. */
 const MAX_WAIT_MS = 250
 
 export interface LagSource {
-  /** Called when a reader of the status or the metrics asks for current figures. */
+  /** Called when a status or metrics request needs the current replication lag. */
   asked(): void
   /** Measures the replication lag, or reuses a very recent measurement. */
   measure(): Promise<unknown>
   /** Called after each measurement. */
   measured(): void
-  /** Called for the first of consecutive failures. */
+  /** Called when measuring the lag fails. Further failures are not reported until a measurement succeeds. */
   failed(error: unknown): void
 }
 

@@ -42,7 +42,7 @@ export class DiskSpace {
     return this.#store.disk?.space ?? this.#onDisk
   }
 
-  /** The state of the disk, as reported to other nodes; undefined without a data directory, unless writes are refused. */
+  /** The disk state for other nodes; undefined if this node has no data directory and still accepts writes. */
   get report(): DiskReport | undefined {
     const { trouble, damage, medium } = this.#store.disk ?? {}
     if (this.#dir === undefined && trouble === undefined) return undefined

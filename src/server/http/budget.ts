@@ -10,7 +10,7 @@ export class TimeBudget {
     this.#endMs = env.monotonicMs() + totalMs
   }
 
-  /** Waits for the promise, at most for `limitMs` or until the deadline. A timeout is no error. */
+  /** Awaits `promise` for at most `limitMs`, or until this time budget is used up. A timeout does not reject. */
   within(limitMs: number, promise: Promise<unknown>): Promise<void> {
     const leftMs = Math.max(0, this.#endMs - this.#env.monotonicMs())
     return new Promise((resolve, reject) => {

@@ -36,7 +36,7 @@ const MAX_HEADERS_MS = 60_000
 /** The longest interval between Node's checks for timed-out requests. */
 const MAX_CHECK_MS = 10_000
 
-/** Checks per timeout period: a request may overrun its timeout by one interval. */
+/** Number of checks for timed-out requests per timeout period. A request may overrun by one check interval. */
 const CHECKS = 10
 
 /**

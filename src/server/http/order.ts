@@ -4,22 +4,22 @@
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of pending writes that the store itself keeps in order. A write to several paths waits for them. */
+  /** The number of pending writes whose ordering is left to the store. A multi-path write waits until it is 0. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */
   readonly #last = new Map<string, Promise<unknown>>()
-  /** The last pending write to several paths. */
+  /** The last pending write that affects several paths, such as a glob delete. Later writes wait for it. */
   #barrier: Promise<unknown> | undefined
 
-  /** @param storeKeepsOrder true if the store applies writes in call order, so they need not await each other */
+  /** @param storeKeepsOrder true if the store applies writes in call order, so no write has to await another */
   constructor(storeKeepsOrder = false) {
     this.#storeKeepsOrder = storeKeepsOrder
   }
 
   /**
-   * Runs a write after earlier ones to its path.
-   * @param isHandedOver true if the write reaches the store within the event-loop turn in which it starts
+   * Runs a write after all earlier writes to the same path.
+   * @param isHandedOver true if `write` reaches the store in the same event-loop turn in which it is called
    */
   run<T>(path: string, write: () => Promise<T>, isHandedOver: boolean): Promise<T> {
     const turn = this.#last.get(path) ?? this.#barrier
@@ -37,7 +37,7 @@ export class WriteOrder {
     return running
   }
 
-  /** Runs a write to several paths as a barrier. */
+  /** Runs a multi-path write after all earlier writes have finished. Later writes wait for it. */
   runAlone<T>(write: () => Promise<T>): Promise<T> {
     const before = [this.#barrier ?? this.#allFinished(), ...this.#last.values()]
     const running = Promise.allSettled(before).then(write)
@@ -54,7 +54,7 @@ export class WriteOrder {
     if (--this.#open === 0) this.#noneOpen()
   }
 
-  /** Resolves once the writes counted in `#open` have finished. */
+  /** Resolves once all pending writes whose ordering was left to the store have finished. */
   #allFinished(): Promise<void> {
     if (this.#open === 0) return Promise.resolve()
     return new Promise((resolve) => (this.#noneOpen = resolve))

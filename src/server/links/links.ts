@@ -4,7 +4,7 @@ import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
 import type { Sync, SyncExtension } from '../../sync/sync.ts'
 
-/** Limit on counting the future-dated versions that the store hides. */
+/** The status counts at most this many versions that are hidden because their timestamps are in the future. */
 const MAX_DEFERRED = 1000
 
 /**
@@ -24,7 +24,7 @@ export class Links {
   #unwatch: () => void = () => undefined
   #deferred = 0
 
-  /** @param failed called if the links fail to stop cleanly */
+  /** @param failed called with the error if shutting down the replication connections fails */
   constructor(store: Store, make: () => Sync, failed: (error: unknown) => void) {
     this.#store = store
     this.#createSync = make
@@ -112,8 +112,8 @@ export class Links {
   }
 
   /**
-   * Reserves a slot for a write that waits for acknowledgements from other nodes.
-   * @throws SKERRY_LEASE_LOST if another server runs the links, and so gets the acknowledgements
+   * Admits one more write that waits for acknowledgements from other nodes. The number of such writes is limited.
+   * @throws SKERRY_LEASE_LOST if another server of the shared store runs replication, and so gets the acknowledgements
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
     this.#assertNoOtherServer()

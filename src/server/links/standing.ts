@@ -4,9 +4,9 @@ import type { SyncStatus } from '../../sync/status.ts'
 export interface LeaderStanding {
   /** The leader's id, or its address before the first link. */
   readonly id: string
-  /** True while the link is open and all keys are repaired. */
+  /** True while this node is connected to its leader and has finished the initial sync of all replicated paths. */
   readonly inStep: boolean
-  /** The end of the last link, in milliseconds since the epoch; absent while in step, or if never linked. */
+  /** The time of the last disconnect from the leader, in Unix milliseconds; absent if in sync or never connected. */
   readonly sinceMs?: number
 }
 

@@ -5,7 +5,7 @@ import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Jumps below this are noise from reading the clocks one after another. */
+/** The shortest machine suspension detected. Smaller gaps between the system clocks are measurement noise. */
 const MIN_SLEEP_MS = 100
 
 const sleptMs = sleepMeter({
@@ -38,8 +38,8 @@ export const machineEnv: Env = {
 }
 
 /**
- * Wraps an `Env` so that errors of timers go to `failed` instead of ending the process. That includes errors of
- * listeners; see `throwLater`.
+ * Wraps an `Env` so that errors in timer callbacks go to `failed` instead of ending the process. This also covers
+ * errors of listeners, which `throwLater` rethrows from a timer.
  */
 export function guarded(env: Env, failed: (error: unknown) => void): Env {
   return {
@@ -83,7 +83,7 @@ export interface MachineClocks {
   readonly monotonicMs: () => number
   /** The wall clock, which may jump. */
   readonly wallMs: () => number
-  /** The time since boot, including suspension. It is costlier to read than the others. */
+  /** The time since boot, including time suspended. It is slower to read than the monotonic and wall clocks. */
   readonly uptimeMs: () => number
 }
 

@@ -19,7 +19,7 @@ export class SteadyClock {
   readonly #limitNs: bigint
   #measured: Moment | undefined
 
-  /** @param limitMs smaller jumps take effect at once */
+  /** @param limitMs a jump of the wall clock smaller than this takes effect at once */
   constructor(machine: Env, limitMs: number) {
     this.#machine = machine
     this.#limitNs = BigInt(limitMs) * NS_PER_MS

@@ -8,7 +8,7 @@ const MIB = 1024 * 1024
 
 const tls = { cert: file, key: file, ca: file, requestClientCertificate: toggle }
 
-/** A limit of open connections; 0 would refuse all clients. */
+/** The option type for a limit on open connections. The minimum is 1, since 0 would refuse all clients. */
 const bound = whole('<number>', 1, 10_000_000)
 
 export const access = group('Access', {

@@ -10,16 +10,17 @@ export interface KeyOptions {
   /** A path, a glob, or `**` for everything. */
   readonly path: string
   /**
-   * The store of the key's entries. Default: the node's. A key with its own store is shared only by the pivot
-   * protocol and not served to clients; attach the store to be notified of writes. The caller closes it.
+   * The store for this key's entries. Default: the node's store. A key with a separate store replicates only by the
+   * pivot HTTP protocol, and is not served to clients. Attach the store to be notified of writes. The caller closes the
+   * store.
    */
   readonly store?: Store
   /**
-   * The leader of this key, instead of the node's `leader`, which must be set too. Default:
+   * The URL of the leader for these paths. Overrides the node option `leader`, which must also be set. Default:
    * `leader`.
    */
   readonly clusterUrl?: string
-  /** True if this node leads the key although `leader` is set. Default false. */
+  /** True makes this node the leader for these paths, even if the node option `leader` is set. Default false. */
   readonly local?: boolean
   /**
    * Makes the key one-way. `pull`: it is only received from its leader, and is read-only here.

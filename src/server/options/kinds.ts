@@ -2,16 +2,16 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
 import { MEMBER } from '../../core/query/key.ts'
 
-/** The type of an option: users give an `In`, and the node gets an `Out`. */
+/** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
 export interface Kind<In = never, Out = unknown> {
   /**
-   * Validates a value of any run-time type. Accepts its own results too.
-   * @throws SKERRY_OPTION_INVALID naming `name`
+   * Validates and converts an option's value, which may have any type at run time. Accepts converted values too.
+   * @throws SKERRY_OPTION_INVALID with the option's `name` in the message
    */
   readonly read: (name: string, value: In) => Out
   /** The JSON Schema for config files. Without it, only programs can set the option. */
   readonly schema?: object
-  /** Parses the text of a flag or environment variable. Without it, the option has neither. */
+  /** Parses the option's value from a flag or environment variable. If absent, the option can't be set that way. */
   readonly parse?: (text: string) => unknown
   /** The value's name in the help, such as `<dir>`. */
   readonly placeholder?: string
@@ -39,7 +39,7 @@ export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** A value that only programs can give, such as a function. */
+/** Defines an option type that can be set only in code, such as a function. `holds` validates the value. */
 export function value<T>(expected: string, holds: (value: T) => boolean): Kind<T, T> {
   return { read: (name, given) => (holds(given) ? given : invalid(name, given, `use ${expected}`)) }
 }
@@ -66,7 +66,7 @@ export function whole(
   }
 }
 
-/** A non-empty string. `rule` appears in the config schema only if it is a regular expression. */
+/** Defines an option type for a non-empty string. The config schema includes `rule` only if it is a RegExp. */
 export function text(
   placeholder: string,
   expected = 'a text that is not empty',
@@ -91,9 +91,7 @@ export function oneOf<const T extends string>(placeholder: string, all: readonly
 export const file = text('<file>', 'the path of a file')
 export const directory = text('<dir>', 'the path of a directory')
 
-/**
- * A path, a glob or `**`. Errors keep their own codes: SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED.
- */
+/** The option type for a path, a glob or `**`. A bad value throws SKERRY_PATH_INVALID or SKERRY_PATH_RESERVED. */
 export const pattern = text('<path>', 'a path or glob', (given) => {
   assertKey(given)
   return true
@@ -193,7 +191,7 @@ export function object<T extends object>(
   }
 }
 
-/** An object whose members are validated by its feature. */
+/** The option type for an object of nested options. The feature that owns the option validates the contents. */
 export function nested<T>(): Kind<T, T> {
   return { ...value<T>('an object with options', isObject), schema: { type: 'object' } }
 }

@@ -7,14 +7,14 @@ import type { Kind } from './kinds.ts'
  */
 export interface Option {
   readonly kind: Kind
-  /** The meaning, in Markdown. The help shows the first sentence. */
+  /** The option's description, in Markdown. The command-line help shows its first sentence. */
   readonly text: string
   readonly default?: unknown
-  /** The default in words, if its value is not self-explanatory. */
+  /** A description of the option's default for the help text, if the default value does not explain itself. */
   readonly unset?: string
   /**
-   * The name of flag and variable if it differs from the option's; files and programs accept both.
-   * False for no flag.
+   * The name of the CLI flag and environment variable, if it differs from the option's name. Config files and code
+   * accept both names. False if the option has no flag.
    */
   readonly flag?: string | false
   /** The field of an object-valued option that this option sets, such as `tls.cert`. */
@@ -33,7 +33,7 @@ type In<O> = O extends { kind: Kind<infer T> } ? T : never
 type Out<O> = O extends { kind: Kind<never, infer T> } ? T : never
 type SingleText<O> = string[] extends In<O> ? string : never
 
-/** The options of a table as users give them. */
+/** The type of the user's configuration, before validation, for the option definitions `T`. */
 export type Given<T> = {
   readonly [N in keyof T]?: In<T[N]> | (T[N] extends { flag: unknown } ? never : SingleText<T[N]>)
 } & {
@@ -112,7 +112,10 @@ function hasMember(outer: unknown, [name, ...rest]: string[]): boolean {
   return outer !== undefined && (name === undefined || hasMember((outer as Values)[name], rest))
 }
 
-/** @throws SKERRY_OPTION_INVALID if several options choose where the data is kept */
+/**
+ * Checks that at most one option selects where the data is stored.
+ * @throws SKERRY_OPTION_INVALID
+ */
 export function assertOneStorage(
   table: Table,
   checked: Values,

@@ -45,7 +45,7 @@ export interface AllOptions extends Completed<OptionTable> {
 export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'leader'> {
   /** The data directory; undefined if the data is in memory or in `store`. */
   readonly data: string | undefined
-  /** The shared keys in the store of the node. */
+  /** The paths and globs that the node's store replicates with other nodes. */
   readonly keys: readonly string[]
   readonly allKeys: readonly ResolvedKey[]
   readonly leader: string | undefined

@@ -47,7 +47,7 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   })
 }
 
-/** Weighs a single write. */
+/** Estimates the cost of one write in characters, for admission control. */
 export function loadOf(state: State, request: WriteRequest): Load {
   return {
     weight: state.weightOf(request),
@@ -55,14 +55,14 @@ export function loadOf(state: State, request: WriteRequest): Load {
   }
 }
 
-/** Weighs the writes of a batch or delivery. */
+/** Estimates the total cost of several writes in characters, for admission control. */
 export function loadOfAll(state: State, requests: readonly WriteRequest[]): Load {
   return { weight: requests.reduce((sum, request) => sum + state.weightOf(request), 0) }
 }
 
 /**
- * Reads a batch as writes of the principal.
- * @throws what {@link readBatch} throws, and SKERRY_FORBIDDEN
+ * Parses the body of a batch request, and checks that the principal may make each write.
+ * @throws the errors of {@link readBatch}, and SKERRY_FORBIDDEN
  */
 export function* allowedBatch(body: string, principal: Principal): Steps<WriteRequest[]> {
   const requests = yield* readBatch(body)

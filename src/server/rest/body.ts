@@ -50,7 +50,7 @@ export function bodyText(body: Buffer | undefined): string {
   return textOf(body)
 }
 
-/** The size from which ICU's decoder pays. It takes a third of the time of V8's for text beyond ASCII. */
+/** The body size from which UTF-8 is decoded by ICU, which is three times as fast as V8 on non-ASCII text. */
 const TRANSCODED_BYTES = 256 * 1024
 
 /** Decodes UTF-8 as `toString` does. */

@@ -7,7 +7,7 @@ import { SMALL_BYTES } from '../access/capacity.ts'
 /** Smaller responses stay uncompressed: compression would cost more than it saves. */
 const COMPRESS_FROM_BYTES = 16 * 1024
 
-/** On Brotli's scale of 0 to 11; higher levels take far longer and save little. */
+/** The Brotli compression level, from 0 to 11. Higher levels take far longer and save little. */
 const BROTLI_QUALITY = 4
 
 type Done = (error: Error | null, packed: Buffer) => void
@@ -61,7 +61,7 @@ export function sendPieces(reply: FastifyReply, pieces: AsyncIterable<string>): 
   return reply.send(pipeline(text, packer, () => undefined))
 }
 
-/** Encoding of a large answer that the client prefers. */
+/** Picks the compression for a large response from the request's `Accept-Encoding`, and sets the `Vary` header. */
 export function encodingOf(reply: FastifyReply): string | undefined {
   const accepted = reply.request.headers['accept-encoding']
   varyByEncoding(reply)

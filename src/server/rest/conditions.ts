@@ -24,7 +24,7 @@ export function conditionOf(headers: IncomingHttpHeaders): Condition | undefined
   }
 }
 
-/** Accepts weak tags too: a compressing proxy weakens ETags, but the version still identifies the data. */
+/** Parses a header's ETags into versions. Weak ETags count too, since compressing proxies weaken ETags. */
 function versionsIn(name: string, value: string): string | string[] {
   if (value.trim() === '*') return '*'
   if (!TAGS.test(value)) {

@@ -8,12 +8,12 @@ const TURN_CHARACTERS = 256 * 1024
 /** Entries of a list, at once or in pieces. */
 export type Listed = readonly Entry[] | AsyncIterable<readonly Entry[]>
 
-/** The approximate total size in characters. */
+/** Returns the approximate total size of the entries, in characters. */
 export function charactersOf(entries: readonly Entry[]): number {
   return entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
 }
 
-/** The JSON of a list, a piece in each turn of the event loop. */
+/** Yields a list of entries as JSON text, one piece per turn of the event loop. */
 export async function* listPieces(listed: Listed): AsyncGenerator<string> {
   let before = '['
   for await (const entries of isWhole(listed) ? piecesOf(listed) : listed) {

@@ -33,7 +33,7 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
 }
 
 /**
- * The count that a query asks for by `count`, `groupBy` or `sum`; undefined if it asks for a list.
+ * Parses the URL parameters `count`, `groupBy` and `sum`. Returns undefined if the request asks for a list instead.
  * @throws SKERRY_RANGE_INVALID
  */
 export function countOf(query: URLSearchParams): CountOptions | undefined {

@@ -23,7 +23,7 @@ import { charactersOf, listJson, listPieces } from './lists.ts'
 import { nextLink } from './paging.ts'
 import { countOf, rangeOf } from './query.ts'
 
-/** The methods of a path or glob. */
+/** The HTTP methods allowed on the URL of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 
 /** The longest list that is encoded and sent in one turn of the event loop. */
@@ -37,8 +37,8 @@ export interface RestParts {
 }
 
 /**
- * The routes of paths and globs. Answers are put together as text from the entries' own JSON, which is never
- * parsed: int64 stay exact, and it is fast.
+ * Creates the REST routes for paths and globs. Responses are assembled from the entries' stored JSON text without
+ * parsing it. That is fast, and keeps 64-bit integers exact.
  */
 export function restRoutes(state: State, { status, beforeRead }: RestParts) {
   return async function rest(app: FastifyInstance): Promise<void> {
@@ -104,7 +104,7 @@ async function list(
   return reply
 }
 
-/** Stays synchronous for a cached entry, as most are, to save a promise. */
+/** Responds to a GET of one entry. Most entries are cached, and are then served without the cost of a promise. */
 function read(
   answers: Answers,
   path: string,

@@ -9,13 +9,13 @@ import { isLoopback } from '../access/host.ts'
 // Messages to clients with permessage-deflate (RFC 7692). `ws` would compress a frame anew for each subscriber. Here it
 // is compressed once, without reference to earlier messages, and the same bytes go to all.
 
-/** Lets `ws` agree on the extension and inflate the messages of clients, but never deflate. */
+/** Options for `ws` to negotiate permessage-deflate and decompress incoming messages, but never compress. */
 export const AGREE_ONLY: PerMessageDeflateOptions = {
   serverNoContextTakeover: true,
   threshold: Infinity,
 }
 
-/** The sizes worth compressing: shorter texts fit one packet, and longer ones would block the event loop. */
+/** Size range worth compressing: shorter texts fit in one packet, and longer ones would block the event loop. */
 const MIN_CHARACTERS = 1024
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
@@ -45,14 +45,14 @@ export function isWorthDeflating(frame: Frame): boolean {
 
 /** The place of a frame in its message. */
 export interface Fragment {
-  /** The uncompressed text before the shared frame, such as a request id. */
+  /** Text to send uncompressed before the compressed payload, such as a request id. */
   readonly prefix: string
   readonly binary: boolean
   readonly isFirst: boolean
   readonly isLast: boolean
 }
 
-/** Writes a frame as a fragment of a compressed message. */
+/** Compresses a payload, and writes it to the socket as one fragment of a WebSocket message. */
 export function writeDeflated(stream: Duplex, frame: Frame, fragment: Fragment): void {
   const { prefix, binary, isFirst, isLast } = fragment
   const body =

@@ -66,7 +66,7 @@ export interface LiveContext {
   /** Finds the handler of an operation that a feature serves. */
   readonly operation: (op: string) => SocketOperation | undefined
   readonly leader: () => LeaderStanding | undefined
-  /** Counts a request against the rate limit, and rejects above it. Returns undefined without a limit. */
+  /** Counts a request against the rate limit; rejects if the limit is exceeded. Undefined if no limit is set. */
   readonly counted: (remote: string | undefined) => Promise<void> | undefined
   /** The memory budget for large requests and responses. */
   readonly capacity: Capacity
@@ -268,7 +268,7 @@ class LiveSocket {
     }
   }
 
-  /** Redacts node names by the caller's rights. */
+  /** Hides the node names in a commit error, unless the caller has the right to see them. */
   #redacted(failure: SkerryError): SkerryError {
     if (!(failure instanceof CommitError)) return failure
     const { committed, missing, results } = failure
@@ -276,7 +276,7 @@ class LiveSocket {
     return new CommitError(redactedCommitment(this.#peer.principal, found), results)
   }
 
-  /** The answer as JSON text, or undefined if there is none. */
+  /** Executes a request from a WebSocket client. Returns the result as JSON text, or undefined if there is none. */
   async #resultOf(
     request: LiveRequest,
     room: (characters: number) => Promise<void>,
@@ -295,7 +295,7 @@ class LiveSocket {
     return perform(request, { ...given, connection: this.#connection })
   }
 
-  /** Records the client's report of refused writes, and returns the time if asked. */
+  /** Handles a client's ping: records the refused writes that it reports, and returns the node's time if asked. */
   #ping({ path, data }: LiveRequest): string {
     const { name, authenticated } = this.#peer.principal
     if (data !== '') this.#context.refused.note(this, authenticated ? name : '', data)
@@ -369,7 +369,7 @@ class LiveSocket {
     return this.#inFlight >= MAX_IN_FLIGHT || this.#outbox.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
-  /** Releases the reservations once responses are sent or the client is gone. */
+  /** Releases the memory reserved for this socket's requests, once they are answered or the client is gone. */
   #releaseReservations(): void {
     for (const release of this.#releases.splice(0)) release()
   }

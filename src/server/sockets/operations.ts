@@ -42,13 +42,13 @@ export interface LiveRequest {
   readonly id: number
   readonly op: (typeof OPERATIONS)[number]
   readonly path: string
-  /** JSON text, as it came; empty if there was none. */
+  /** The request's payload as unparsed JSON text; empty if the request has none. */
   readonly data: string
-  /** For `watch`: the version that the client has. */
+  /** For a `watch` request: the version of the watched value that the client already holds. */
   readonly version: string | undefined
   /** For `deliver`: the id of the writing client. */
   readonly client: string
-  /** For `deliver`: the JSON text of its receipts. */
+  /** For `deliver` requests: the JSON proofs, issued by nodes, of the client's earlier counter increments. */
   readonly receipts?: string | undefined
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions
@@ -84,7 +84,7 @@ export function* parsingRequest(text: string): Steps<LiveRequest> {
   return requestIn(text)
 }
 
-/** Parses a simple request by regular expression, three times as fast. The caller must check that `data` is JSON. */
+/** Parses a simple request by regex, three times as fast as the full parser. Doesn't check that `data` is JSON. */
 function plainRequest(text: string): LiveRequest | undefined {
   const found = PLAIN.exec(text)
   if (found === null) return undefined
@@ -144,7 +144,7 @@ function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   }
 }
 
-/** Parses a member of a request. No valid one is an object or array, and a large one would take long to parse. */
+/** Parses a scalar field of a request. Returns `{}` for an object or array, which is invalid and slow to parse. */
 function scalarOf(json: string): unknown {
   return json[0] === '{' || json[0] === '[' ? {} : JSON.parse(json)
 }
@@ -253,12 +253,12 @@ async function list(target: string, performer: Performer): Promise<string> {
   }
 }
 
-/** Attaches the connection, so that the wait for other nodes ends when the client leaves. */
+/** Returns a write's commit options with the client's connection, so a disconnect ends the wait for replicas. */
 function commitOf({ commit }: LiveRequest, { connection }: Performer): CommitOptions {
   return commit.commit === undefined ? commit : { ...commit, from: connection }
 }
 
-/** True without a commit level. With one, a write first waits for a slot and so reaches the store later. */
+/** True if the request has no commit level, so its write reaches the store without waiting for admission. */
 function isPlain({ commit }: LiveRequest): boolean {
   return commit.commit === undefined
 }

@@ -4,7 +4,7 @@ import type { Frame } from '../../state/live/subscription.ts'
 import { Joining } from '../../core/joined.ts'
 import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 
-/** The buffered size at which a socket is flushed before the turn ends. */
+/** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
 
 /** Caches the bytes of each frame, since many sockets send the same one. */
@@ -20,15 +20,15 @@ let waiting: Outbox[] = []
 export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex
-  /** Collects this turn's responses into one message, for a client that supports that. */
+  /** Joins the responses of one event-loop turn into one message, if the client accepts joined responses. */
   readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
   readonly #deflates: boolean
   #corked = false
   /** Writes queued behind a fragmented frame, whose parts must not be interleaved with others. */
   #queued: [write: () => void, frame: Frame | undefined][] | undefined
-  /** The size of the remaining parts and the queued writes. */
+  /** The unsent characters: the rest of the current fragmented frame, plus the writes queued behind it. */
   #queuedCharacters = 0
-  /** True if the client has sent joined requests, and so accepts several responses in one message. */
+  /** True once the client has packed several requests into one message. Responses may then be packed too. */
   joins = false
 
   /** @param stream the WebSocket's underlying connection */
@@ -56,7 +56,7 @@ export class Outbox {
     this.#answers.add(text)
   }
 
-  /** Sends a frame prefixed with a request id. Its encoded bytes are still shared between sockets. */
+  /** Sends a frame with a request id in front. Other sockets can still share the frame's encoded bytes. */
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()
@@ -68,7 +68,7 @@ export class Outbox {
     else this.#socket.send(text)
   }
 
-  /** Sends a message. A long frame goes part by part, as the client takes it. */
+  /** Sends a WebSocket message. A long message is sent in fragments, at the pace at which the client reads. */
   #put(frame: Frame, binary: boolean, prefix = ''): void {
     const { parts } = frame
     const whole = { prefix, binary, isFirst: true, isLast: true }

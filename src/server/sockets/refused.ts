@@ -1,12 +1,12 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** The most client reports that the status lists. Its count includes all reports. */
+/** Maximum number of clients' reports of refused writes listed in the node status. The count includes all. */
 const MAX_NAMED = 20
 
 /** The longest path or code in a report, in characters. */
 const MAX_TEXT = 1024
 
-/** The longest report, in characters: both texts fit, with each character escaped. */
+/** Size limit of a client's report of refused writes, in characters. A fully escaped path and error code fit. */
 const MAX_REPORT = 16 * MAX_TEXT
 
 /** A client's report of the refused writes that it still keeps. */
@@ -24,7 +24,7 @@ export class RefusedWrites {
   readonly #reports = new Map<object, RefusedOnClient>()
 
   /**
-   * Replaces a client's report.
+   * Stores a client's latest report of its refused writes, replacing the previous report.
    * @param of the client's socket
    * @throws SKERRY_LIVE_MESSAGE_INVALID
    */

@@ -4,7 +4,7 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 /** The prefix of a text message that renews the socket's token. */
 const PREFIX = 'bearer '
 
-/** The handshake header that announces support for renewal; its value is the token type. */
+/** The WebSocket handshake header that announces support for token renewal. Its value is the token type. */
 export const RENEWAL_HEADER = 'skerry-renewal'
 
 /** The interval at which a node looks for a new token for a link. */
@@ -41,7 +41,7 @@ export function renewTokens(
   socket.once('close', () => cancel())
 }
 
-/** Ignores a read error, as the file may be being replaced. A lasting one is reported at the next dial. */
+/** Reads the token; undefined on error, as its file may be mid-update. Lasting errors surface on reconnect. */
 function readable(current: () => string | undefined): string | undefined {
   try {
     return current()

@@ -44,7 +44,7 @@ function headersOf(headersFor: PeerHeaders, address: string): Readonly<Record<st
   }
 }
 
-/** @param renewable called with the socket if the other side takes new tokens on it */
+/** Opens a WebSocket to a peer. Calls `renewable` with the socket if the peer supports token renewal on it. */
 function open(
   url: string,
   address: string,

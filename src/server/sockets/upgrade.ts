@@ -22,7 +22,7 @@ import { rangeOf } from '../rest/query.ts'
 /** The message limit for plain subscribers, which send only token renewals. */
 const MAX_CLIENT_MESSAGE_BYTES = 16 * 1024
 
-/** The message limit on the live socket, whose messages carry data. */
+/** Size limit of a message on a client's request WebSocket (the live socket), which carries the data of writes. */
 const MAX_LIVE_MESSAGE_BYTES = 16 * 1024 * 1024
 
 const CLOSED_FOR_STOP = 1001

@@ -9,7 +9,7 @@ export interface PeerRequest {
   /** A URL of the destination node; only its host and port are signed. */
   readonly url: string
   readonly method: string
-  /** Path and query. */
+  /** The path and query string of the request's URL. */
   readonly path: string
   readonly body?: string | undefined
 }
@@ -54,7 +54,10 @@ function tokens(env: Env, file: string): PeerHeaders {
   }
 }
 
-/** @throws Error that names the option, since a failing link may involve several files */
+/**
+ * Reads the token for requests to peers from a file.
+ * @throws Error naming the option `peerTokenFile`, since a link failure may involve several files
+ */
 function tokenIn(file: string): string {
   try {
     return readSecretFile(file).trim()

@@ -29,7 +29,7 @@ export class OwnNames {
     this.#port = port
   }
 
-  /** @param address the destination of a request, with its port */
+  /** True if the address names this node. @param address the destination of a request, with its port */
   has(address: string): boolean {
     const { advertised, allowedHosts } = this.#options
     const at = splitAddress(address)
@@ -57,7 +57,7 @@ function isSame(a: Address, b: Address): boolean {
   return a.host === b.host && a.port === b.port
 }
 
-/** `https://Example:8800/path` → `example` and 8800. */
+/** Extracts the lower-case host and the port of an address: `https://Example:8800/path` → `example`, 8800. */
 function splitAddress(address: string): Address {
   const [, scheme = 'http', host = '', port] =
     /^(?:(\w+):\/\/)?(\[[^\]]*\]|[^:/]*)(?::(\d+))?/.exec(address) ?? []

@@ -16,7 +16,10 @@ export class ClusterSecrets extends WatchedFiles {
     this.#file = file
   }
 
-  /** @throws SKERRY_OPTION_INVALID if the file can't be read or holds no secrets */
+  /**
+   * Loads the cluster secrets.
+   * @throws SKERRY_OPTION_INVALID if the file can't be read or holds no secrets
+   */
   static open(file: string, env: Env, logger: Logger): Promise<ClusterSecrets> {
     return new ClusterSecrets(file, env, logger).start((error) =>
       skerryErrorFrom(

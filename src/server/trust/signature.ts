@@ -87,8 +87,8 @@ export class SignatureCheck {
   }
 
   /**
-   * The signed destination of a verified request.
-   * @returns undefined without the header, as from older nodes
+   * Verifies a request's signed destination header, and returns the address in that header.
+   * @returns undefined if the header is missing, as in requests from older nodes
    * @throws SKERRY_UNAUTHENTICATED if the header's signature is invalid
    */
   calledIn(authorization: string, header: string | undefined): string | undefined {

@@ -22,7 +22,10 @@ export class ClusterPrincipal implements Principal {
     this.#destinationFault = destinationFault
   }
 
-  /** Grants every right. @throws SKERRY_UNAUTHENTICATED if the request may have been signed for another node */
+  /**
+   * Grants every right to a request signed with the cluster secret.
+   * @throws SKERRY_UNAUTHENTICATED if the request may have been signed for another node
+   */
   may(): boolean {
     if (this.#destinationFault !== undefined)
       throw skerryError('UNAUTHENTICATED', this.#destinationFault)

@@ -5,7 +5,7 @@ import type { Change } from '../../store/entry-store.ts'
 
 /** Runs jobs in order. A job starts synchronously, and yields to the event loop after each time slice. */
 export class Backlog {
-  /** The total size of all unfinished jobs, in characters. */
+  /** The total size of the data that unfinished jobs must process, in characters. */
   weight = 0
   readonly #env: Env
   readonly #jobs: { steps: Iterable<unknown>; weight: number }[] = []
@@ -14,13 +14,13 @@ export class Backlog {
     this.#env = env
   }
 
-  /** @param steps must not throw */
+  /** Queues a job. Its `steps` must not throw; `weight` is its size in characters. */
   add(steps: Iterable<unknown>, weight: number): void {
     this.weight += weight
     if (this.#jobs.push({ steps, weight }) === 1) void this.#run()
   }
 
-  /** Runs steps after the jobs so far, and resolves to their result. */
+  /** Queues a generator behind the jobs already waiting, and resolves to the generator's return value. */
   run<T>(steps: Steps<T>): Promise<T> {
     return new Promise((resolve, reject: (error: Error) => void) => {
       function* job(): Steps<void> {
@@ -44,7 +44,7 @@ export class Backlog {
   }
 }
 
-/** The characters of the new and the replaced entries of a commit. */
+/** Sums the sizes of a commit's new entries and of the entries that they replace, in characters. */
 export function weightOf(changes: readonly Change[]): number {
   let weight = 0
   for (const { entry, before } of changes) weight += sizeOf(entry) + (before ? sizeOf(before) : 0)

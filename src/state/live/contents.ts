@@ -20,13 +20,14 @@ export interface Contents {
   /** The approximate length of the snapshot. */
   readonly characters: number
   /**
-   * Applies at least one change.
-   * @returns the JSON Patch operations: empty if nothing visible changed, undefined if subscribers need a snapshot
+   * Applies a non-empty set of changes to the watched data.
+   * @returns the resulting JSON Patch operations: empty if nothing visible changed, undefined if subscribers need a
+   * snapshot
    */
   apply(changes: Changes): string[] | undefined
   /** Removes the entries that match the glob. Returns false if nothing visible changed. */
   delete(glob: string): boolean
-  /** Serializes the data as of the first step. The parts together are one JSON text. */
+  /** Serializes the watched data as it was when the generator started. Returns the pieces of one JSON text. */
   json(): Steps<string[]>
 }
 
@@ -67,7 +68,7 @@ export class ListContents implements Contents {
   characters = 0
   protected timeline!: Timeline
 
-  /** @param characters the sum of {@link lengthOf} over all entries, if already known */
+  /** Wraps a sorted list of entries. `characters` is their total {@link lengthOf}; it is computed if omitted. */
   constructor(timeline: Timeline, characters?: number) {
     this.reset(timeline, characters)
   }

@@ -66,7 +66,7 @@ function memberEnd(text: string, at: number): number {
   return valueEnd(text, skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1))
 }
 
-/** Reads the members that start in the range from `from` up to `to`, and returns the offset after them. */
+/** Reads the members of a JSON object that start between two offsets. Undefined if there are too many. */
 function membersBetween(
   text: string,
   from: number,
@@ -85,7 +85,7 @@ function membersBetween(
   return { members, end: at }
 }
 
-/** True if no member of the JSON object has one of the names outside of the range of offsets. */
+/** True if the JSON object's members with the given names all lie between the text offsets `from` and `to`. */
 function isOnlyInRange(
   text: string,
   names: ReadonlySet<string>,

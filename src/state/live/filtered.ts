@@ -8,7 +8,7 @@ import type { Changes } from './contents.ts'
 /** Applies the user's read filters to the initial entries of a live view, and to its changes. */
 export class ViewFilter {
   readonly reader: ReadFilter
-  /** The entries before and after filtering. Only a `readList` filter needs them, since it compares entries. */
+  /** The view's entries before filtering, by path. Kept only for a `readList` filter, which compares entries. */
   readonly #stored = new Map<string, Entry>()
   #shown = new Map<string, Entry>()
 

@@ -23,10 +23,10 @@ import { admitted, Window } from './window.ts'
 /** The time for which a live view without subscribers is kept, in case a subscriber reconnects. */
 const LINGER_MS = 30_000
 
-/** The most unwatched views kept; the oldest is evicted first. */
+/** Limit on the live views kept without subscribers. The oldest is evicted first. */
 const MAX_LINGERING = 64
 
-/** The minimum number of spare entries that a view holds beyond its limit. */
+/** The minimum number of entries that a live query holds beyond its `limit`, to replace removed results. */
 const RESERVE = 32
 
 /** The highest `limit` of a watched query, since its visible entries are sorted without a pause. */
@@ -35,7 +35,7 @@ const MAX_LIMIT = 10_000
 /** Limit on the watched globs that are matched synchronously in each commit. The others are matched afterwards. */
 const MAX_DIRECT_GLOBS = 128
 
-/** The backlog of changes, in characters, at which query views are reloaded instead. */
+/** Limit on queued changes, in characters. Above it, live queries are reloaded instead of being updated. */
 const MAX_BACKLOG = 8 * 1024 * 1024
 
 /** The live views of a store: one for each watched pattern and query. */
@@ -49,11 +49,11 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /** The views updated asynchronously after a commit: those with a query or read filter, or over the limit of globs. */
+  /** Live views updated asynchronously after a commit: queries, filtered reads, and globs beyond the glob limit. */
   readonly #byQuery = new Map<string, View>()
   readonly #backlog: Backlog
   readonly #router = new Router()
-  /** The last load in each queue of {@link #inQueue}. It resolves to the time slice that the queue shares. */
+  /** The tail of each queue of live-view loads. Each promise resolves to the time slice shared by its queue. */
   readonly #loadQueues = new Map<string, Promise<Turns>>()
   /** The views without subscribers, each with the timer that drops it. */
   readonly #lingering = new Map<View, CancelTimer>()
@@ -194,7 +194,7 @@ export class Live {
     }
   }
 
-  /** Loads all entries of the view's pattern, again if a range delete outdates them meanwhile. */
+  /** Loads all entries that match a live view's pattern. Starts over if a range delete outdates the load. */
   async #loadWhole(view: View): Promise<void> {
     for (let isFilled = false; !isFilled;) {
       const entries: Entry[] = []
@@ -221,7 +221,7 @@ export class Live {
     return reader && new ViewFilter(reader)
   }
 
-  /** The characters that all other views leave of the memory limit. */
+  /** Returns the memory available to `view`, in characters: the shared limit minus the size of all other views. */
   #roomFor(view: View): number {
     const used = this.views().reduce((sum, { characters }) => sum + characters, 0)
     return this.#maxCharacters - used + view.characters
@@ -277,7 +277,7 @@ export class Live {
     this.#backlog.add(stepOf(reloadAll), 0)
   }
 
-  /** Applies a commit to the query views, yielding after each step. */
+  /** Applies a commit to the live views of queries. Yields regularly, so that the caller can pause. */
   *#route(commit: Commit): Iterable<void> {
     if (this.#isOverrun) return
     const { changes, seq, deleted, rewound, bulk, summarized } = commit
@@ -303,7 +303,7 @@ export class Live {
     if (view.invalidate()) void this.#load(view)
   }
 
-  /** Applies the parts of a commit that list no paths: rewinds, range deletes and the announcement of a bulk commit. */
+  /** Updates a live view for commit effects without a path list: store rollbacks, range deletes, bulk writes. */
   *#applyWithoutPaths(view: View, { rewound, bulk, deleted = [] }: Commit): Steps<void> {
     if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#reload(view)
     for (const glob of deleted) {
@@ -322,13 +322,13 @@ export class Live {
     }
   }
 
-  /** Ends a view and its subscriptions. A write that made the view fail is unaffected. */
+  /** Ends a live view and all its subscriptions. If a write caused the view to fail, that write still succeeds. */
   #end(view: View, reason: EndReason): void {
     this.#drop(view)
     for (const subscription of view.subscriptions) subscription.end(reason)
   }
 
-  /** Makes a frame's version: a strictly increasing time in nanoseconds, then a hash that is new at each start. */
+  /** Makes the version id of a live update: a strictly increasing time in nanoseconds, plus a per-startup hash. */
   #nextVersion(): string {
     const now = this.#env.now()
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n
@@ -349,7 +349,10 @@ export function assertWatchable(pattern: string, { options: { limit = 0 } }: Que
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)
 }
 
-/** @param characters the length of the entries, if already known */
+/**
+ * Builds a live view's contents from its entries.
+ * @param characters the total size of the entries, if already known
+ */
 async function contentsOf(
   { pattern, query }: View,
   entries: readonly Entry[],

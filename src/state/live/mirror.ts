@@ -19,7 +19,7 @@ export class Mirror implements Watched<SkerryError> {
   readonly #listeners = new Set<() => void>()
   #watchCount = 0
 
-  /** @param onEnd called when the subscription or the last watch ends */
+  /** Subscribes to `pattern`, and copies its data. Calls `onEnd` when the subscription or the last watch ends. */
   constructor(
     pattern: string,
     subscribe: (subscriber: Subscriber) => Subscription,

@@ -13,8 +13,8 @@ export class ReplayBuffer {
   #characters = 0
 
   /**
-   * Appends the patch that follows `previous`, and evicts old ones beyond the limits.
-   * @param snapshotCharacters the size of a snapshot; a longer replay would be slower than the snapshot
+   * Appends a patch to version `previous`, and evicts the oldest patches if the buffer is full.
+   * @param snapshotCharacters the size of a snapshot; replaying more than this is slower than sending a snapshot
    */
   add(previous: string, patch: Frame, snapshotCharacters: number): void {
     this.#patches.push({ previous, patch })

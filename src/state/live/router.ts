@@ -5,15 +5,15 @@ import type { Key } from '../../core/query/key.ts'
 import { isEquality, type Query } from '../../core/query/query.ts'
 import type { View } from './view.ts'
 
-/** The watched queries of one glob that test one member for equality, by the value that they look for. */
+/** An index of the watched queries on one glob, keyed by the value that they require in one JSON field. */
 interface Table {
   readonly glob: string
-  /** The JSON field that these queries test for equality; undefined for the queries without such a condition. */
+  /** The JSON field that all queries in this table test for equality; undefined if they have no equality test. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
 }
 
-/** Finds the watched queries that an entry matches. All equality conditions on one member cost one look-up together. */
+/** Finds the live queries that an entry matches. One look-up covers all equality conditions on a JSON field. */
 export class Router {
   readonly #tables = new Map<string, Table>()
   readonly #routes = new Map<
@@ -21,7 +21,7 @@ export class Router {
     { query?: Query | undefined; name: string; keys: readonly Key[] }
   >()
 
-  /** @param query undefined for a view that needs every change of its glob */
+  /** Registers a live view for changes that may match `query`, or for all changes of its glob without a query. */
   add(view: View, query: Query | undefined): void {
     const glob = view.pattern
     const nameOf = (member = ''): string => `${glob}\n${member}`

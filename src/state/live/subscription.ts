@@ -1,6 +1,6 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** The buffer limit of a subscriber, not counting a snapshot. Beyond it, patches are dropped for a later snapshot. */
+/** Limit on a subscriber's unsent bytes, snapshots excluded. Above it, a later snapshot replaces the patches. */
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The time after which a subscriber is dropped if its overfull buffer does not shrink. */
@@ -10,7 +10,7 @@ const STUCK_MS = 30_000
 export interface Frame {
   /** The frame as JSON: `{"snapshot":…,"version":…,"data":…}`. */
   readonly text: string
-  /** The same text in large pieces if it is long, so that the sender can yield between them. */
+  /** For a long message, `text` split into large chunks, so that the sender can yield between them. */
   readonly parts?: readonly Frame[]
 }
 
@@ -26,11 +26,11 @@ export interface Subscriber {
   ended(reason: EndReason): void
 }
 
-/** The calls from a subscription to the live views. */
+/** The callbacks by which a subscription notifies the manager of the watched data. */
 interface SubscriptionEvents {
-  /** Requests a snapshot, which arrives by {@link Subscription.resume}. */
+  /** Asks the live view for a snapshot. The view delivers it through {@link Subscription.resume}. */
   needsSnapshot(): void
-  /** Counts a slow subscriber's switch from patches to a snapshot. */
+  /** Called when a slow subscriber's patches are dropped in favour of a snapshot, for the statistics. */
   collapsed(): void
   closed(): void
 }
@@ -76,7 +76,7 @@ export class Subscription {
     this.#events.needsSnapshot()
   }
 
-  /** Sends a snapshot and the patches made during its build; further patches then follow as usual. */
+  /** Resumes a subscription by sending `frames`: a snapshot, then the patches made while the snapshot was built. */
   resume(frames: readonly Frame[]): void {
     if (this.#closed) return
     this.#awaitsSnapshot = false

@@ -8,10 +8,10 @@ import type { ViewFilter } from './filtered.ts'
 import { ReplayBuffer } from './replay.ts'
 import type { Frame, Subscription } from './subscription.ts'
 
-/** The JSON overhead of a snapshot frame. */
+/** The characters that a snapshot message needs in addition to its data. */
 const SNAPSHOT_CHARACTERS = 62
 
-/** The largest snapshot that is built without yielding to the event loop; it takes a few milliseconds. */
+/** The largest snapshot, in characters, built without yielding to the event loop: a few milliseconds of work. */
 const MAX_AT_ONCE = 1024 * 1024
 
 /**
@@ -22,15 +22,15 @@ export class View {
   readonly pattern: string
   /** Identifies the view by pattern and query. */
   readonly name: string
-  /** Undefined if the view has all entries of the pattern. */
+  /** The query that selects the view's entries; undefined if the view has all entries matching `pattern`. */
   readonly query: Query | undefined
   readonly subscriptions = new Set<Subscription>()
   readonly #env: Env
   readonly #nextVersion: () => string
-  /** Undefined until the first load has ended. */
+  /** The view's current entries; undefined until they are first loaded. */
   #contents: Contents | undefined
   #filter: ViewFilter | undefined
-  /** `stale`: a range delete or a rewound disk has outdated the running load, so the load must be repeated. */
+  /** State of loading the view. `stale`: a range delete or a store rollback during the load forces a reload. */
   #load: 'running' | 'stale' | 'done' = 'running'
   readonly #changesDuringLoad = new Map<string, { seq: number; entry: Entry | undefined }>()
   readonly #replay = new ReplayBuffer()
@@ -40,10 +40,10 @@ export class View {
   /** Subscriptions that wait while a long snapshot is built. */
   readonly #waiting = new Set<Subscription>()
   #isBuilding = false
-  /** The patches since the long snapshot was begun; undefined once a new snapshot would be shorter. */
+  /** Patches made while a large snapshot is built; undefined once a new snapshot would be smaller than they are. */
   #pending: { patches: Frame[]; characters: number } | undefined
 
-  /** @param nextVersion makes a version that is greater than all earlier versions of any view */
+  /** @param nextVersion returns a new version id, greater than every id issued before for any live view */
   constructor(
     subject: Pick<View, 'pattern' | 'name' | 'query'>,
     env: Env,
@@ -62,7 +62,7 @@ export class View {
   }
 
   /**
-   * Ends a load: sets the contents as of a sequence number, and applies the changes that arrived meanwhile.
+   * Finishes loading the view: installs `contents`, read at sequence number `seq`, and applies later changes.
    * @returns false if the contents are stale and must be read again
    */
   *fill(seq: number, contents: Contents, filter: ViewFilter | undefined): Steps<boolean> {
@@ -87,7 +87,7 @@ export class View {
     return true
   }
 
-  /** Buffers all changes until the next {@link fill}. Returns true if the caller must start the load. */
+  /** Marks the view for reloading, and buffers changes until {@link fill}. Returns true if no load was running. */
   invalidate(): boolean {
     this.#changesDuringLoad.clear()
     this.#load = this.#load === 'done' ? 'running' : 'stale'
@@ -106,7 +106,7 @@ export class View {
     }
   }
 
-  /** Applies a commit's changes. Read filters may yield midway; the caller must not start the next commit then. */
+  /** Applies a commit's changes to the view. This may yield midway, and must finish before the next commit. */
   *change(seq: number, changes: Changes): Steps<void> {
     if (this.#load !== 'done') {
       for (const [path, entry] of changes) this.#changesDuringLoad.set(path, { seq, entry })
@@ -138,7 +138,7 @@ export class View {
     this.#waiting.delete(subscription)
   }
 
-  /** Sends the subscription a snapshot, which is built once for all subscribers. */
+  /** Sends a subscriber the view's current snapshot. The snapshot is built once and shared by all subscribers. */
   sendSnapshot(subscription: Subscription): void {
     if (this.#snapshot === undefined && this.characters > MAX_AT_ONCE) {
       this.#waiting.add(subscription)

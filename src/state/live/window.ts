@@ -10,13 +10,13 @@ import { type Changes, ListContents, ReloadNeeded } from './contents.ts'
  */
 export class Window extends ListContents {
   readonly #query: Query
-  /** The visible entries and the reserve, at most `#capacity`. */
+  /** The query's results, plus spare entries beyond its limit to refill the list. At most `#capacity` in all. */
   readonly #held: Timeline
   readonly #capacity: number
   /** The sort position up to which all matching entries are held; undefined if the whole result is held. */
   #last: Place | undefined
 
-  /** @param held results of {@link admitted}, in the order of the query */
+  /** @param held the entries that match the query, in its order, with sort keys added by {@link admitted} */
   constructor(query: Query, held: Timeline, capacity = Infinity, last?: Place) {
     super(visiblePart(query, held))
     this.#query = query
@@ -42,7 +42,7 @@ export class Window extends ListContents {
     return true
   }
 
-  /** Applies changes to the held entries, and returns the resulting changes within the query's limit. */
+  /** Applies changes to all cached entries, and returns the changes to the visible ones: the first `limit`. */
   #shift(changes: Changes): Changes {
     const held = this.#held
     const { limit } = this.#query

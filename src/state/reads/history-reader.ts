@@ -27,7 +27,7 @@ export interface PathVersion {
    * as this node can tell; it may never have been current here.
    */
   readonly kind: 'current' | 'superseded' | 'overruled'
-  /** The data is null in a version that deleted the path. */
+  /** The entry as of this version. Its `data` is null if this version is a delete. */
   readonly entry: Entry
   /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
   readonly writer: string
@@ -125,8 +125,8 @@ export class HistoryReader {
   }
 
   /**
-   * Applies the read filters. A hidden current version hides the whole history, and tombstones appear only beside a
-   * visible version.
+   * Applies the read filters to a page of a path's history. Returns undefined if they hide the current version.
+   * Tombstones are left out unless the page also has a visible version with data.
    */
   async #shown(
     path: string,

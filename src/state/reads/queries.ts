@@ -24,7 +24,7 @@ import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
 
-/** A page of a list, of any size. */
+/** One page of a list's entries, which may be too large to hold in memory. */
 export interface LongPage {
   /** The entries, streamed in pieces if they are too large for memory. */
   readonly entries: Entry[] | AsyncGenerator<Entry[]>
@@ -46,8 +46,9 @@ export class Queries {
   }
 
   /**
-   * The sorted paths of all entries that no read filter hides. On a static node, a filter must open the glob.
-   * @param glob or `**` for everything, the default
+   * Lists the sorted paths under a glob, except those hidden by read filters. On a deny-by-default (`static`) node, a
+   * filter must permit reading the glob.
+   * @param glob a glob, or `**` for everything (the default)
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
   async keys(glob: string = EVERYTHING, range: KeyRange = {}): Promise<string[]> {
@@ -66,8 +67,8 @@ export class Queries {
   }
 
   /**
-   * Like {@link Queries.get}, but returns or throws synchronously if the store is in this process, no `beforeRead`
-   * filter is set, and no read filter gets a long entry.
+   * Reads an entry like {@link Queries.get}, but returns or throws synchronously where possible. A remote store, a
+   * `beforeRead` filter, or a read filter on a long entry makes the result a promise.
    */
   read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
@@ -79,7 +80,7 @@ export class Queries {
     return this.#filtered(path, store.readNow(path))
   }
 
-  /** Reads the selected entries in pieces, skipping those that are gone or no longer match. */
+  /** Reads the entries at `places` in batches, skipping those that were deleted or no longer match the query. */
   async *#fetch(glob: string, query: Query, places: Iterable<Place>): AsyncGenerator<Entry[]> {
     const reader = this.#rules.reader(glob)
     let piece: Entry[] = []
@@ -116,7 +117,7 @@ export class Queries {
     return { entries: selection.entries()!, hasMore: selection.hasMore }
   }
 
-  /** Like {@link Queries.page}, but streams a page that is too large for memory. */
+  /** Reads a page of a glob's entries. Unlike {@link Queries.page}, streams a page too large for memory. */
   async pageInPieces(glob: string, range: Range): Promise<LongPage> {
     // A filter that compares entries needs the whole list in memory.
     const bound = this.#rules.reader(glob)?.comparesEntries ? Infinity : MAX_HELD_CHARACTERS
@@ -125,7 +126,7 @@ export class Queries {
     return { entries, last: selection.last, source }
   }
 
-  /** Counts the entries of a glob that no read filter hides; on request by group, and with the sum of a member. */
+  /** Counts a glob's entries, except those hidden by read filters. Can also group them, and sum a JSON field. */
   async count(glob: string, options: CountOptions = {}): Promise<Count> {
     const { where, from, to, groupBy, sum } = options
     const tally = new Tally(options, invalidRange)
@@ -137,9 +138,9 @@ export class Queries {
   }
 
   /**
-   * Like {@link Queries.list}, but streams a list that is too large for memory. An entry that exists throughout
-   * appears once, in one of its versions of that time.
-   * @throws what {@link Queries.list} throws
+   * Lists a glob like {@link Queries.list}, but streams the result if it is too large for memory. The stream is no
+   * snapshot: an entry that exists during the whole read appears once, in any version it had meanwhile.
+   * @throws the same errors as {@link Queries.list}
    */
   async listInPieces(glob: string, range: Range = {}): Promise<Entry[] | AsyncGenerator<Entry[]>> {
     return (await this.pageInPieces(glob, range)).entries
@@ -184,7 +185,7 @@ export class Queries {
   }
 }
 
-/** Wraps an entry in a function. It is a separate scope, so that the caller's other closures don't retain the entry. */
+/** Returns a getter for the entry. Creating it here keeps the caller's other closures from retaining the entry. */
 function always(entry: Entry): () => Entry {
   return () => entry
 }

@@ -36,7 +36,7 @@ export class Search {
     this.#indexes = indexes
   }
 
-  /** Fills the selection with the first entries of the query. */
+  /** Adds the query's matches to `selection`, up to its limit. Returns whether an index or a scan was used. */
   async select(glob: string, query: Query, selection: Selection): Promise<Source> {
     const add = (entry: Entry): void => {
       const fields = fieldsOf(entry)
@@ -53,7 +53,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Visits the fields of each matching entry. The visitor may read only the named members. */
+  /** Visits the JSON fields of each entry matching the query. `visitor` may read only the fields in `members`. */
   async each(
     glob: string,
     query: Query,
@@ -68,7 +68,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Visits all visible entries. Only a `readList` filter needs them all in memory. */
+  /** Visits each visible entry of a path or glob. Entries are streamed, unless a `readList` filter applies. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
     if (reader?.comparesEntries === true) {
@@ -79,7 +79,7 @@ export class Search {
     await this.#store.visit(pattern, show, new Turns(this.#env))
   }
 
-  /** Returns no indexes for a glob with a read filter, since the filter may show other values than are indexed. */
+  /** Returns the secondary indexes; undefined if the glob has a read filter, which may alter indexed values. */
   indexesFor(glob: string): SecondaryIndexes | undefined {
     return this.#rules.reader(glob) === undefined ? this.#indexes : undefined
   }

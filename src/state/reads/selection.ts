@@ -49,7 +49,7 @@ export class Selection {
     return this.hasMore ? this.#tree.maxKey() : undefined
   }
 
-  /** All entries in order; undefined if they exceeded the size limit. */
+  /** Returns the selected entries in sort order; undefined if they were too large to keep in memory. */
   entries(): Entry[] | undefined {
     if (this.#entries.size < this.#tree.size) return undefined
     return this.#tree.keysArray().map((place) => this.#entries.get(place)!)

@@ -79,7 +79,7 @@ export class CreationQueue implements ExpiryQueue {
     this.#oldestFirst.set({ path, created }, undefined)
   }
 
-  /** Chooses `count` entries to evict for the count limit, besides the `expired` oldest ones. */
+  /** Chooses `count` entries to evict because there are too many. Skips the first `expired`, which expire anyway. */
   #surplus(expired: number, count: number): Place[] {
     const { keep, order } = this.#limit
     const keepsOldest = keep === undefined ? order === 'asc' : keep === 'oldest'

@@ -14,7 +14,7 @@ export interface Retention {
 /** Visits all entries that a retention rule applies to. */
 export type Visit = (visitor: (entry: Entry) => void) => Promise<unknown>
 
-/** An entry to evict. It is spared if the stored entry no longer has the given time of creation or stamp. */
+/** An entry to evict. The eviction is skipped if the stored entry no longer matches `created` or `stamp`. */
 export interface Eviction {
   readonly path: string
   readonly created?: bigint
@@ -30,8 +30,8 @@ export interface ExpiryQueue {
   changed(path: string, after: Entry | undefined): void
   evicted?(eviction: Eviction): void
   /**
-   * Lists the entries to evict in one commit. In the result, `more` is true if further entries are due, and `advances`
-   * is true if the next call moves on to those even when these evictions fail.
+   * Lists the entries to evict in one commit. In the result, `more` is true if further entries are due. `advances` is
+   * true if calling this method again returns those further entries, even if these evictions fail.
    * @param count the most entries to keep
    */
   due(

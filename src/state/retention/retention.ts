@@ -29,7 +29,7 @@ export interface RetentionRule {
   readonly part: keyof Retention
   readonly pattern: string
   readonly retention: Retention
-  /** True for a path unless the same setting of a more specific filter overrides this rule. */
+  /** Tests whether this retention rule applies to a path: false if a more specific filter overrides it. */
   readonly holds: (path: string) => boolean
 }
 
@@ -91,7 +91,7 @@ export class Evictor {
     }
   }
 
-  /** Schedules a sweep for an expiry, at least one interval from now, so that one sweep evicts many entries. */
+  /** Schedules eviction for the time `expiry`, but at least one interval from now, to evict entries in batches. */
   #scheduleSweep(expiry: bigint | undefined): void {
     if (expiry === undefined || this.#closed) return
     const { env, store } = this.#context

@@ -4,10 +4,10 @@ import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 /** The nesting depth up to which JSON values that a filter left unchanged keep their original text. */
 const MAX_DEPTH = 8
 
-/** The deepest level printed in steps. `JSON.stringify` prints the rest, and finds cycles. */
+/** The nesting depth up to which serialising can pause. `JSON.stringify` does the rest, and finds cycles. */
 const MAX_PRINTED_DEPTH = 128
 
-/** The number of members and elements between two pauses. */
+/** The number of JSON members and array elements to process before yielding to the event loop. */
 const PARTS_IN_STEP = 128
 
 /**
@@ -51,7 +51,7 @@ function* withOriginalText(text: string, after: string, depth: number): Steps<st
   return `[${elements.join(',')}]`
 }
 
-/** Serialises `value` like `JSON.stringify`, yielding in between if its source `text` is long. */
+/** Serialises `value` like `JSON.stringify`. Pauses at times if `text`, the JSON it came from, is long. */
 function* printingLike(text: string, value: unknown): Steps<string | undefined> {
   return text.length < STEP_CHARACTERS ? JSON.stringify(value) : yield* printing(value, 0)
 }

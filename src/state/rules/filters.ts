@@ -12,7 +12,7 @@ export interface StateChange<T = unknown> {
   readonly after: StateEntry<T> | undefined
 }
 
-/** The circumstances of a write or delete, as filters get them. */
+/** Information about a write or delete, passed to the user-defined filters. */
 export interface WriteContext {
   /** The name of the token's holder; undefined without a token, and for calls in the same process. */
   readonly principal: string | undefined
@@ -33,7 +33,7 @@ export interface WriteContext {
  */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- only the filter's author knows the type of the data
 export interface Filter<T = any> {
-  /** True opens reading, writing and deleting on a `static` node, and overrides less specific filters for these. */
+  /** True allows reads, writes and deletes on a deny-by-default (`static`) node, overriding broader filters. */
   readonly open?: boolean
   /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
   readonly write?: (path: string, data: T, context: WriteContext) => unknown
@@ -58,7 +58,7 @@ export interface Filter<T = any> {
   readonly limit?: Limit
   /** The time to live after an entry's last write, in milliseconds. Default: unlimited. */
   readonly ttlMs?: number
-  /** Runs before a read, which waits for it, and before a view of subscribers is first filled. */
+  /** A hook awaited before each read, and before the initial data of a subscription is loaded. */
   readonly beforeRead?: (path: string) => unknown
   /** Called for each visible change, local or replicated, in order. After a large write the call may come late. */
   readonly onChange?: (change: StateChange<T>) => unknown
@@ -77,7 +77,7 @@ export function valueOf(entry: Entry, data: unknown = JSON.parse(entry.data!)): 
   return { path, index: lastSegment(path), created, updated, data }
 }
 
-/** {@link valueOf} in steps. */
+/** Returns the entry with its JSON data parsed. Yields regularly, so that the caller can pause. */
 export function* parsingEntry(entry: Entry): Steps<StateEntry> {
   return valueOf(entry, yield* parsing(entry.data!))
 }

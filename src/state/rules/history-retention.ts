@@ -12,7 +12,7 @@ interface Count {
   readonly versions: number
 }
 
-/** The history policy from options and filters. The most specific matching count applies. */
+/** Decides how many old versions of a path to keep, from options and filters. The most specific pattern wins. */
 export class HistoryRetention implements HistoryPolicy {
   readonly #byPath = new Map<string, number>()
   readonly #globs: readonly Count[]

@@ -20,7 +20,7 @@ export class ReadFilter {
   readonly #read: RuleMatcher
   readonly #readList: RuleMatcher
   readonly #hooks: Hooks
-  /** True with a `readList` filter, which can make an entry's visibility depend on other entries. */
+  /** True if a `readList` filter is configured. An entry's visibility may then depend on other entries. */
   readonly comparesEntries: boolean
 
   constructor(pattern: string, reads: { read: RuleMatcher; readList: RuleMatcher }, hooks: Hooks) {
@@ -31,21 +31,21 @@ export class ReadFilter {
     this.comparesEntries = reads.readList.all.some(({ filter }) => filter.readList !== undefined)
   }
 
-  /** Applies `read`, and passes the entry to the visitor unless it is hidden. A long entry is filtered later. */
+  /** Applies the `read` filter, and calls `visitor` unless the entry is hidden. Asynchronous for large entries. */
   visit(entry: Entry, visitor: (shown: Entry) => void): void | Promise<void> {
     const pass = (shown: Entry | undefined): void => shown && visitor(shown)
     const shown = this.#hooks.run(sizeOf(entry), this.showing(entry))
     return shown instanceof Promise ? shown.then(pass) : pass(shown)
   }
 
-  /** Runs {@link ReadFilter.showingAll}: at once for little data, otherwise in time slices. */
+  /** Applies the read filters to a list of entries: synchronously for little data, otherwise in time slices. */
   all(entries: readonly Entry[]): Entry[] | Promise<Entry[]> {
     const characters = entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
     return this.#hooks.run(characters, this.showingAll(entries))
   }
 
   /**
-   * Like {@link ReadFilter.all}, for one stored entry.
+   * Applies the read filters to one stored entry. Returns undefined if they hide the entry.
    * @param reread reads the entry again when filtering starts, so that queued reads don't hold large entries in memory
    */
   single(
@@ -61,7 +61,7 @@ export class ReadFilter {
   }
 
   /**
-   * Applies `read`; undefined if it hides the entry.
+   * Applies the user-defined `read` filter to an entry. Returns undefined if the filter hides the entry.
    * @throws SKERRY_FILTER_REFUSED
    */
   *showing(entry: Entry): Steps<Entry | undefined> {
@@ -104,7 +104,7 @@ export class ReadFilter {
     return read.map(({ path }) => kept.get(path)).filter((entry) => entry !== undefined)
   }
 
-  /** Applies a `readList` filter to its entries, and adds those that it shows to `kept`. */
+  /** Runs a rule's `readList` filter on the entries in `group`, and adds the entries that pass to `kept`. */
   *#listing({ filter }: Rule, group: readonly Entry[], kept: Map<string, Entry>): Steps<void> {
     const values: StateEntry[] = []
     const byPath = new Map<string, Entry>()

@@ -2,8 +2,8 @@ import { skerryError } from '../../core/errors.ts'
 import { intersect } from '../../core/path.ts'
 
 /**
- * Refuses a write that overlaps a pull-only key.
- * @param readOnly keys that only come from a leader
+ * Refuses a write to paths that only the leader may change.
+ * @param readOnly the paths and globs that this node only pulls from a leader
  * @throws SKERRY_READ_ONLY
  */
 export function assertLedHere(readOnly: readonly string[], pattern: string): void {

@@ -12,10 +12,10 @@ export interface Rule {
   readonly filter: Filter
 }
 
-/** A part of a filter. The most specific rule is chosen for each part separately. */
+/** The name of a filter's setting, such as `write`. Each setting comes from the most specific filter with it. */
 export type Kind = Exclude<keyof Filter, 'open'>
 
-/** The parts that `open` sets to pass-through, unless the filter defines them. */
+/** The hooks that default to pass-through in a filter with `open: true`. */
 const OPENED: readonly Kind[] = ['write', 'read', 'readList', 'delete']
 
 /**
@@ -39,10 +39,10 @@ export function rulesOf(filters: Filters): Rule[] {
 export class RuleMatcher {
   readonly #byPath = new Map<string, Rule>()
   readonly #globs: Rule[] = []
-  /** All rules of the kind, most specific first. */
+  /** All rules that this matcher chooses from, most specific path pattern first. */
   readonly all: readonly Rule[]
 
-  /** @param rules most specific first */
+  /** Keeps the rules that apply to the filter setting `kind`. `rules` must be sorted most specific first. */
   constructor(kind: Kind, rules: readonly Rule[]) {
     for (const rule of rules) {
       const { pattern, filter } = rule
@@ -98,7 +98,10 @@ const limitChecks: Record<keyof Limit, Check> = {
   cleanupIntervalMs: isWhole,
 }
 
-/** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN */
+/**
+ * Validates a filter's `limit` setting.
+ * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
+ */
 function assertLimit(name: string, limit: unknown): void {
   if (!isObject(limit)) throw skerryError('OPTION_INVALID', name, limit, 'it must be an object')
   assertParts(name, limit, limitChecks)

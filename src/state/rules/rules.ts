@@ -14,23 +14,23 @@ import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import type { RetentionRule } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
-/** An action that a static node's filter can open on a path or glob. */
+/** An action that a filter can permit on a path or glob, if the node denies by default (option `static`). */
 export type StateVerb = 'read' | 'write' | 'delete'
 
 /** A summary of a filter, for display. */
 export interface FilterDescription {
   readonly pattern: string
-  /** The verbs that it opens on a static node. */
+  /** The actions that this filter permits on a deny-by-default (`static`) node. */
   readonly verbs: readonly StateVerb[]
-  /** The names of its hooks. */
+  /** The names of the filter's hook functions. */
   readonly hooks: readonly string[]
   readonly schema?: Filter['schema']
-  /** The limit, with `countOf` reduced to a flag. */
+  /** The filter's retention limit. A `countOf` function is shown as `true`. */
   readonly limit?: Omit<Limit, 'countOf'> & { readonly countOf?: true }
   readonly ttlMs?: number
 }
 
-/** On a deny-by-default (`static`) node, a filter permits an action if it defines one of these properties. */
+/** The filter properties that permit each action on a deny-by-default (`static`) node. Any one is enough. */
 const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
   read: ['read', 'readList'],
   write: ['write', 'schema'],
@@ -43,9 +43,9 @@ const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 export interface Verdict {
   readonly data: string
   readonly schema: Schema | undefined
-  /** The path that the filter got; undefined without a filter. */
+  /** The path that was passed to the `write` filter; undefined if no such filter applies. */
   readonly filteredAt: string | undefined
-  /** The data to store; undefined if the filter threw `error`. */
+  /** The data to store, as returned by the `write` filter. Undefined if the filter threw; see `error`. */
   readonly text?: string
   readonly error?: unknown
   readonly fault?: string | undefined
@@ -53,7 +53,7 @@ export interface Verdict {
 
 export interface RulesOptions {
   readonly env: Env
-  /** True closes everything that no filter opens. */
+  /** True to deny every read, write and delete that no filter permits. */
   readonly isStatic: boolean
   /** Paths and globs that only the leader may change. */
   readonly readOnly: readonly string[]
@@ -61,7 +61,7 @@ export interface RulesOptions {
   readonly report: (failure: HookFailure) => void
 }
 
-/** All filters of a node. For each kind, the most specific match applies to a path. */
+/** All filters of a node. For each part of a filter, such as `read`, the most specific matching glob applies. */
 export class Rules {
   readonly #rules: readonly Rule[]
   readonly #static: boolean
@@ -70,7 +70,10 @@ export class Rules {
   readonly #matchers = new Map<Kind, RuleMatcher>()
   readonly #schemas = new Map<Rule, Schema>()
 
-  /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED */
+  /**
+   * Validates the filters.
+   * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
+   */
   constructor(filters: Filters, { env, isStatic, readOnly, report }: RulesOptions) {
     this.#rules = rulesOf(filters)
     this.#readOnly = readOnly
@@ -83,13 +86,13 @@ export class Rules {
     }
   }
 
-  /** True if a request may do this; always, unless the node is static. For a glob, one filter must cover it. */
+  /** True if `verb` is allowed. A deny-by-default (`static`) node needs one filter that allows all of `pattern`. */
   isOpen(pattern: string, verb: StateVerb): boolean {
     if (!this.#static) return true
     return this.#rules.some((rule) => opens(rule, verb) && covers(rule.pattern, pattern))
   }
 
-  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_READ_ONLY */
+  /** Checks that an action is allowed on a path or glob. @throws SKERRY_ROUTE_CLOSED, SKERRY_READ_ONLY */
   assertOpen(pattern: string, verb: StateVerb): void {
     if (!this.isOpen(pattern, verb)) throw skerryError('ROUTE_CLOSED', pattern, verb)
     if (verb !== 'read') assertLedHere(this.#readOnly, pattern)
@@ -125,8 +128,8 @@ export class Rules {
   }
 
   /**
-   * Precomputes the write filter and schema check for {@link Rules.write}, yielding in between. Returns undefined if
-   * the path has a write filter and either the data is short or the path is still a glob, as in a push.
+   * Precomputes the write filter and schema check for {@link Rules.write}, with pauses for the event loop. If the path
+   * has a write filter, returns undefined in two cases: the data is short, or `path` is a glob, as in a push.
    */
   *judging(
     path: string,
@@ -165,7 +168,10 @@ export class Rules {
     return rule && this.#schemas.get(rule)
   }
 
-  /** @throws SKERRY_FILTER_REFUSED */
+  /**
+   * Runs the `delete` filter of the path, if there is one.
+   * @throws SKERRY_FILTER_REFUSED
+   */
   delete(path: string, by: Writer | undefined): void {
     const rule = this.#of('delete').of(path)
     this.#hooks.call('delete', path, () =>
@@ -208,7 +214,7 @@ export class Rules {
     if (afterWrite !== undefined) this.#hooks.notify('afterWrite', path, () => afterWrite(path))
   }
 
-  /** The retention rules of all filters. */
+  /** Lists the retention rules (`limit` and `ttlMs`) that the configured filters set. */
   terms(): RetentionRule[] {
     return (['limit', 'ttlMs'] as const).flatMap((part) => {
       const matcher = this.#of(part)
@@ -221,7 +227,7 @@ export class Rules {
     })
   }
 
-  /** Calls the hook of the most specific filter that covers the pattern. */
+  /** Calls `onSubscribe` or `onUnsubscribe` of the most specific filter for the subscribed pattern. */
   presence(hook: 'onSubscribe' | 'onUnsubscribe', pattern: string): void {
     const rule = this.#of(hook).all.find((one) => covers(one.pattern, pattern))
     if (rule !== undefined) this.#hooks.notify(hook, pattern, () => rule.filter[hook]!(pattern))

@@ -12,7 +12,7 @@ const OPTIONS: Options = {
   passContext: true,
 }
 
-/** Decides `uniqueItems` for one array. Ajv passes it to the keyword as `this`. */
+/** Tests an array for JSON Schema's `uniqueItems`. Ajv passes this function to the keyword's code as `this`. */
 type UniqueTest = (items: readonly unknown[]) => boolean
 
 const UNIQUE_ITEMS: FuncKeywordDefinition = {
@@ -89,8 +89,9 @@ export class Schema {
   }
 
   /**
-   * {@link Schema.faultOf} in steps. Ajv can't pause, so it first takes all arrays as unique. They are compared
-   * afterwards, and Ajv runs again if one has duplicates.
+   * Finds the first schema violation like {@link Schema.faultOf}, but yields between steps. Ajv can't yield, so its
+   * first run assumes that `uniqueItems` holds. The arrays are checked afterwards, and Ajv runs again if one has
+   * duplicates.
    */
   *checking(data: string): Steps<string | undefined> {
     if (data.length < STEP_CHARACTERS) return this.faultOf(data)

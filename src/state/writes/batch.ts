@@ -6,7 +6,7 @@ export const MAX_BATCH_WRITES = 1000
 
 /** The error of the write that failed a batch. Nothing of the batch was written. */
 export class BatchError extends SkerryError {
-  /** The index of that write, from 0. */
+  /** The index in the batch of the write that failed, from 0. */
   readonly item: number
 
   constructor(item: number, { code, status, message }: SkerryError, cause: unknown) {
@@ -20,7 +20,7 @@ export function ofItem(item: number, error: unknown): unknown {
   return error instanceof SkerryError ? new BatchError(item, error, error) : error
 }
 
-/** The decision of a delete without a condition. It never throws, so the many deletes of a glob need no wrappers. */
+/** The `decide` callback of an unconditional delete. It never throws, so batches need not wrap it for errors. */
 export const DELETE = (): null => null
 
 /** Wraps a write so that errors of `decide` carry the item's index. */

@@ -10,14 +10,14 @@ import { readingReceipts } from './receipts.ts'
 /** A client's id: 128 secret bits. */
 export const CLIENT_ID = /^[0-9a-f]{32}$/
 
-/** The most writes of one delivery; a batch counts as one. */
+/** The maximum number of queued offline writes that a client may send in one request. A batch counts as one. */
 const MAX_DELIVERED = 100
 
 /** A write from a client's outbox. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
-  /** A push arrives as `set`, with a path that the client made from its timestamp. */
+  /** The kind of write. An append (`push`) arrives as `set`; the client derives the path from its timestamp. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete'
-  /** A glob only for `delete`. */
+  /** The path to write. It may be a glob only if `kind` is `delete`. */
   readonly path: string
   /** JSON text: the data, or for `patch` a JSON Merge Patch (RFC 7396). Empty for `delete`. */
   readonly data: string
@@ -29,18 +29,18 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
 /** A single write, or the writes of a batch. */
 export type DeliveryItem = ClientWrite | ClientWrite[]
 
-/** The outcome of an item, or why it was refused. */
+/** The outcome of an offline client's write: applied, lost to a newer version, a duplicate, or refused (error). */
 export type DeliveryResult = 'written' | 'overruled' | 'known' | SkerryError
 
 /**
- * Reads the items of a delivery from valid JSON.
+ * Parses the writes and batches that an offline client has sent. `json` must be valid JSON.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
 export function readDelivery(json: string, by?: Writer, receiptsJson = '{}'): DeliveryItem[] {
   return atOnce(readingDelivery(json, by, receiptsJson))
 }
 
-/** {@link readDelivery} in steps. */
+/** Parses a batch of an offline client's queued writes. Yields regularly, so that the caller can pause. */
 export function* readingDelivery(
   json: string,
   by?: Writer,
@@ -102,7 +102,7 @@ function stampIn(members: ReadonlyMap<string, string>, name: string): bigint {
   return parseInt64(members.get(name) ?? '')
 }
 
-/** The answer to a delivery. Receipts follow the results, as one more element. */
+/** Builds the JSON response to a client's writes: one result each, then any `receipts` of counter increments. */
 export function resultsJson(results: readonly DeliveryResult[], receipts = '{}'): string {
   const answers = results.map((result) => {
     if (!(result instanceof SkerryError)) return { outcome: result }

@@ -24,18 +24,18 @@ export interface CommitOptions {
    * it is known, shares the path and has a disk. Default: only this node.
    */
   readonly commit?: CommitLevel | undefined
-  /** The longest wait for the level, in ms, from 1 to 60,000. Default 5,000. */
+  /** How long a write waits for the consistency level in `commit`, in ms, from 1 to 60,000. Default 5,000. */
   readonly commitTimeoutMs?: number | undefined
-  /** The write's connection; closing it ends the wait. Undefined within this process. */
+  /** The client's connection. Closing it ends the wait for replication. Undefined for in-process writes. */
   readonly from?: Connection | undefined
 }
 
 export type WriteOptions = Condition & CommitOptions
 
-/** The result of a write that is durable on this node, and the wait for its commit level. */
+/** The result of a locally durable write, with a promise for the acknowledgements of other nodes. */
 export interface Performed<T> {
   readonly result: T
-  /** Resolves when the commit level is reached or times out, and never rejects. Undefined without a level. */
+  /** Resolves once enough nodes acknowledge, or on timeout; never rejects. Undefined without a commit level. */
   readonly commitment: Promise<Commitment> | undefined
 }
 
@@ -46,7 +46,7 @@ export interface Performed<T> {
 export class CommitError extends SkerryError {
   /** Nodes that acknowledged the write. */
   readonly committed: readonly string[]
-  /** Nodes that count for the level and have not acknowledged it. */
+  /** The nodes that count towards the commit level but have not acknowledged the write. */
   readonly missing: readonly string[]
   /** The local result of each write. */
   readonly results: readonly WriteResult[]
@@ -61,7 +61,7 @@ export class CommitError extends SkerryError {
 }
 
 /**
- * Validates the commit options; undefined without a level.
+ * Validates a write's commit level and timeout. Returns undefined if no commit level is given.
  * @throws SKERRY_COMMIT_INVALID
  */
 export function commitAsked(options: CommitOptions): CommitAsked | undefined {
@@ -90,7 +90,7 @@ export function changesOf(written: readonly Written[]): Map<string, number> {
   return changes
 }
 
-/** The committer of a state without links: no other node counts. */
+/** Checks commit levels on a node without replication: only the local write counts. */
 export class LoneCommitter implements Committer {
   readonly #store: Pick<EntryStore, 'nodeId' | 'durable'>
 

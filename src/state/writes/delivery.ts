@@ -14,7 +14,7 @@ import { CLIENT_ORIGIN } from './version.ts'
 import type { Planner, WriteRequest } from './writing.ts'
 import { receiptsJson } from './receipts.ts'
 
-/** The total weight of the writes in one call to the store, unless a single write exceeds it. */
+/** Size limit, in characters, of the client writes passed to the store at once. A single write may exceed it. */
 const MAX_BATCH_CHARACTERS = 2 * 1024 * 1024
 
 const MAX_STAMP = 2n ** 63n - 1n
@@ -22,7 +22,7 @@ const MAX_STAMP = 2n ** 63n - 1n
 /** The store operations for a client's write. */
 interface Prepared {
   readonly deliveries: readonly Delivery[]
-  /** Returns the write's error, if the store's call of `decide` refused it. */
+  /** Returns the error if the client's write was refused during the commit; otherwise undefined. */
   readonly failure: () => SkerryError | undefined
 }
 
@@ -62,7 +62,7 @@ export async function deliver(
   return results
 }
 
-/** The paths to which a delivery wrote data. */
+/** Lists the paths that an offline client's queued writes have changed, excluding deletes. */
 export function writtenPaths(
   items: readonly DeliveryItem[],
   results: readonly DeliveryResult[],
@@ -71,7 +71,7 @@ export function writtenPaths(
   return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
-/** Lists, as JSON by path, the increments that this client has made to the counters that the items change. */
+/** Returns JSON that lists, by path, a client's stored increments to the counters that `items` add to. */
 export async function receiptsOf(
   store: EntryStore,
   client: string,
@@ -85,7 +85,7 @@ export async function receiptsOf(
   return joinMembers(receipts)
 }
 
-/** Writes of one client that share a call to the store. */
+/** Writes from one offline client that are passed to the store together. */
 interface Batch {
   readonly origin: string
   readonly turns: Turns
@@ -143,7 +143,7 @@ async function deliverAtomically(
   return outcomes instanceof SkerryError ? outcomes : resultOf(outcomes, writes[0]!.path)
 }
 
-/** Returns an error of the store that a repeated delivery would meet again, and rethrows any other. */
+/** Returns the store's error if retrying the client's write would fail the same way. Rethrows any other error. */
 function finalRefusal(error: unknown): SkerryError {
   const isTooHeavy = error instanceof SkerryError && error.code === 'SKERRY_WRITE_TOO_HEAVY'
   if (isTooHeavy || error instanceof BatchError) return error
@@ -192,7 +192,7 @@ async function prepare(
   }
 }
 
-/** Wraps a decision so that a refusal goes to `refused` and changes nothing. */
+/** Wraps a write's `decide` callback: if it throws, the error goes to `refused` and nothing is written. */
 function guarded(decide: Decide, refused: (error: SkerryError) => void): Decide {
   if (decide === DELETE) return decide
   return (seen) => {

@@ -8,17 +8,17 @@ import { isCounted, isObject } from '../../core/members/version.ts'
 
 // Finds the members named by a patch, and applies the form `add`.
 
-/** The most top-level members and characters of an entry whose patches merge: each splits the data several times. */
+/** Size limits of an entry for field-by-field merges, since each patch splits the entry's JSON several times. */
 const MAX_TOP_MEMBERS = 10_000
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
-/** For the cost of a patch: a field with merge metadata counts as this many plain fields. */
+/** Weight of a JSON field with merge metadata, relative to a plain field, when estimating a patch's cost. */
 const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
 
 /**
- * The amounts of an addition, by member.
+ * Parses an increment such as `{"left":-1}` into the amount to add to each field.
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID
  */
@@ -54,8 +54,8 @@ export function applyAddition(data: string, patch: string): string {
 }
 
 /**
- * Lists the fields that a merge patch sets; undefined if the patch must be written as a whole new entry. That is so for
- * a non-object, and for a patch with too many fields unless the entry has counters.
+ * Lists the fields that a merge patch sets. Returns undefined if the result must replace the whole entry: the patch is
+ * not an object, or has too many fields. The field limit does not apply here to entries with counters.
  */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
@@ -105,7 +105,7 @@ export function checkEdit(held: Entry, patched: string, edit: Edit): number {
   return members + CHANGED_MEMBER_COST * changed
 }
 
-/** @throws SKERRY_DATA_TOO_COMPLEX */
+/** Counts the top-level members of JSON data. @throws SKERRY_DATA_TOO_COMPLEX if too many, or the data too long */
 function topMembers(data: string): number {
   if (data.length > MAX_CHARACTERS) {
     throw skerryError('DATA_TOO_COMPLEX', 'characters to merge or add to', MAX_CHARACTERS)
@@ -124,7 +124,7 @@ export function membersWeight(entry: Entry | undefined): number {
   return 8 * (entry?.members?.length ?? 0)
 }
 
-/** Estimates the cost of a merging patch, in characters of a plain write. */
+/** Estimates the cost of a field-by-field merged patch, as the length of an equally costly plain write. */
 export function mergingWeight(patch: string, held: Entry | undefined): number {
   return 65_536 + 192 * patch.length + 24 * (held === undefined ? 0 : sizeOf(held))
 }

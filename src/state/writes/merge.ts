@@ -18,19 +18,22 @@ const MAX_MERGE_DEPTH = 64
 
 /** A parsed value inside a merge patch. */
 interface Patch {
-  /** Its JSON text. */
+  /** The JSON text of this value of the patch. */
   readonly text: string
   /** The members of an object; undefined for other values, and for objects nested beyond the depth limit. */
   readonly members: ReadonlyMap<string, Patch> | undefined
 }
 
-/** A merged value (undefined if removed), and the end offset of the original in the data. */
+/**
+ * The result of merging a patch into one JSON value. `text` is the new value, undefined if removed. `end` is the offset
+ * at which the old value ends in the data.
+ */
 interface Merged<Text = string | undefined> {
   readonly text: Text
   readonly end: number
 }
 
-/** Merges a patch into the value that begins at `at`. */
+/** Merges a patch into the JSON value that begins at offset `at` of the text `data`. */
 type Merge = (data: string, at: number, patch: Patch, pointer: string) => Steps<Merged>
 
 /**
@@ -63,11 +66,11 @@ function* mergeValue(data: string, at: number, patch: Patch, pointer: string): S
 }
 
 /**
- * Applies a JSON Merge Patch (RFC 7396): as {@link mergeData}, but null removes a member, arrays are replaced
- * whole, and a patch that is no object replaces the data.
+ * Applies a JSON Merge Patch (RFC 7396). Objects merge recursively, null removes a member, and arrays are replaced
+ * whole. A non-object patch replaces the data.
  * @param data valid JSON
  * @param patch valid JSON
- * @throws SKERRY_PATCH_INVALID if the patch reaches too deep
+ * @throws SKERRY_PATCH_INVALID if the patch is nested too deeply
  */
 export function* applyMergePatch(data: string, patch: string): Steps<string> {
   if (jsonKind(patch) !== 'object') return patch
@@ -83,7 +86,7 @@ function* replaceValue(data: string, at: number, patch: Patch, pointer: string):
   return yield* mergeMembers(data, at, patch, { pointer, merge: replaceValue, dropsNulls: true })
 }
 
-/** The value that a merge patch adds for a new member: its nulls are dropped. */
+/** Returns a merge patch's JSON with its null fields removed, for adding it as a new value; undefined for null. */
 function* withoutNulls(patch: Patch): Steps<string | undefined> {
   const kind = jsonKind(patch.text)
   if (kind === 'null') return undefined
@@ -202,7 +205,7 @@ class ListBuilder {
     return this.#text
   }
 
-  /** Keeps a slice of the data; consecutive slices are combined. */
+  /** Copies a range of the original JSON text to the output. Consecutive ranges are copied as one. */
   keep(from: number, to: number): void {
     if (this.#to === 0) this.#from = from
     this.#to = to

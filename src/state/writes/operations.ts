@@ -29,10 +29,10 @@ const MAX_PASSES = 4
 /** The cost of comparing JSON by value, relative to reading it. */
 const COMPARE_COST = 32
 
-/** For the work limit of a patch: shifting this many array elements costs as much as reading one character. */
+/** The number of shifted array elements that count as one character read, towards a JSON Patch's work limit. */
 const ELEMENTS_MOVED = 8
 
-/** A JSON value: its text, or the elements or members into which it was split. */
+/** A partly parsed JSON value: raw JSON text, or an array or object of such values. */
 type Tree = string | Tree[] | Members
 
 /** A partly parsed JSON object: only the fields that the patch refers to are split out. */
@@ -51,7 +51,7 @@ interface PatchOperation {
   readonly op: string
   readonly pointer: string
   readonly from: string | undefined
-  /** JSON text. */
+  /** The `value` of the JSON Patch operation, as JSON text; undefined if it has none. */
   readonly value: string | undefined
 }
 
@@ -153,7 +153,7 @@ class Patching {
     return yield* comparing(text, value)
   }
 
-  /** Resolves a pointer. */
+  /** Returns the value at a JSON Pointer in the document being patched. Throws if there is none. */
   *#find(pointer: string, at: number): Steps<Tree> {
     const parent = yield* this.#unfold(pointer, at)
     const found = pointer === '' ? this.#tree : childOf(parent, namesIn(pointer, at).at(-1)!)
@@ -168,7 +168,7 @@ class Patching {
     return text
   }
 
-  /** Splits the JSON text down to the parent of the pointer's target, and returns that parent. */
+  /** Parses the document lazily along a JSON Pointer, and returns the parent of the pointer's target. */
   *#unfold(pointer: string, at: number): Steps<Tree> {
     const names = namesIn(pointer, at)
     if (names.length === 0) return this.#tree
@@ -261,7 +261,7 @@ function unescapeName(name: string): string {
   return name.replaceAll('~1', '/').replaceAll('~0', '~')
 }
 
-/** The start of a value in a text. */
+/** A JSON text, and the offset at which a value starts in it. */
 interface Place {
   readonly text: string
   readonly start: number
@@ -274,9 +274,9 @@ interface Unfolded {
 }
 
 /**
- * Splits a value into members and elements along a pointer, in one pass.
- * @param names the rest of the pointer
- * @param all the member names in all pointers of the patch
+ * Parses JSON text only along the path of a JSON Pointer, in one pass. Other parts stay as text.
+ * @param names the remaining segments of the pointer
+ * @param all the property names in all pointers of the patch
  */
 function* unfoldAt(
   place: Place,

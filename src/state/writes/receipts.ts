@@ -12,10 +12,10 @@ import { valuesOf } from '../../core/members/version.ts'
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
-/** Limit on a client's increments of one counter that a request may list, to detect duplicates. */
+/** Limit on the past increments of one counter that a client's request may list for duplicate detection. */
 const MAX_STEPS = 2 * STEPS_UNCONFIRMED
 
-/** The most characters of the receipts of one delivery. */
+/** Size limit, in characters, of the records of earlier counter increments that come with a client's writes. */
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
 const STEP = /^(\d{1,19}):(.+)$/
@@ -34,7 +34,7 @@ export function receiptsJson(entry: Entry, origin: string): string {
 }
 
 /**
- * Reads the receipts of a delivery from valid JSON, by path.
+ * Parses the proofs of earlier counter increments that an offline client sends, by path. `json` must be valid.
  * @throws SKERRY_LIVE_MESSAGE_INVALID
  */
 export function* readingReceipts(json: string): Steps<Map<string, Receipts>> {

@@ -1,9 +1,9 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** The most that a batch's patches may rewrite, as a multiple of the maximum entry size. */
+/** Limit on the data rewritten by all patches of one batch, as a multiple of the maximum entry size. */
 const MAX_ENTRIES = 2
 
-/** Limits on a batch's field-by-field patches, which can't yield: fields in total and, below, patches per path. */
+/** Maximum number of fields that one batch may patch field by field, since that work blocks the event loop. */
 const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
@@ -11,13 +11,14 @@ const MAX_MERGES_OF_PATH = 200
  * Limits the data rewritten by a batch's patches. Each patch makes a full copy of its entry, which stays in memory
  * until the commit, so many small patches of a large entry are expensive.
  *
- * Patches are applied in advance, yielding between them. The commit only checks that each base is unchanged.
+ * Patches are applied before the commit, with pauses between them. The commit only checks that the patched entries have
+ * not changed since.
  */
 export class Rewriting {
   /** The number of entries that the batch's glob deletes have matched so far; `Planner` enforces the limit. */
   listedDeletes = 0
   readonly #limit: number
-  /** The expected data at each path that the batch changes. */
+  /** The JSON data that each path is expected to hold after the batch's writes so far. */
   readonly #texts = new Map<string, string>()
   #expected = 0
   #written = 0
@@ -25,7 +26,7 @@ export class Rewriting {
   /** The number of the batch's patches that merge field by field, by path. */
   readonly #merges = new Map<string, number>()
 
-  /** @param maxDataCharacters the most that one entry may hold */
+  /** Sets a batch's limit on rewritten data from `maxDataCharacters`, the size limit of one entry. */
   constructor(maxDataCharacters: number) {
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
@@ -36,8 +37,8 @@ export class Rewriting {
   }
 
   /**
-   * Counts a patch, and returns the data that it will find.
-   * @param held returns the stored data, if it is available
+   * Adds a patch's input size to the batch's cost, and returns the JSON text that the patch will be applied to.
+   * @param held returns the path's stored data, if available
    * @throws SKERRY_BATCH_TOO_HEAVY
    */
   baseOf(path: string, held: () => string | undefined): string | undefined {
@@ -48,8 +49,9 @@ export class Rewriting {
   }
 
   /**
-   * Makes a callback that charges one patch's cost to the batch, and throws SKERRY_BATCH_TOO_HEAVY above the limits.
-   * Each call replaces the previous charge, since a shared store may retry the patch after a write conflict.
+   * Returns a callback that adds one patch's cost to the batch's total. The callback throws SKERRY_BATCH_TOO_HEAVY if a
+   * limit is exceeded. Calling it again replaces that patch's cost, since a shared store may retry the patch after a
+   * write conflict.
    */
   counter(path: string): (characters: number, members: number) => void {
     let last = { characters: 0, members: 0 }

@@ -6,7 +6,7 @@ import { lastWrite } from '../../core/members/version.ts'
 /** The prefix of a client's id in the origin of its writes; no other origin has it. */
 export const CLIENT_ORIGIN = 'client.'
 
-/** The most origins whose digests are remembered. */
+/** Maximum number of cached hashes of writer ids (origins). */
 const MAX_ORIGINS = 1024
 
 /**
@@ -37,19 +37,20 @@ export class Versions {
     return stampOf(entry).toString(16).padStart(16, '0') + this.#digest(entry)
   }
 
-  /** The origin of the last write, as shown to readers. */
+  /** Returns the id of the node or client that last wrote the entry. A client's id is secret, so it is hashed. */
   writerOf(entry: Entry): string {
     return this.shownOrigin(lastWrite(versionIn(entry)).author.origin)
   }
 
-  /** Replaces a client's id by its digest, since the id is secret. */
+  /** Returns a write's origin as readers may see it. A client id is secret, so it is replaced by its hash. */
   shownOrigin(origin: string): string {
     if (!origin.startsWith(CLIENT_ORIGIN)) return origin
     return CLIENT_ORIGIN + this.#digest({ origin, data: null })
   }
 
   /**
-   * @param held the visible entry
+   * Checks a write's `ifMatch` and `ifNoneMatch` conditions.
+   * @param held the entry that readers see at the path
    * @throws SKERRY_PRECONDITION_FAILED
    */
   assert(path: string, held: Entry | undefined, { ifMatch, ifNoneMatch }: Condition): void {
@@ -58,7 +59,7 @@ export class Versions {
     throw skerryError('PRECONDITION_FAILED', path, held && this.of(held))
   }
 
-  /** True if the entry exists and has one of the versions. */
+  /** True if the entry `held` exists and its version id is among `versions`; `*` matches any version. */
   names(versions: string | readonly string[], held: Entry | undefined): boolean {
     if (held === undefined) return false
     if (versions === '*') return true

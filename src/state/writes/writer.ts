@@ -29,7 +29,7 @@ export class Writer {
     this.#parts = parts
   }
 
-  /** Performs one write, and resolves once it is durable locally. With `turns`, it is planned in time slices. */
+  /** Performs one write, and resolves once it is durable locally. `turns` lets it yield to the event loop. */
   perform(
     request: WriteRequest,
     options: CommitOptions,
@@ -88,7 +88,7 @@ export class Writer {
     })
   }
 
-  /** Writes, after reserving a slot if there is a commit level. */
+  /** Applies writes to the store. If they ask for a consistency level, first reserves a slot to wait for it. */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     writes: readonly Write[],

@@ -38,7 +38,7 @@ interface Authored {
 /** Limit on glob deletes that run entry by entry: those in a batch, from an offline client, or with a commit level. */
 const MAX_LISTED_DELETES = 100_000
 
-/** The cost assigned to a glob delete, in characters. It is high so that only one at a time lists its matches. */
+/** The estimated cost of a glob delete, in characters. High, so that only one such delete runs at a time. */
 const LISTED_WEIGHT = 4 * 1024 * 1024
 
 /** A single write, or one write of a batch. Data and patches are JSON text. */
@@ -55,13 +55,13 @@ export type WriteRequest = Authored &
     | ({ readonly op: 'delete'; readonly path: string } & Condition)
   )
 
-/** The written entry, or the number deleted. */
+/** The result of a write: the stored entry, or the number of entries deleted. */
 export type WriteResult = { readonly entry: Entry } | { readonly deleted: number }
 
 /** The store operations of one validated request. */
 export interface Plan {
   readonly writes: readonly Write[]
-  /** Makes the request's result from those of its writes. */
+  /** Builds the request's result from the results of `writes`. */
   result(written: readonly Written[]): WriteResult
 }
 
@@ -106,12 +106,12 @@ export class Planner {
     return new Turns(this.#options.env)
   }
 
-  /** Makes the counter for the limits of one batch. */
+  /** Creates the tracker that limits how much data the patches of one batch may rewrite. */
   rewriting(): Rewriting {
     return new Rewriting(this.#options.maxDataCharacters)
   }
 
-  /** The approximate cost in characters: the request's data, and for a patch the stored entry too. */
+  /** Estimates a write's size in characters: the request's data, plus the stored entry for a patch. */
   weightOf({ op, path, ...request }: WriteRequest): number {
     if (op === 'delete') return isGlob(path) ? LISTED_WEIGHT : 0
     const { data } = request as { data: string }
@@ -138,7 +138,7 @@ export class Planner {
   }
 
   /**
-   * Plans a write, at once except for a delete by glob.
+   * Validates a write request and returns its store operations. Only a glob delete returns a promise.
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_JSON_INVALID, SKERRY_DATA_TOO_LARGE,
    * SKERRY_CONDITION_INVALID, SKERRY_ROUTE_CLOSED
    */
@@ -150,9 +150,9 @@ export class Planner {
   }
 
   /**
-   * Like {@link Planner.plan}, but also applies the patch and the rules, in time slices. Other writes would have to
-   * wait for this work in the commit.
-   * @param batch the limits of the request's batch
+   * Plans a write, and runs its patch, filter and schema check ahead of the commit, in time slices. Inside the commit,
+   * that work would block other writes.
+   * @param batch tracks the limits of the batch that contains the request
    */
   async planInTurns(request: WriteRequest, turns: Turns, batch?: Rewriting): Promise<Plan> {
     if (request.op === 'delete') return this.#delete(request, batch)
@@ -171,7 +171,7 @@ export class Planner {
     return precomputed
   }
 
-  /** Computes a write's patch result, filter result and schema check before the commit, reusing `known` where valid. */
+  /** Applies a write's patch, filter and schema ahead of the commit. Reuses still valid results from `known`. */
   *#precomputing(
     request: DataRequest,
     path: string,
@@ -214,7 +214,8 @@ export class Planner {
   }
 
   /**
-   * Deletes a glob by the store's range delete. Undefined for other requests, or if the store has none.
+   * Deletes all entries of a glob with one range delete. Returns undefined if the request is not a glob delete, or if
+   * the store does not support range deletes.
    * @throws the errors of {@link Planner.plan}
    */
   deleteAll(request: WriteRequest): Promise<number> | undefined {
@@ -272,13 +273,13 @@ export class Planner {
     return { path, edit, decide }
   }
 
-  /** True if the patch merges field by field. Once an entry does, it always must, or concurrent increments are lost. */
+  /** True if the patch merges per field. An entry never leaves that mode, or concurrent increments would be lost. */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
     return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
-  /** Applies a patch. An error is kept for the commit, which checks the conditions first. */
+  /** Applies a patch. Returns an error instead of throwing, since the commit must check preconditions first. */
   *#patching(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },
@@ -350,7 +351,7 @@ export class Planner {
     this.#options.versions.assert(path, held, request)
   }
 
-  /** Applies filters, size limit and uniqueness, and returns the data to store. */
+  /** Runs the write filters, checks the size limit and unique constraints, and returns the data to store. */
   #admitted(
     path: string,
     data: string,
@@ -363,7 +364,7 @@ export class Planner {
     return admitted
   }
 
-  /** Checks the path, and the size and encoding of the data. The caller checks its syntax. */
+  /** Validates a write's path, and the size and encoding of its data. The caller checks the JSON syntax. */
   #assertWrites({ op, path, data }: DataRequest): void {
     assertWritable(path)
     this.#options.rules.assertOpen(path, 'write')
@@ -380,7 +381,7 @@ export class Planner {
     if (data.length > max) throw skerryError('DATA_TOO_LARGE', max)
   }
 
-  /** Returns eight digits that make push indexes unique across nodes and epochs. */
+  /** Returns an eight-digit suffix for generated paths, which keeps them unique across nodes and store epochs. */
   #indexSuffix(): string {
     const { nodeId, epoch } = this.#options.store
     if (this.#suffix.epoch !== epoch) {
@@ -416,5 +417,5 @@ const edits: Record<PatchForm, (patch: string, held: Entry) => Edit | undefined>
 /** JSON up to this length is too short to exceed the nesting limit, so the check of its complexity is skipped. */
 const SHORT = 2 * MAX_DEPTH
 
-/** The length of a pushed entry's index: 16 digits for the stamp, and 8 for the store. */
+/** The length of the id generated for a pushed entry: 16 hex digits of its timestamp, and 8 for the store. */
 const INDEX_LENGTH = 24

@@ -14,7 +14,7 @@ import { type HistoryPolicy, MAX_GONE_PATHS } from './policy.ts'
 import { keptKey, pathOfGone, indexKey, stampOfGone, unpackKept, unpackIndex } from './record.ts'
 import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 
-/** Limits of one transaction: history versions to clear, and deleted paths whose history is removed. */
+/** Batch sizes per transaction: history versions cleared and (next line) deleted paths purged from history. */
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
 
@@ -30,7 +30,7 @@ interface ArchiveGroup {
 
 type Submit = (run: (group: ArchiveGroup) => void) => Promise<void>
 
-/** Superseded and overruled versions, local to this node. They are added and trimmed in the commit that causes them. */
+/** This node's history of replaced versions and conflict losers. It is updated in the same commit as the entry. */
 export class Archive {
   readonly #parts: ArchiveParts
   readonly #ledger: PeerLedger
@@ -57,7 +57,7 @@ export class Archive {
     return historyChangesOf(old, record, unseen)
   }
 
-  /** Converts the history changes of one transaction into storage operations, in order. */
+  /** Converts one transaction's updates to the version history into storage engine operations, in order. */
   *ops(changes: readonly HistoryChange[]): Steps<EngineOp[]> {
     if (changes.length === 0) return []
     const step = new Step(this.#parts)
@@ -65,7 +65,7 @@ export class Archive {
     return step.ops()
   }
 
-  /** A page of a path's history, newest first, with its current version. */
+  /** Reads a page of a path's past versions, newest first. The result also has the path's current version. */
   page(path: string, held: Held | undefined, { limit, before = Infinity }: HistoryRange) {
     const versions: KeptVersion[] = []
     const { first, next } = readIndex(this.#parts.engine, path)
@@ -96,8 +96,8 @@ export class Archive {
   }
 
   /**
-   * Clears the history of garbage-collected paths that were deleted up to `expired`, or exceed the limit on such
-   * paths.
+   * Clears the history of deleted paths whose tombstones are purged. A path is due if its delete is no newer than
+   * `expired`, or if too many such paths are kept.
    */
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
@@ -154,7 +154,7 @@ export class Archive {
   }
 }
 
-/** Lists the paths that hold a tombstone, then those that have only their history left. */
+/** Lists deleted paths: first those with a tombstone, then those of which only the history remains. */
 export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly Deletion[]> {
   for await (const chunk of engine.walk({ by: 'deletion', after: 0 })) {
     yield chunk.map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))

@@ -8,18 +8,18 @@ export type HistoryChange =
       readonly path: string
       readonly entry: Entry
       readonly kind: KeptVersion['kind']
-      /** The version that replaced or won against `entry`. */
+      /** The newer or winning version, which displaced `entry` into the history. */
       readonly by: Entry
       /**
-       * Set if the version lost on arrival. Such a version is recorded only the first time that this node receives
-       * it.
+       * Set if `entry` came from a peer and lost a conflict at once. The history records such a version only once,
+       * however often it arrives.
        */
       readonly offered?: true
     }
   /** The path's tombstone was garbage-collected; only the history remains. */
   | { readonly does: 'outlive'; readonly path: string; readonly tombstone: Entry }
   | { readonly does: 'clear'; readonly path: string }
-  /** The deleted path was written again. */
+  /** A deleted path was written again, after its tombstone had been garbage-collected. */
   | { readonly does: 'return'; readonly path: string }
 
 /**

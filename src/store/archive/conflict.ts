@@ -4,10 +4,10 @@ import { type Held, JOINED } from '../held.ts'
 import type { StoredConflict } from '../store.ts'
 
 /**
- * Finds conflicts between an incoming version and a locally written version. A version does not conflict with its own
- * successor.
- * @param winner either version, or the merge of both
- * @param nodeId if set, also finds this node's lost values and additions in a stored version that came from a peer
+ * Finds conflicts between an incoming version and a locally written version. An ordinary overwrite is no conflict.
+ * @param winner the result of merging the two versions: one of them, or a combination
+ * @param nodeId this node's id; if set, a stored version from a peer is also checked for lost values and increments of
+ * this node
  */
 export function conflictsOf(
   offered: Entry,

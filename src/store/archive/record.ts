@@ -19,7 +19,7 @@ export interface HistoryIndex {
   /** The history position to assign to the next version. */
   readonly next: number
   readonly bytes: number
-  /** The timestamp of the path's garbage-collected tombstone; 0 if the path may still have a record. */
+  /** The timestamp of the path's tombstone, once that has been garbage-collected; otherwise 0. */
   readonly gone: bigint
   /** Origins and timestamps of known writes to the path, used to skip duplicates. */
   readonly seen: readonly Seen[]

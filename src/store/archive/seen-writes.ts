@@ -6,7 +6,7 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/** Limit on the writes remembered per path to skip duplicates; those with and without an origin count separately. */
+/** Writes remembered per path to detect duplicates: at most this many with an origin node, and as many without. */
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {
@@ -16,7 +16,7 @@ export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {
   )
 }
 
-/** Adds a write, and forgets the oldest of its kind if there are too many. */
+/** Records a write for duplicate detection. Writes with and without a named origin are capped separately. */
 export function withSeen(seen: readonly Seen[], entry: Entry): readonly Seen[] {
   if (wasSeen(seen, entry)) return seen
   const { origin } = entry

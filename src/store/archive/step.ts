@@ -25,7 +25,7 @@ export interface ArchiveParts {
   time(): bigint
 }
 
-/** The stamp below which versions of the path are too old to be shown or kept. */
+/** Returns the history's age cutoff for a path. Versions with a lower timestamp are neither shown nor kept. */
 export function oldestOf(parts: ArchiveParts, path: string): bigint {
   const maxAge = parts.policy.maxAgeNs(path)
   return maxAge === undefined ? 0n : parts.time() - maxAge

@@ -13,7 +13,7 @@ const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000
 
-/** The list of future-dated versions that were overwritten while hidden is trimmed after this many additions. */
+/** The number of additions between two trims of the stored list of overwritten future-dated versions. */
 const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000
@@ -41,7 +41,7 @@ export class DeferredVersions {
     this.#submit = submit
   }
 
-  /** Sets the timer for the future-dated versions in a finished commit. */
+  /** Schedules the future-dated versions of a finished commit to become visible when their time comes. */
   follow(group: Group): void {
     this.#listed += group.kept(KIND.overruled).length
     // A list that could not be cut now is cut when it has grown again, or at the next start.

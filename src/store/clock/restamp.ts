@@ -64,7 +64,7 @@ export class DriftSurvey {
   }
 }
 
-/** True if a clock correction may lower the version's timestamp: it is a local write that no peer acknowledged. */
+/** True if the version is a local write that no peer acknowledged, so a clock correction may lower its stamp. */
 export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   // A lower stamp would lose to the overruled version.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
@@ -73,7 +73,10 @@ export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): bool
   return !knowledge.acknowledged(entry.path, seq)
 }
 
-/** @param wrong paths with a version that was written by a wrong clock */
+/**
+ * Corrects timestamps of unacknowledged local writes.
+ * @param wrong paths written while the clock was wrong
+ */
 function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, group: Group) {
   const { clock, knowledge, written } = host
   const due: { held: Held; stamp: bigint | undefined }[] = []
@@ -95,8 +98,8 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
 }
 
 /**
- * Estimates the true timestamp of a write from before the restart, assuming that the clock was then ahead by as much as
- * now. Undefined if the clock is not ahead, or the estimate is still too far in the future.
+ * Estimates the true timestamp of a write made before this node restarted, by applying the current clock correction.
+ * Returns undefined if the clock is not ahead, or if the estimate is still too far in the future.
  */
 function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
   const likely = stamp + clock.applied

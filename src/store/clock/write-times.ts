@@ -12,7 +12,7 @@ const MAX_MOMENTS = 4096
 
 /** A clock sample taken at a write, possibly before the last restart. */
 interface Moment {
-  /** Sequence number of the first write made at this time. */
+  /** The sequence number of the first write made at the time of this clock sample. */
   readonly seq: number
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
@@ -83,8 +83,8 @@ export class WriteTimes {
   }
 
   /**
-   * The corrected timestamp of a version; undefined if the error is within the allowed drift or the write time is
-   * unknown.
+   * Corrects a timestamp issued by a wrong clock. Returns undefined if the clock was within the allowed drift, or the
+   * time of the write is unknown.
    */
   rightStamp(seq: number, stamp: bigint): bigint | undefined {
     const moment = this.#momentOf(seq)

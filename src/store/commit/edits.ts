@@ -21,7 +21,7 @@ import { ceilingOf } from './replaced.ts'
 
 // Makes the entries of writes that change single members.
 
-/** Above this size of per-field metadata, counters remember fewer increments, to stay within the size limit. */
+/** Once an entry's merge metadata exceeds this size, its counters keep fewer increments, to fit the size limit. */
 const CROWDED_BYTES = 64 * 1024
 
 /** Applies a local write to individual fields of the stored entry; undefined if the write replaces the whole entry. */
@@ -50,7 +50,7 @@ export function editedEntry(
   return successor(held, edited(version, changes, editor), stamp, context)
 }
 
-/** Builds the version for a write that a client timestamped, or returns the reason why nothing is written. */
+/** Builds the entry for an offline client's timestamped write, or returns the reason why nothing is written. */
 export function deliveredEntry(
   held: Held | undefined,
   delivery: Delivery,
@@ -83,7 +83,7 @@ export function deliveredEntry(
   return successor(held, next, lastWrite(next).stamp, context)
 }
 
-/** The fields that a write changes; undefined if the whole entry is replaced, as it is over a future-dated version. */
+/** Returns the fields that a write changes; undefined for a full overwrite, or if the entry is future-dated. */
 function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }
@@ -93,7 +93,7 @@ function stepsFor({ entry, seq, from }: Held, context: GroupContext): number {
   return from !== '' || context.acknowledged(entry.path, seq) ? STEPS_IN_TOUCH : STEPS_CUT_OFF
 }
 
-/** Builds the entry that replaces the stored record, with a timestamp of at least `least`. */
+/** Builds the entry for `version`, with a timestamp above that of the stored record and at least `least`. */
 function successor(held: Held, version: Version, least: bigint, { clock }: GroupContext): Entry {
   const floor = ceilingOf(held)
   const entry = mergedEntry(held.entry.path, version, least > floor ? least : floor + 1n)
@@ -101,7 +101,7 @@ function successor(held: Held, version: Version, least: bigint, { clock }: Group
   return clock.isAhead(stampOf(entry)) ? { ...entry, overrules: true } : entry
 }
 
-/** Corrects the field timestamps above `floor`, setting the newest to `stamp`; undefined without per-field metadata. */
+/** Corrects per-field timestamps above `floor`; the newest becomes `stamp`. Undefined if the entry has none. */
 export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
   if (entry.members === undefined) return undefined
   const version = restampedVersion(versionIn(entry), floor, stamp)

@@ -15,7 +15,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly archive?: Archive
   /** The durable record of a path. */
   held(path: string): Held | undefined
-  /** See `StoreEngine.maxLoadedCharacters`. */
+  /** The most characters of stored entries that one atomic write may read into memory. Default: no limit. */
   readonly maxLoadedCharacters?: number | undefined
   /** True if the path's record is corrupt on disk. */
   isDamaged?(path: string): boolean

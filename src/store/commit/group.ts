@@ -28,14 +28,14 @@ import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
 import { suspicionOf, withholdingOps } from '../withheld/withholding.ts'
 
-/** The memory of a changed record besides its path and data, in characters. Its history takes as much again. */
+/** Estimated memory of a record beyond its path and data, in characters. Doubled if the path keeps a history. */
 const RECORD_OVERHEAD = 300
 
 /** A group commit: the writes that share one fsync. Each request sees the changes of earlier requests. */
 export class Group extends Staging {
   readonly #context: GroupContext
   readonly #durable = new Map<string, Held | undefined>()
-  /** The hybrid clock's high-water mark when this commit began. */
+  /** The highest timestamp that the hybrid logical clock had reached when this commit began. */
   readonly mark: bigint
 
   /** @param seq the newest durable sequence number */
@@ -107,7 +107,7 @@ export class Group extends Staging {
     return written
   }
 
-  /** True once the current request has read more stored data than the memory allows. */
+  /** True once the current write request has loaded more characters of stored data than `maxLoadedCharacters`. */
   get #isOverloaded(): boolean {
     return this.loaded - this.loadedBefore > (this.#context.maxLoadedCharacters ?? Infinity)
   }
@@ -146,7 +146,7 @@ export class Group extends Staging {
     return { entry, changed: true, seq: this.seq }
   }
 
-  /** Builds a local version with timestamp `next`, raised if necessary to win against the stored record. */
+  /** Builds the entry for a local write. Its timestamp is `next`, or higher if needed to supersede `held`. */
   #version(held: Held | undefined, { path, data, next, by }: Decided): Entry {
     // Peers may still have a tombstone that was collected here.
     const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
@@ -158,7 +158,7 @@ export class Group extends Staging {
     return overrules ? { ...version, overrules } : version
   }
 
-  /** Applies an automatic delete, such as expiry. The tombstone reuses the deleted version's timestamp. */
+  /** Deletes an entry automatically, as on expiry. The tombstone gets the timestamp of the deleted version. */
   #deleteByRule({ path, decide }: Write): Written {
     const at = path as string
     const held = this.held(at)
@@ -196,7 +196,7 @@ export class Group extends Staging {
     return 'written'
   }
 
-  /** Records a late write in the history only. */
+  /** Records an offline client's write in the path's history only, because a newer version has already won. */
   #recordLate({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
     if (lost === undefined || !this.#context.archive?.keeps(path)) return 'overruled'
     const data = lost(visible(held))
@@ -243,7 +243,7 @@ export class Group extends Staging {
     return { changed, aside, contests, beaten }
   }
 
-  /** Withholds or deletes a version that could undo a garbage-collected delete. False if it is safe to merge. */
+  /** Quarantines or deletes an incoming version that could undo a purged delete. Returns false if safe to merge. */
   #withhold(entry: Entry, held: Held | undefined, source: MergeSource): boolean {
     const suspicion = suspicionOf(entry, held?.entry, source, this.#context)
     if (suspicion === 'withheld') return true
@@ -308,8 +308,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Gives a version a new timestamp, above all earlier versions known to peers.
-   * @param at the desired timestamp; default: the clock's next
+   * Gives a stored version a new timestamp, higher than that of any earlier version that peers may have.
+   * @param at the desired timestamp; default: the clock's next timestamp
    */
   restamp(held: Held, at?: bigint): void {
     const { clock } = this.#context
@@ -323,8 +323,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Records the timestamp of a peer's version that lost a conflict. A later clock correction keeps the winning local
-   * version above that timestamp.
+   * Records the timestamp of a peer's version that lost a conflict. If a clock correction later lowers the timestamp of
+   * the local winner, it stays above the recorded one.
    */
   #raiseFloor(entry: Entry, held: Held): void {
     const { path } = entry
@@ -333,7 +333,7 @@ export class Group extends Staging {
     this.set(this.records, path, { ...held, replaced })
   }
 
-  /** If a peer returns an overwritten local write with a future timestamp, restamps the current version above it. */
+  /** Restamps the current version to beat an overwritten, future-dated local write that a peer has sent back. */
   #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false
@@ -354,7 +354,7 @@ export class Group extends Staging {
     return steps
   }
 
-  /** The change in the number of withheld versions. */
+  /** This commit's net change to the number of versions that await an operator's decision. */
   get withheldMore(): number {
     let more = 0
     for (const { key, value } of withholdingOps(this.withheld, this.records, this.#context)) {
@@ -364,7 +364,7 @@ export class Group extends Staging {
     return more
   }
 
-  /** The highest timestamp that a garbage-collected tombstone of the path may have had, including this commit's. */
+  /** Returns an upper bound on the timestamps of the path's purged tombstones, including this commit's purges. */
   #horizon(path: string): bigint {
     const horizon = this.#context.horizon(path)
     const collected = this.collected.get(path)

@@ -27,10 +27,10 @@ export interface Hand extends AuthorFields {
   readonly origin: string
 }
 
-/** A local write with its final data and proposed timestamp. */
+/** A local write that is ready to commit: its final data, and its proposed timestamp (`next`). */
 export type Decided = Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { readonly next: bigint }
 
-/** The version that follows the visible entry; null data makes a tombstone. */
+/** Builds a path's next version from `data`, or a tombstone if `data` is null. `seen` is the current entry. */
 export function versionOf(
   path: string,
   seen: Pick<Entry, 'created'> | undefined,

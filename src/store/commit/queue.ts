@@ -22,7 +22,7 @@ interface Request {
 
 export interface CommitTarget {
   begin(): Group
-  /** Checks the request just added to the commit, and throws to reject it. */
+  /** Checks the request that was last added to the group commit. Throwing rejects that request. */
   readonly admit: (group: Group) => void
   /** Makes the group durable, in one atomic step, and then shows it to readers and listeners. */
   commit(group: Group, turns: Turns): Promise<void>
@@ -47,9 +47,9 @@ export class CommitQueue {
   }
 
   /**
-   * Runs a request as part of the next group; resolves to its result once the group is durable.
-   * @param isDone while it returns false, the request runs again as the first of the next group
-   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_WRITE_FAILED, or what the request throws
+   * Runs `run` in the next group commit, and resolves to its result once that commit is durable.
+   * @param isDone as long as this returns false, `run` is called again at the start of the following group commit
+   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_WRITE_FAILED, or any error of `run`
    */
   submit<T>(run: (group: Group) => T | Steps<T>, isDone?: () => boolean): Promise<T> {
     if (this.#closed) return Promise.reject(skerryError('STORE_CLOSED'))

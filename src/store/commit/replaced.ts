@@ -9,8 +9,8 @@ export interface Knowledge {
 }
 
 /**
- * The timestamps of the versions that a new version replaces, if any.
- * @param horizon for a path without a record, the highest timestamp that a collected tombstone may have had
+ * Summarises the timestamps of the versions that a new version overwrites; undefined if there is nothing to record.
+ * @param horizon the highest possible timestamp of a purged tombstone; applies if the path has no record
  */
 export function replacing(
   { entry, from }: Pick<Held, 'entry' | 'from'>,
@@ -30,7 +30,7 @@ export function replacing(
   return { ...replaced, known: higher(known, stamp) }
 }
 
-/** Keeps the timestamp of a garbage-collected tombstone newer than `entry`, so that later writes exceed it. */
+/** Returns the timestamp of a purged tombstone if it is newer than `entry`. Later writes must exceed it. */
 function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
   return known > stampOf(entry) ? { known } : undefined
@@ -42,8 +42,8 @@ export function ceilingOf({ entry, replaced }: Held): bigint {
 }
 
 /**
- * Remembers a losing version's timestamp as the lower bound for later clock corrections; undefined if nothing
- * changes.
+ * Records the timestamp of `beaten`, the loser of a conflict with the local version `held`. A later clock correction
+ * must keep `held` above that timestamp. Returns undefined if nothing changes.
  */
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
@@ -57,7 +57,7 @@ function isUnacknowledged({ entry, seq, from }: Held, knowledge: Knowledge): boo
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
-/** The lower bound for correcting an entry's timestamp: that of the newest earlier version known to peers. */
+/** Returns how far an entry's timestamp may be lowered: to that of the newest earlier version known to peers. */
 export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint {
   if (replaced === undefined) return 0n
   const { known, own } = replaced
@@ -65,7 +65,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
   return higher(known, own.stamp)
 }
 
-/** True if `entry` is a write of this node that it has overwritten since, even if `entry` has the later timestamp. */
+/** True if this node wrote `entry` and later overwrote it with `held`, whichever has the higher timestamp. */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
   const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''

@@ -9,11 +9,14 @@ import type { Change, Withheld, Writer } from '../store.ts'
 /** Size multiplier for entries merged member by member. They are slow to build, so fewer fit into one commit. */
 const MERGED_WEIGHT = 16
 
-/** A commit takes no further request once it has this many changes, or characters of paths and data. */
+/** The number of changes at which a group commit is full. `FULL_CHARACTERS` limits their paths and data. */
 const FULL_CHANGES = 5000
 const FULL_CHARACTERS = 2 * 1024 * 1024
 
-/** The characters of stored entries that fill a commit. Reading them costs memory, but little time of the listeners. */
+/**
+ * A group commit takes no further request once it has read this many characters of stored entries. The limit is high,
+ * since reading costs memory but little time in commit listeners.
+ */
 const FULL_LOADED = 16 * 1024 * 1024
 
 /** The uncommitted changes of a group commit. A request that throws is rolled back. */
@@ -31,11 +34,11 @@ export class Staging {
   /** The store's newest sequence number after this commit. */
   seq: number
   epoch: string
-  /** The size of the staged entries, or of the replaced ones where those are larger. */
+  /** The size of this commit in characters. Each change counts its new or its old entry, whichever is larger. */
   characters = 0
   /** The size of the stored entries that were read. They stay in memory until the commit ends. */
   loaded = 0
-  /** The value of `loaded` when the current request began. */
+  /** The size of the stored entries that this commit had already read when its current request began. */
   protected loadedBefore = 0
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
@@ -64,7 +67,7 @@ export class Staging {
     return this.loaded >= FULL_LOADED
   }
 
-  /** Runs one request and then `check`, and rolls back the changes if either throws. */
+  /** Stages a request's changes, then calls `check`. Rolls the changes back if the request or `check` throws. */
   *attempt<T>(request: (group: this) => T | Steps<T>, check?: (group: this) => void): Steps<T> {
     const { seq, epoch, characters, rangeDeletes } = this
     const lengths = this.#lists.map((list) => list.length)
@@ -103,7 +106,7 @@ export class Staging {
     for (const callback of this.#callbacks) callback()
   }
 
-  /** Stages a record as the newest of its path, and adds the change to the feed. */
+  /** Adds a path's new record to the pending commit, and lists the change for the change feed. */
   protected record(held: Held, old: Held | undefined): void {
     const { entry, seq, from } = held
     this.set(this.records, entry.path, held)

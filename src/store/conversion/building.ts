@@ -22,7 +22,7 @@ const NOTICE = 'a newer version of Skerry wrote this directory: upgrade it\n'
 const OLD_FILES =
   /^(MANIFEST-\d+|\d+\.(ldb|sst|log|dbtmp)|LOG|LOG\.old|LOCK|acknowledged|reserve|lost)$/
 
-/** True if a directory holds data of this release or an earlier one, or what is left of it. */
+/** True if the directory holds database files of this or an earlier release, even incomplete ones. */
 export async function holdsData(dir: string): Promise<boolean> {
   return (await readdir(dir)).some((name) => name === CURRENT || /^data\.|^MANIFEST-/.test(name))
 }
@@ -35,7 +35,7 @@ export async function assertConverted(dir: string): Promise<void> {
   throw skerryError('DATA_DIR_UNREADABLE', dir, why)
 }
 
-/** True for a LevelDB data file of an earlier release. Excludes the first manifest, which an unused database has. */
+/** True if the name is that of a LevelDB data file. Manifest 1 doesn't count: even an unused database has it. */
 export function isOldData(name: string): boolean {
   return /^(MANIFEST-(?!0*1$)\d+|\d+\.(ldb|sst|log))$/.test(name)
 }
@@ -47,8 +47,8 @@ export async function keepOutOldReleases(dir: string): Promise<void> {
 }
 
 /**
- * Commits a conversion or restore that was prepared in the subdirectory {@link BUILDING}. One atomic rename replaces
- * LevelDB's `CURRENT` file, which also keeps older releases from opening the directory.
+ * Commits a data conversion or backup restore that was prepared in the subdirectory {@link BUILDING}. The commit is one
+ * atomic rename over LevelDB's `CURRENT` file. It also keeps older releases from opening the directory.
  */
 export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)

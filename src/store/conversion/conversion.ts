@@ -11,7 +11,7 @@ import type { StoreEngine, StoreStep } from '../store-engine.ts'
 import { BUILDING, commitMove, finishMove, isOldData } from './building.ts'
 import type { OldData } from './old-data.ts'
 
-/** The free space that a conversion needs: a multiple of the old files, and a margin. */
+/** A conversion from LevelDB needs this multiple of the old files' size in free space, plus `MARGIN_BYTES`. */
 const GROWTH = 3
 const MARGIN_BYTES = 16 * 1024 * 1024
 

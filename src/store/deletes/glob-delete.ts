@@ -16,7 +16,7 @@ interface GlobDeleteParts {
   readonly submit: Submit
 }
 
-/** Deletes all matches of a glob atomically, and counts them. More than fits into one commit becomes a range delete. */
+/** Deletes all matches of a glob atomically, and returns their number. Uses a range delete if there are many. */
 export async function deleteGlob(
   { feed, store, ranges, submit }: GlobDeleteParts,
   glob: string,
@@ -45,12 +45,12 @@ export async function deleteGlob(
   return deleteGlob({ feed, store, ranges, submit }, glob, allow, by)
 }
 
-/** Counts the matches of a glob, and follows writes during the count. */
+/** Counts the entries that a glob delete will remove, adjusting for writes made while they are scanned. */
 class Matches {
   count = 0
-  /** The matching paths, while their entries fit into one commit. */
+  /** The paths that match the glob; undefined once their entries are too many or too large for one commit. */
   paths: Set<string> | undefined = new Set()
-  /** The refusal of a path that was written during the count. */
+  /** The error from the delete permission check, if it rejected an entry created while the matches were counted. */
   refusal: { readonly error: unknown } | undefined
   readonly #glob: string
   readonly #allow: AllowDelete

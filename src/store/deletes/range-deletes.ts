@@ -14,7 +14,8 @@ export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 const RETRY_MS = 1000
 
 /**
- * Range deletes with unwritten tombstones. Readers skip covered entries, and a write there first adds the tombstone.
+ * Tracks range deletes whose per-entry tombstones are not all written yet. Readers skip the entries in such a range. A
+ * write to such an entry first adds the entry's tombstone.
  *
  * After: range tombstones, as RocksDB (DeleteRange) and Apache Cassandra have them.
  */
@@ -58,7 +59,7 @@ export class RangeDeletes {
     return new Promise((resolve) => this.#waiters.push(resolve))
   }
 
-  /** Writes the tombstone of one path now. */
+  /** Writes a path's tombstone at once if a pending range delete covers the path. */
   settle(path: string): Promise<void> {
     return this.#submit((group) => void group.held(path))
   }

@@ -8,7 +8,7 @@ import type { DamageHealth } from '../disk-health.ts'
 import type { MergeSource } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-/** Time for which damage is gathered, to be repaired in one go. */
+/** Delay for collecting reports of damaged records, so that they are repaired together. */
 const GATHER_MS = 100
 
 const RETRY_MS = 5000
@@ -24,8 +24,8 @@ export interface DamageParts {
   /** Reads the store's entries; absent for an event log, which has none. */
   readonly held?: Pick<StoreEngine, 'held' | 'walk'>
   /**
-   * Fetches missing data from peers.
-   * @param loss writes that the disk had acknowledged and lost
+   * Fetches damaged or lost data from peers.
+   * @param loss describes acknowledged writes that the disk has lost, if any
    */
   mend(loss: Loss | undefined): Promise<void>
 }
@@ -53,7 +53,7 @@ export class Damage implements DamageHealth {
     if (this.#loss !== undefined) await this.#mend()
   }
 
-  /** Repairs losses in the background. */
+  /** Listens for lost writes reported by the storage engine, and schedules a background repair for each report. */
   watchLoss(): void {
     this.#parts.engine.watchLoss?.((loss) => {
       this.#loss = loss
@@ -100,8 +100,8 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Exempts locally damaged paths from the check against resurrecting deleted entries. A damaged entry looks deleted,
-   * so a peer's intact copy would otherwise not be accepted.
+   * Exempts locally damaged paths from a merge's check for resurrected entries. A damaged entry looks deleted, so the
+   * check would reject a peer's intact copy.
    */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source

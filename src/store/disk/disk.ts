@@ -19,7 +19,7 @@ export class Disk implements DiskHealth {
   readonly #listeners: TroubleListener[] = []
   #reported: Trouble | undefined
   #cancelPatience: CancelTimer | undefined
-  /** True once the write in flight was rejected with an unknown outcome. */
+  /** True once waiting for a failed disk has timed out, and the running commit was rejected as outcome unknown. */
   #isAbandoned = false
   #onAbandoned: () => void = () => undefined
 

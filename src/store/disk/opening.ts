@@ -56,7 +56,7 @@ export async function openStore(
 interface Clock {
   readonly seq: number
   readonly mark: bigint
-  /** This node's id, if it was recovered from a local version. */
+  /** This node's id, if it was recovered from an entry that this node had written. */
   readonly origin?: string | undefined
 }
 

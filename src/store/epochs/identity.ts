@@ -4,11 +4,11 @@ import type { Position } from '../store.ts'
 
 const RUNS_KEPT = 50
 
-/** How many former epochs (identities) of the store are remembered and, below, how many restarts of each. */
+/** Maximum number of former store identities (epochs) to remember. The next constant limits restarts per epoch. */
 const FORMER_KEPT = 10
 const FORMER_RUNS_KEPT = 10
 
-/** One start of the store. */
+/** One run of the store, from being opened until it stops. */
 interface Run {
   readonly id: string
   /** The first sequence number assigned after this start of the store. */
@@ -17,7 +17,7 @@ interface Run {
 
 export interface FormerEpoch {
   readonly epoch: string
-  /** The epoch's last store starts and final sequence number; absent in older data. */
+  /** The store's last startups in this epoch, and the epoch's final sequence number. Absent in older data. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
@@ -26,7 +26,7 @@ export interface Identity {
   readonly epoch: string
   readonly runs: readonly Run[]
   readonly formerly: readonly FormerEpoch[]
-  /** Local changes up to this sequence number are assumed to have reached peers: their acks may have been lost. */
+  /** Peers are assumed to have local changes up to this sequence number, as their acknowledgements may be lost. */
   readonly acknowledgedTo: number
 }
 
@@ -74,7 +74,7 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/** True if the feed position belongs to the current epoch, and to a store start that is still on record. */
+/** True if the change feed position is from the store's current epoch, and from one of its recorded `runs`. */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

@@ -15,7 +15,7 @@ interface LedgerGroup {
 export class PeerLedger {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
-  /** Acknowledgements received since startup, by peer and replicated key. They are saved only every few seconds. */
+  /** Acknowledgements since startup, by peer and replicated key. The copy on disk lags by a few seconds. */
   readonly #recentAcks = new Map<string, AckRange>()
   /** Local changes up to this sequence number are assumed to have reached peers, even without a recorded ack. */
   #floor: number
@@ -68,9 +68,9 @@ export class PeerLedger {
   }
 
   /**
-   * Returns this node's replica id for CRDT counters. Reusing an id after an unnoticed rollback of the disk would undo
-   * increments that peers have. So after each start the id is temporary until all known peers are in sync. From then on
-   * it is derived from ids that change whenever a peer restarts, since peers can be rolled back too.
+   * Returns this node's replica id for CRDT counters. Reusing an id after an unnoticed disk rollback would undo
+   * increments that peers have. So each start uses a temporary id until all known peers are in sync. The final id is
+   * derived from the peers' run ids, which change at each restart, since peers can be rolled back too.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope

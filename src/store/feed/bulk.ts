@@ -4,7 +4,7 @@ import type { Group } from '../commit/group.ts'
 import type { Bulk } from '../entry-store.ts'
 import { visible } from '../held.ts'
 
-/** A commit beyond this many changes, or characters of replaced entries, is too large to publish in one turn. */
+/** Limits on a commit's changes and overwritten characters. A larger commit is published over several ticks. */
 const MAX_CHANGES = 15_000
 const MAX_CHARACTERS = 32 * 1024 * 1024
 
@@ -15,7 +15,7 @@ export function isBulk({ changes, loaded }: Group): boolean {
   return changes.length > MAX_CHANGES || loaded > MAX_CHARACTERS
 }
 
-/** Covers the paths of each depth and first segment by one pattern, with a star wherever their segments differ. */
+/** Summarises a large commit as its written entries and globs: one glob per path depth and first segment. */
 export function* summarizing(group: Group): Steps<Bulk> {
   const patterns = new Map<string, string[]>()
   const written: Entry[] = []

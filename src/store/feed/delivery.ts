@@ -8,14 +8,15 @@ import type { Delivered, Delivery } from '../store.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
- * Applies each write of an offline client exactly once, even if its entry was deleted since. Duplicates are detected by
- * two records, committed with the writes:
+ * Applies each write of an offline client exactly once, even if its entry was deleted since. Two records, committed
+ * with the writes, detect duplicates:
  *
- * - The mark: the highest timestamp received under a client id. Clients send in order, so older writes are skipped.
- * - The spans: the timestamp ranges of the client's completed writes, with a gap for each refused write.
+ * - The high-water mark: the highest timestamp received under a client id. Clients send in order, so older writes are
+ * skipped.
+ * - The timestamp ranges of the client's completed writes, with a gap for each refused write.
  *
- * The spans are needed because a client retries refused writes under a new id, which has no mark yet. After a lost
- * response, those retries may include writes that were applied.
+ * The ranges are needed because a client retries refused writes under a new id, without a high-water mark. If a
+ * response was lost, those retries may include writes that were already applied.
  */
 export function* deliver(
   group: Group,

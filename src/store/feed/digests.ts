@@ -39,14 +39,15 @@ export class Digests {
     return known.ready
   }
 
-  /** Forgets all digests, after damage or a loss. */
+  /** Discards all cached hash trees, after stored data was damaged or lost. */
   clear(): void {
     this.#digests.clear()
   }
 
   /**
-   * Runs a commit's write. A large commit is first hashed in time slices, so that the digests can change at once.
-   * @param write calls `apply` when the commit becomes visible
+   * Writes a commit and updates the hash trees. A large commit is first hashed in time slices, so that the trees can be
+   * updated in one step.
+   * @param write stores the commit, and calls `apply` when the commit becomes visible
    */
   follow(group: Group, turns: Turns, write: (apply: () => void) => Promise<void>): Promise<void> {
     if (group.changes.length > CHANGES_AT_ONCE || group.characters > CHARACTERS_AT_ONCE) {
@@ -58,7 +59,7 @@ export class Digests {
     })
   }
 
-  /** Sums the commit's changes for each digest, and returns a function that adds the sums. */
+  /** Computes how a commit changes each hash tree. Returns a function that applies those changes to the trees. */
   *#differences(group: Group): Steps<() => void> {
     const differences = new Map<Digest, Digest>()
     for (const [key, { digest }] of this.#digests) {
@@ -79,7 +80,7 @@ export class Digests {
   }
 }
 
-/** Applies a commit's changes under a key to a digest. */
+/** Updates a hash tree with a commit's changes to the paths that match the pattern `key`. */
 function* hashing(group: Group, key: string, digest: () => Digest): Steps<void> {
   for (const [path, { entry }] of group.collected) if (matches(key, path)) digest().remove(entry)
   for (const [path, { entry }] of group.records) {

@@ -4,11 +4,11 @@ import type { Steps } from '../../core/turns.ts'
 import type { SequencedEntry } from '../replication.ts'
 import { type Change, type Commit, type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
-/** Bounds of the changes kept in memory for the links that are almost up to date. */
+/** Number of recent changes kept in memory, to serve peers that are almost up to date. */
 const RECENT_CHANGES = 8192
 const RECENT_CHARACTERS = 16 * 1024 * 1024
 
-/** The changes in one part of a bulk commit. */
+/** The number of changes per batch when a very large commit is passed to listeners in batches. */
 const PART_CHANGES = 1000
 
 type Listener = (commit: Commit) => void
@@ -57,7 +57,7 @@ export class Feed {
     }
   }
 
-  /** Announces a bulk commit at once. Returns the steps that pass its changes to the present listeners. */
+  /** Notifies listeners of a large commit, without its changes. Returns a generator that sends those in parts. */
   announce({ changes, ...commit }: Commit): Steps<void> {
     const listeners = [...this.#listeners]
     this.restart(commit.seq)
@@ -72,7 +72,7 @@ export class Feed {
     }
   }
 
-  /** Omits a change from future feed pages, after its record was removed from the store. */
+  /** Removes a change from future reads of the change feed. Called after its record is removed from the store. */
   drop(path: string, seq: number): void {
     this.#indexNewChanges()
     if (this.#newest.get(path) === seq) this.#newest.delete(path)

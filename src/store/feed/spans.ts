@@ -3,7 +3,10 @@ import { readStamp, readTuple, unpack } from '../../core/codec.ts'
 /** A range of timestamps: above `after`, up to and including `last`. */
 export type Span = readonly [after: bigint, last: bigint]
 
-/** Limit on timestamp ranges; the oldest is dropped. A client keeps up to 10,000 refused writes, each leaving a gap. */
+/**
+ * Maximum number of timestamp ranges in a list; the oldest is dropped. An offline client keeps up to 10,000 refused
+ * writes, and each leaves a gap between two ranges.
+ */
 const MAX_SPANS = 10_001
 
 export function includes(spans: readonly Span[], stamp: bigint): boolean {

@@ -67,8 +67,8 @@ export class ClockCache<Value> {
   }
 
   /**
-   * Removes an item, and moves the newest item into its slot. After an eviction, the CLOCK hand visits that slot
-   * last.
+   * Removes a cached item, and moves the newest item into its slot in the CLOCK ring. After an eviction, the next sweep
+   * reaches that slot last.
    */
   #remove(item: Item<Value>): void {
     this.#items.delete(item.key)

@@ -48,7 +48,7 @@ export class Pages {
     if (this.#log !== undefined) closeSync(this.#log)
   }
 
-  /** Parses the readable rows of a page. A row is returned empty if its table has no `id` column. */
+  /** Yields the readable rows of a SQLite page. Rows of a table without an `id` column are yielded empty. */
   *rows(number: number): Generator<Row, void> {
     const page = this.#page(number)
     const head = number === 1 ? 100 : 0

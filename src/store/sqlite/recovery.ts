@@ -15,10 +15,10 @@ const LONGEST_WAIT_MS = 2000
 
 const ROOM_CHECK_MS = 1000
 
-/** Disk space reserved so that deletes work on a full disk. Other writes resume once this much is free besides. */
+/** Disk space reserved for deletes on a full disk. Other writes resume once the same amount more is free. */
 const MARGIN_BYTES = 4 * MEBIBYTE
 
-/** Disk space that must stay free besides the space reserved for deletes, to last until the next space check. */
+/** Disk space to keep free, on top of the reserve for deletes, so that writes fit until the next space check. */
 const SPARE_BYTES = 2 * MEBIBYTE
 
 const FULL = 'no room is left on it'
@@ -91,7 +91,7 @@ export class RecoveringEngine {
     }))
   }
 
-  /** Starts a salvage if a read has met damage. @returns the error for the reader */
+  /** Handles a failed read, and starts recovery if the database is corrupt. @returns the error to throw */
   protected readFailed(error: unknown): Error {
     const { session, trouble } = this
     if (this.#closed !== undefined) return skerryError('STORE_CLOSED')
@@ -125,7 +125,7 @@ export class RecoveringEngine {
     shown?.()
   }
 
-  /** Waits until writes work again. False if the engine is closed before. */
+  /** Retries after a disk failure until writes work again. Resolves to false if the engine is closed first. */
   async #recover(cause: unknown): Promise<boolean> {
     const { signal } = this.#closing
     this.#report({ kind: 'failed', why: messageOf(cause) })

@@ -21,7 +21,7 @@ export const HELD = 'path, created, updated, origin, data, seq, source, more, su
 
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
-/** Codes for the version that is visible: the newest, none, or an older version. */
+/** Stored codes for which version of a path readers see: the newest (0), none (1) or an older one (2). */
 const NEWEST = 0
 const NOTHING_SEEN = 1
 const OLDER_SEEN = 2
@@ -64,7 +64,7 @@ export function deferredRow(entry: Entry): Row {
   return [stampOf(entry), ...columns, crc32(columns.join('\n'))]
 }
 
-/** Packs the fields without a column of their own; null if there are none. */
+/** Serialises those fields of a record that have no SQL column of their own; null if none is set. */
 function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
   const state =
     visibleEntry === undefined ? NEWEST : visibleEntry === null ? NOTHING_SEEN : OLDER_SEEN
@@ -88,7 +88,7 @@ function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
 type DeferredRow = [bigint, bigint, string, string | null, bigint]
 type HeldRow = [string, bigint, bigint, string, string | null, bigint, string, Uint8Array | null]
 
-/** Decodes the columns {@link HELD}; undefined if a checksum fails. */
+/** Decodes a SQLite row with the columns {@link HELD} into a path's record; undefined if a checksum fails. */
 export function heldOf(row: Row, connection: Connection): Held | undefined {
   const [path, created, updated, origin, data, seq, source, more] = row as HeldRow
   const { 8: sum, 9: id } = row

@@ -9,7 +9,7 @@ import { makePrivateFile, MARK, readMark, syncPath } from './files.ts'
 import { Pages } from './pages.ts'
 import { DATABASE, LIST_NEW, LOSE } from './schema.ts'
 
-/** File names of the replacement database: during the salvage, and once complete. */
+/** File name of the new database while rows are salvaged into it from the damaged one. */
 const UNFINISHED = 'data.new'
 const SALVAGED = 'data.salvaged'
 
@@ -18,7 +18,7 @@ const DAMAGED = 'data.damaged'
 
 const TURN_PAGES = 200
 
-/** The tables to copy, each with a test of its keys. Checksums find other damage. */
+/** The tables to salvage, each with a validity check for a row's key. Checksums detect other damage. */
 const COPIED: Record<string, (row: Row) => boolean> = {
   versions: ([, depth, path]) => typeof path === 'string' && depth === BigInt(depthOf(path)),
   records: ([, key]) => typeof key === 'string',

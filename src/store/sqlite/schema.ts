@@ -100,5 +100,5 @@ CREATE VIEW entries AS
 /** Adds the rows of `versions` above a given id to the change feed. An insert trigger would slow down imports. */
 export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
 
-/** Records a loss of acknowledged writes, until peers have been asked for them. */
+/** SQL that records a loss of acknowledged writes. The row stays until peers have been asked for those writes. */
 export const LOSE = 'INSERT INTO losses VALUES (?, ?)'

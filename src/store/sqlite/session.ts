@@ -22,10 +22,10 @@ const MESSAGE_STEPS = 128
 /** Target size of a message to the writer thread. Encoding also yields to the event loop after this many bytes. */
 const MESSAGE_BYTES = 1024 * 1024
 
-/** Operations that are encoded in one turn of the event loop. */
+/** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/** Write-ahead log sizes at which open cursors are spilled to files, and at which writes wait for the spill. */
+/** The write-ahead log size at which open cursors are spilled to files. At `WAITING_BYTES`, writes wait too. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 const WAITING_BYTES = 8 * LOG_BYTES
 
@@ -81,7 +81,7 @@ export class Session {
     this.writer = new WriterThread(dir)
   }
 
-  /** The index by path hash. Rebuilt once half of its rows may have been deleted. */
+  /** The in-memory index of rows by path hash. It is rebuilt once half of its rows may have been deleted. */
   get hashes(): HashIndex {
     if (2 * this.#commands.removed > this.#hashes.size) {
       this.#hashes = new HashIndex()
@@ -114,8 +114,8 @@ export class Session {
   }
 
   /**
-   * Makes a test commit, and determines the outcome of the failed write. Until this commit overwrites it, a failed
-   * commit may remain in the write-ahead log and be replayed after a crash.
+   * Makes a test commit after a write has failed, and finds out whether that write was stored. The test commit also
+   * overwrites any remains of the write in the write-ahead log, so a crash can't replay them.
    */
   async probe(): Promise<void> {
     if (this.#isSuperseded) throw new Error(SUPERSEDED)

@@ -61,7 +61,7 @@ export class Snapshots {
     return (this.#turnReadMs ?? 0) >= TURN_MS
   }
 
-  /** Reads a chunk, and charges its time to this event-loop turn. */
+  /** Reads a cursor's next chunk of rows, and counts the time taken against this event-loop turn's read budget. */
   nextOf<Item>(chunks: Chunks<Item>): IteratorResult<readonly Item[], readonly Item[]> {
     if (this.#turnReadMs === undefined) setImmediate(() => (this.#turnReadMs = undefined))
     const fromMs = performance.now() - (this.#turnReadMs ??= 0)
@@ -70,7 +70,7 @@ export class Snapshots {
     return next
   }
 
-  /** Opens a spare connection, so that the next {@link Snapshots.advance} can't fail. */
+  /** Opens a spare SQLite connection in advance, so that {@link Snapshots.advance} can switch without failing. */
   prepare(): void {
     if (this.#idle.length === 0) this.#idle.push(connect(this.file, true))
   }
@@ -105,7 +105,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
   /** The locations of unread chunks in the spill file. */
   #spilled: { readonly position: number; readonly length: number }[] = []
 
-  /** @param explain converts a failure into the error thrown to the reader */
+  /** Opens a cursor over `chunks`. `explain` converts a read failure into the error that the caller gets. */
   constructor(snapshots: Snapshots, chunks: Chunks<Item>, explain: (error: unknown) => Error) {
     this.#snapshots = snapshots
     this.#chunks = chunks

@@ -77,8 +77,8 @@ function inDepth(
 }
 
 /**
- * Reads a range of paths. Rows arrive through the SQL function {@link collect}, which is twice as fast as a result
- * set.
+ * Reads the rows of a range of paths. SQLite passes each row to the custom SQL function {@link collect}, which is twice
+ * as fast as reading a result set.
  */
 function* inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
   if (!collecting.has(connection)) {
@@ -101,7 +101,7 @@ function* inBatches(connection: Connection, range: string, values: Row): Generat
 const collecting = new WeakSet<Connection>()
 let batch = { rows: [] as Row[], characters: 0 }
 
-/** Adds a row to the batch. Returns 1 when that is full, which pauses the statement. */
+/** A SQL function that buffers a row. Returns 1 once the buffer is full, which makes the SELECT yield a result. */
 function collect(...row: Row): number {
   const data = row[4]
   if (typeof data === 'string') batch.characters += data.length

@@ -44,9 +44,9 @@ class Writer {
   }
 
   /**
-   * Runs the transaction's last statements and commits. Then saves `mark`, the count of writes, to its file without
-   * fsync; the saved count may lag behind the database, but never exceeds it.
-   * @returns the size of the write-ahead log, or which file was moved or deleted
+   * Runs the transaction's last statements and commits. Then saves `mark`, the database's write counter, to a separate
+   * file without fsync. The saved counter may lag behind the database, but never exceeds it.
+   * @returns the size of the write-ahead log; or `database` or `log` if that file was moved or deleted
    */
   commit(commands: readonly Command[], mark?: string): number | 'database' | 'log' {
     this.add(commands)

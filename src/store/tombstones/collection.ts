@@ -110,8 +110,8 @@ export class Collection {
 }
 
 /**
- * Adopts a peer's record of how far tombstones were garbage-collected (its horizons). This node's change feed never had
- * those deletes, so every node that has replicated from here so far is treated as possibly missing them.
+ * Adopts a peer's GC horizons: the timestamps up to which the peer has purged tombstones. The purged deletes were never
+ * in this node's change feed. So all nodes that have replicated from this node so far count as possibly missing them.
  */
 export function takeHorizonsOver(
   group: Group,

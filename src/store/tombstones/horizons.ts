@@ -21,7 +21,7 @@ export class Horizons {
     return (this.#list ??= [...this.#horizons.values()])
   }
 
-  /** The highest stamp that a collected tombstone of the path may have had; 0 if none. */
+  /** Returns an upper bound on the timestamp of any purged tombstone of the path; 0 if none was purged. */
   at(path: string): bigint {
     let highest = 0n
     for (const { key, stamp } of this.#horizons.values()) {
@@ -30,7 +30,7 @@ export class Horizons {
     return highest
   }
 
-  /** A key's garbage-collection horizon raised to `stamp` and `seq`; undefined if it is already that high. */
+  /** Computes a key's tombstone GC horizon after raising it to `stamp` and `seq`; undefined if it would not rise. */
   raised(key: string, stamp: bigint, seq: number): Horizon | undefined {
     const known = this.#horizons.get(key)
     if (known === undefined) return { key, stamp, seq }

@@ -13,11 +13,11 @@ export interface WithholdingContext {
 }
 
 /**
- * Checks whether a peer's version could undo a garbage-collected delete.
+ * Checks whether a peer's version could resurrect an entry whose tombstone was purged.
  *
- * - `withheld`: it, or a newer version, already waits for an operator.
- * - `doubted`: it must be withheld, unless it is newer than the GC horizon.
- * - `deleted`: it must be deleted again, unless it is newer than the GC horizon.
+ * - `withheld`: this version, or a newer one, is already hidden until an operator decides.
+ * - `doubted`: hide the version until an operator decides, unless it is newer than the GC horizon.
+ * - `deleted`: delete the entry again, unless the version is newer than the GC horizon.
  */
 export function suspicionOf(
   entry: Entry,
@@ -40,7 +40,7 @@ export function suspicionOf(
   return doubted?.has(entry.path) ? 'doubted' : undefined
 }
 
-/** Stores the newest withheld version of each path, and removes those that the commit's records supersede. */
+/** Builds the operations that store each path's newest quarantined version, unless `records` supersedes it. */
 export function withholdingOps(
   added: readonly Withheld[],
   records: ReadonlyMap<string, Held>,

@@ -23,8 +23,8 @@ export class Addresses {
   readonly #nodesByAddress: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /**
-   * Peers whose incoming link has made this node retry its unreached addresses. That happens once per peer, or two
-   * nodes could make each other redial forever.
+   * Ids of peers whose inbound connection has triggered a redial of this node's never-reached addresses. Each peer
+   * triggers only one redial; otherwise two nodes could make each other redial forever.
    */
   readonly #redialedFor = new Set<string>()
   #hasSynced = false
@@ -61,9 +61,7 @@ export class Addresses {
     await this.#nodesByAddress.load((hash) => configured.has(hash))
   })
 
-  /**
-   * The dialers that lead to other nodes over native links: not to this node itself, nor to a peer of another protocol.
-   */
+  /** The dialers that connect to other nodes by Skerry's own protocol. Omits any that reaches this node itself. */
   get linked(): readonly Dialer[] {
     const others = this.#dialers.filter((dialer) => !dialer.isOwn)
     // Fast path: tombstone collection asks often, and most nodes have only native links.
@@ -85,8 +83,8 @@ export class Addresses {
   }
 
   /**
-   * Redials the addresses that were never reached, since a new inbound peer may be at one of them. Until that is known,
-   * a quorum counts the peer and the address as two nodes.
+   * Redials the configured addresses that were never reached, since a newly connected peer may be at one of them. Until
+   * the peer is matched to its address, a quorum counts the two as separate nodes.
    */
   async seek(nodeId: string): Promise<void> {
     if (this.#dialers.length === 0 || this.#redialedFor.has(nodeId)) return
@@ -101,7 +99,7 @@ export class Addresses {
     return this.#nodesByAddress.get(this.#context.env.hash(url)) || undefined
   }
 
-  /** Number of distinct other nodes at the addresses; an unreached address counts as one. */
+  /** The number of distinct other nodes at the configured addresses. An address never reached counts as one. */
   get nodes(): number {
     const urls = this.linked.map(({ urls }) => this.#firstReached(urls) ?? urls[0]!)
     const nodes = urls.map((url) => this.nodeAt(url) ?? url)

@@ -4,7 +4,7 @@ import { type Offer, offerToLeader, offerToOthers } from '../protocol/sharing.ts
 /** A leader or peer that this node dials. */
 export interface DialedNode {
   readonly urls: readonly string[]
-  /** True for the leader, whose clock is the reference. */
+  /** True if the dialed node is this node's leader. The leader's clock serves as the reference time. */
   readonly leads: boolean
   readonly offer: Offer
 }

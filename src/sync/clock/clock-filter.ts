@@ -46,7 +46,7 @@ export class ClockFilter {
   }
 }
 
-/** Picks an offset within a slow sample's error bounds: the known offset, else 0, else the nearest bound. */
+/** Picks a clock offset within the sample's error bounds: `knownNs` if it fits, else 0, else the nearest bound. */
 function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): bigint {
   const errorNs = BigInt(Math.ceil(roundTripMs / 2)) * NS_PER_MS
   const [least, most] = [offsetNs - errorNs, offsetNs + errorNs]

@@ -1,7 +1,7 @@
 /** Clock offsets of the peers, theirs minus ours, in nanoseconds. */
 export class ClockOffsets {
   readonly #offsets = new Map<string, bigint>()
-  /** The offsets in ascending order, including 0 for this node. Kept sorted, since every ping needs the median. */
+  /** The clock offsets in ascending order, including 0 for this node. Sorted, since every ping needs the median. */
   readonly #sorted = [0n]
   #leader: string | undefined
 

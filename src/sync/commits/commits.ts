@@ -13,12 +13,12 @@ export const MAX_WAITING_OF_CALLER = 2_500
 
 /** The changes of one write that replicate to the same set of nodes. */
 export interface CommitGroup {
-  /** The nodes whose acknowledgements count towards the write's quorum. */
+  /** The ids of the nodes that replicate these changes. Only their acknowledgements count towards the quorum. */
   readonly nodes: readonly string[]
   readonly changes: ReadonlyMap<string, number>
 }
 
-/** The changes of a write for one set of nodes, with the nodes that have acknowledged them. */
+/** The changes of a write that replicate to the same nodes, and the nodes that have acknowledged them so far. */
 interface CountedGroup extends CommitGroup {
   readonly seq: number
   readonly acknowledgedBy: Set<string>
@@ -30,7 +30,7 @@ interface WaitingWrite extends CommitAsked {
   readonly cancel: CancelTimer
 }
 
-/** Tests whether a node has the changes or newer ones of their paths; `seq` is their highest sequence number. */
+/** Tests whether a node has each changed path at this version or newer. `seq` is the highest sequence number. */
 type HasChanges = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
 
 /** Tracks writes that wait for acknowledgements from other nodes. Call `progressed` after each acknowledgement. */
@@ -82,7 +82,7 @@ export class Commits {
     else this.#slotsByCaller.set(caller, left)
   }
 
-  /** Resolves when the commit level is reached or unreachable, on a timeout, or when the caller leaves. */
+  /** Waits until a write's consistency level is met or can't be met. A timeout or disconnect also ends the wait. */
   wait(asked: CommitAsked, groups: readonly CommitGroup[]): Promise<Commitment> {
     return new Promise((resolve) => {
       const answer = (): void => this.#finish(waiting)
@@ -171,7 +171,7 @@ function isReached({ level, groups }: WaitingWrite): boolean {
   )
 }
 
-/** False if the commit level needs more nodes than share the paths. */
+/** True if enough nodes replicate the write's paths to satisfy its commit level. */
 function isReachable({ level, groups }: WaitingWrite): boolean {
   return groups.every(({ nodes }) => nodes.length >= neededFor(level, nodes.length))
 }

@@ -19,7 +19,7 @@ const MAX_REFUSED = 10
 export interface CloneHolder {
   /** The process's remote or dialed address; undefined if unknown. */
   readonly address: string | undefined
-  /** True for the admitted process; the others are refused. */
+  /** True if this process holds the connection for its node id. Other processes with that id are refused. */
   readonly linked: boolean
 }
 
@@ -37,7 +37,7 @@ export class Admission {
   readonly #context: SyncContext
   readonly #links: ReadonlyMap<Link, Dialer | undefined>
   readonly #refused = new Map<string, Refusals>()
-  /** The unfinished merges of changes received on ended links, by peer id. */
+  /** By peer id: a promise that resolves once the changes received on its closed connections are merged. */
   readonly #merging = new Map<string, Promise<void>>()
   readonly #waiters = new Map<string, (() => void)[]>()
 
@@ -125,9 +125,7 @@ export class Admission {
     return old.dialed === mineIsLower
   }
 
-  /**
-   * Records a refused process with the id of a linked peer. It keeps dialing, so only its first attempt is reported.
-   */
+  /** Records the refusal of a process that uses a connected peer's node id. Its retries are not reported again. */
   #refuseClone(old: Link, link: Link): void {
     const { nodeId: peer, run } = link.peer!
     const refusals = this.#recentRefusals(peer)

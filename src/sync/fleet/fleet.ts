@@ -168,9 +168,7 @@ export class Fleet {
     )
   }
 
-  /**
-   * Applies a peer's list of nodes that were declared gone. This node and its linked peers are skipped: they are alive.
-   */
+  /** Applies a peer's list of permanently removed nodes. Ignores this node and its connected peers in that list. */
   async receiveForgotten({ nodes }: Forget): Promise<void> {
     const { store, admitted } = this.#context
     for (const [nodeId, since] of nodes) {

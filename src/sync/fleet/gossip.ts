@@ -43,7 +43,7 @@ export class Gossip {
   readonly #ownFacts: (() => OwnFacts) | undefined
   readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
-  /** For each link, the time of the newest report that its peer has, by node id. */
+  /** The timestamp of the newest health report that a peer already has: by link, then by reporting node's id. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
   #lastOwnReport: { readonly body: string; readonly encoded: EncodedReport } | undefined
   /** The earliest time at which each metered link may send its next report. */
@@ -55,8 +55,8 @@ export class Gossip {
   #nextRoundMs = 0
 
   /**
-   * @param about supplies this node's report; undefined turns gossip off
-   * @param peers supplies the reports of its peers, except forgotten ones
+   * @param about supplies this node's health report; undefined turns gossip off
+   * @param peers supplies this node's reports on its peers, except peers that an operator has declared gone
    */
   constructor(
     context: SyncContext,

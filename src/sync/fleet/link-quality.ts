@@ -14,7 +14,7 @@ const NOT_A_NETWORK_FAULT = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
 /** Tracks each peer's recent link losses, and for how long it has lagged. */
 export class LinkQuality {
   readonly #env: Env
-  /** Times of losses by peer, ordered by each peer's latest loss. */
+  /** The times of recent disconnects, by peer. The map is ordered by each peer's latest disconnect. */
   readonly #lossesMs = new Map<string, readonly number[]>()
   readonly #lateSinceMs = new Map<string, number>()
 
@@ -29,8 +29,8 @@ export class LinkQuality {
   }
 
   /**
-   * Records since when a linked peer has been late. The lag itself can't show that: it is the age of a change, and
-   * imported or relayed changes are already old on arrival.
+   * Records when a connected peer began to lag far behind. The measured lag can't tell that time: it is the age of a
+   * change, and imported or relayed changes are already old on arrival.
    */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)

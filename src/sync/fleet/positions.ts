@@ -10,7 +10,7 @@ import type { Link } from '../link/link.ts'
 export class ReplicationPositions {
   readonly survey: LagSurvey
   readonly #context: SyncContext
-  /** The positions by key at the end of each peer's last link, with the peer's epoch then. */
+  /** For each disconnected peer: its epoch, and its acknowledged change feed positions by replicated path. */
   readonly #ofEndedLinks = new Map<string, { epoch: string; positions: Map<string, number> }>()
 
   constructor(context: SyncContext) {
@@ -18,7 +18,7 @@ export class ReplicationPositions {
     this.survey = new LagSurvey(context.env, () => this.all)
   }
 
-  /** Drops the last link's positions when a peer is admitted again. */
+  /** Forgets the replication positions saved from a peer's previous connection, when the peer reconnects. */
   begin(nodeId: string): void {
     this.#ofEndedLinks.delete(nodeId)
   }
@@ -40,8 +40,8 @@ export class ReplicationPositions {
   }
 
   /**
-   * Lists a peer's acknowledged position for each shared key. The list is empty if the peer was declared gone, or is an
-   * unlinked in-memory node.
+   * Lists how far a peer has acknowledged this node's change feed, for each replicated path or glob. The list is empty
+   * for a peer declared gone, and for a disconnected peer that stores its data only in memory.
    */
   of(peer: KnownPeer): ReplicationPosition[] {
     const session = this.#context.admitted.get(peer.nodeId)?.session

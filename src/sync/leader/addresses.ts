@@ -21,9 +21,9 @@ interface SavedAddresses {
   readonly named: readonly string[]
   /** The addresses announced by the leader, newest first. */
   readonly announced: readonly AnnouncedAddress[]
-  /** The stamp of the latest announcement; 0 if none. */
+  /** The timestamp of the leader's latest announcement of a new address; 0 if there was none. */
   readonly stamp: bigint
-  /** True if the first address in `announced` is the leader's current announcement; false once that is withdrawn. */
+  /** True while the leader's announced move to the first address in `announced` stands; false if withdrawn. */
   readonly moves: boolean
 }
 

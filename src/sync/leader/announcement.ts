@@ -13,7 +13,10 @@ const ANSWERS = `${NOTE}/`
 /** A follower's response after its leader has announced a new address. */
 export interface FollowerStatus {
   readonly node: string
-  /** `unaware`: the follower has not linked since the announcement; `outdated`: its release can't follow a move. */
+  /**
+   * The follower's reaction to the leader's new address. `unaware`: it has not connected since the announcement.
+   * `outdated`: its release can't switch addresses.
+   */
   readonly state: 'knows' | 'refuses' | 'unaware' | 'outdated'
   readonly refusal: string | undefined
 }
@@ -61,7 +64,7 @@ export class Announcement {
     return this.current
   }
 
-  /** Records a follower's answer; false if it is outdated or unchanged. */
+  /** Records a follower's reply to the leader's new address. Returns false for an outdated or repeated reply. */
   async note(nodeId: string, { stamp, refusal }: RelocationAnswer): Promise<boolean> {
     await this.load()
     const before = this.#answers.get(nodeId)

@@ -14,11 +14,11 @@ const MAX_LEADER_ADDRESSES = 16
 /** The addresses at which a node looks for its leader. */
 export interface LeaderStatus {
   readonly addresses: readonly string[]
-  /** The address of the leader's announced move, if any. */
+  /** The new address that the leader has announced, if any. */
   readonly told: string | undefined
 }
 
-/** Handles changes of a leader's address: follows this node's leader to a new one, and announces this node's own. */
+/** Handles leader address changes: reconnects when this node's leader moves, and announces this node's moves. */
 export class Leadership {
   /** The dialer and the addresses of this node's leader; undefined without a leader. */
   leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
@@ -81,7 +81,7 @@ export class Leadership {
     dialer.readdress(addresses.urls)
   }
 
-  /** @throws SKERRY_LEADER_UNEXPECTED if the leader announced another node id for the address */
+  /** Checks a dialed node's id against the id announced for the leader's URL. @throws SKERRY_LEADER_UNEXPECTED */
   assertExpected({ url, leads }: Dialer, nodeId: string): void {
     const expected = leads ? this.leader?.addresses.nodeAt(url) : undefined
     if (expected === undefined || expected === nodeId) return

@@ -8,18 +8,18 @@ export interface LeaderTrust {
    */
   readonly sealed: boolean
   /**
-   * Hosts that may get this node's token, besides the operator's addresses; `*.example.com` matches subdomains.
-   * Undefined if no token is sent.
+   * Hosts allowed to receive this node's token, besides the leader addresses set by an operator. `*.example.com`
+   * matches subdomains. Undefined if this node sends no token.
    */
   readonly tokenHosts: readonly string[] | undefined
 }
 
 /**
- * Returns the reason for refusing a leader's move, or undefined. The new link must be as secure as the current one,
- * and a token goes only to allowed hosts.
- * @param to the new address; undefined for a withdrawal
+ * Returns the reason not to follow the leader to a new address, or undefined. The new link must be as secure as the
+ * current one, and this node's token may go only to allowed hosts.
+ * @param to the new address; undefined if the leader cancels its move
  * @param from the address of the current link
- * @param named the addresses set by an operator
+ * @param named the leader addresses set by an operator
  */
 export function refusalOf(
   to: string | undefined,

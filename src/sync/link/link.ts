@@ -30,7 +30,7 @@ export interface LinkHost extends WireHost, SessionHost {
   readonly traffic: Traffic
   /** True if this node accepts the gossiped health reports of nodes. */
   readonly reports: boolean
-  /** Returns this node's preferred link settings, towards its leader or another node. */
+  /** Returns this node's preferred settings for a link. `leads` is true if the peer is this node's leader. */
   preferences(leads: boolean, isRemote: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void

@@ -33,7 +33,7 @@ import type { Wire } from './wire.ts'
 /** Factor by which repairs are rarer on a metered link: every 6 hours instead of 10 minutes by default. */
 const METERED_REPAIR_FACTOR = 36
 
-/** The services and callbacks of a node for its sessions. */
+/** The services and callbacks that a node provides to its replication sessions with peers. */
 export interface SessionHost extends IntakeHost {
   readonly store: Store
   readonly env: Env
@@ -55,7 +55,7 @@ export interface Handshake {
   readonly leads: boolean
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
-  /** Called once both streams have started. */
+  /** Called once the streams of changes to and from the peer have both started. */
   opened(): void
 }
 
@@ -77,14 +77,14 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly handover: Handover
   readonly intake: Intake
   readonly repairs: Repairs
-  /** This node's versions that the peer keeps hidden for an operator's decision, since they may undo a delete. */
+  /** The versions from this node that the peer quarantines for an operator's review, as they may undo a delete. */
   unaccepted = NOTHING_WITHHELD
   /** The peer's versions that this node keeps hidden for an operator's decision, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
   /**
-   * Keys whose repair has exchanged all entries. Only the peer's GC horizon (its newest purged tombstone) is left to
-   * adopt.
+   * Keys in the last phase of repair: all entries are exchanged, but this node has yet to adopt the peer's GC horizon
+   * (the timestamp of its newest purged tombstone).
    */
   readonly #adoptingHorizon = new Set<string>()
   readonly #hidden = new HiddenChanges()
@@ -117,12 +117,12 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   readonly fail = (error: unknown): void => this.wire.close(error)
 
-  /** The distance between the end of this node's change feed and the peer's acknowledged position. */
+  /** The number of sequence numbers in this node's change feed that the peer has not acknowledged yet. */
   get unacknowledged(): number {
     return this.store.seq - (this.#outgoing?.acknowledged.latest ?? 0)
   }
 
-  /** The peer's acknowledged position for a key; undefined until the key is repaired. */
+  /** The feed position acknowledged by the peer for a path or glob; undefined until its initial repair has ended. */
   position(key: string): number | undefined {
     return this.repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
   }
@@ -143,7 +143,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       known(path, seq) && (seq > seqAtStart || !this.#arrival!.lacks(path, seq, unrepaired))
   }
 
-  /** True once both streams have started. */
+  /** True once the outgoing and the incoming stream of changes have both started. */
   get open(): boolean {
     return this.#outgoing !== undefined && this.#incoming !== undefined
   }
@@ -153,8 +153,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Keys for which this node may have missed deletes that the peer has purged. The peer withholds old versions under
-   * them.
+   * The replicated paths and globs under which this node may have missed deletes, since the peer has purged the
+   * tombstones. The peer holds this node's old versions there for an operator's decision.
    */
   get doubted(): readonly string[] {
     return this.handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
@@ -206,8 +206,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * True if these changes, or newer ones, are durable and visible at the peer.
-   * @param seq their highest sequence number
+   * True if the peer has the given changes, or newer versions of their paths, durable and visible.
+   * @param seq the highest sequence number among `changes`
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
     return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
@@ -240,8 +240,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Starts the outgoing stream from the peer's checkpoints. If they prove that this store was rolled back, begins a new
-   * epoch instead, which ends the link.
+   * Starts streaming changes to the peer from the peer's checkpoints. If a checkpoint proves that the local store was
+   * rolled back, starts a new epoch of the change feed instead, and the link ends.
    */
   async #startOutgoing(resume: Resume): Promise<void> {
     const { store } = this
@@ -321,8 +321,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Resends a version that the peer had received but has lost, as shown by an older version that it now sends. The
-   * stream alone never repeats a version.
+   * Resends versions that the peer received but has since lost. The loss shows when the peer sends an older version of
+   * the same path. The change stream would never send those versions again.
    */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
@@ -353,8 +353,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Finishes a key's repair. After the first one on a link, this node also adopts the peer's GC horizon (the stamp of
-   * its newest purged tombstone).
+   * Finishes the anti-entropy repair of a replicated path or glob. After its first repair on this link, this node
+   * adopts the peer's GC horizon (the timestamp of the peer's newest purged tombstone).
    */
   async repaired(key: string): Promise<void> {
     if (this.repairs.open.has(key)) await this.#adoptHorizon(key)
@@ -399,7 +399,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     for (const raised of due) this.wire.send(raised)
   }
 
-  /** Lets acknowledgements count for tombstone collection where that is now safe; true if any need saving. */
+  /** Marks the peer's acknowledgements as usable for tombstone collection, if safe. True if any are unsaved. */
   #settleAcks(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false
@@ -412,7 +412,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#outgoing?.acknowledged.save(this, keys)
   }
 
-  /** Reports a change in the peer's versions that wait here for an operator's decision: to the log, and to the peer. */
+  /** Tells the log and the peer when the set of its versions awaiting an operator's decision here has changed. */
   async #reportWithheld(): Promise<void> {
     const { nodeId: peer } = this.peer
     await this.host.withheldCounts.refresh()
@@ -424,7 +424,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (supports(this.peer, 'withheld')) this.wire.send({ kind: 'withheld', count, named })
   }
 
-  /** @throws SKERRY_LINK_PROTOCOL if there is no such shared key */
+  /** Looks up a replicated key by its index in a message. @throws SKERRY_LINK_PROTOCOL if out of range */
   #keyOf({ key }: { key: number }): string {
     const name = this.keys[key]
     if (name === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')

@@ -14,7 +14,7 @@ import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 /** Interval of pings, and of saving replication progress. */
 export const PING_INTERVAL_MS = 10_000
 
-/** A ping interval that ends sooner than this is skipped, so that a timer firing early does not ping twice. */
+/** The minimum delay until the next ping, so that a timer that fires early does not cause two pings. */
 const MIN_TICK_DELAY_MS = 100
 
 /** Silence after which a link is closed. */
@@ -40,7 +40,7 @@ const METERED_PROGRESS_TICKS = 72
 /** Received bytes per ping interval above which the peer is sending data, not only pings and acknowledgements. */
 const BUSY_BYTES = 512
 
-/** Round trip from which a link counts as slow: it leaves the local network, or is congested. */
+/** Round-trip time at which a link counts as slow. Such a link is congested or leaves the local network. */
 const SLOW_ROUND_TRIP_MS = 10
 
 /** Limit on immediate retries of an unusable clock measurement. */
@@ -51,7 +51,7 @@ export interface WireListener {
   measured(): void
   /** Called for each frame sent or received, with its size after compression. */
   carried(way: TrafficDirection, bytes: number, message: Message): void
-  /** Called at each ping interval. `isQuiet` is true if a metered link should send no progress this time. */
+  /** Called at each ping interval. `isQuiet` is true to skip progress messages on a link paid by the byte. */
   tick(isQuiet: boolean): void
   /** Called once, whichever side closed the channel. */
   closed(error: SkerryError): void
@@ -70,7 +70,7 @@ export interface WireHost {
   /** Data of at least this many characters is sent in parts. */
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
-  /** True if tombstones are kept long enough for a metered link to stay silent for minutes between pings. */
+  /** True if a link billed by the byte may ping only every few minutes. That requires long-lived tombstones. */
   readonly mayPingRarely?: boolean
 }
 
@@ -86,7 +86,7 @@ export class Wire {
   readonly uploads: PartSender
   readonly #compression: Compression | undefined
   readonly #mayPingRarely: boolean
-  /** True after sending changes or receipts, until any byte arrives from the peer. */
+  /** True from sending a `changes` or `receipts` message until any byte arrives from the peer. */
   #isAwaitingAck = false
   #atLastTick = { framesSent: 0, channelBytes: 0 }
   readonly #env: Env
@@ -310,8 +310,8 @@ export class Wire {
   }
 
   /**
-   * The peer's silence that counts towards the timeout. On a metered link, the usual pause between pings does not
-   * count.
+   * The duration of the peer's silence, for the link timeout. On a link paid by the byte, pings are rare, so the usual
+   * pause between them is subtracted.
    */
   get #overdueMs(): number {
     if (!this.#pingsRarely) return this.silentMs

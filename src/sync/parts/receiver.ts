@@ -6,7 +6,8 @@ import type { Partials, PartListener } from './partials.ts'
 const MAX_COMPLETE_TEXTS = 1000
 
 /**
- * Limit on the bytes of uploaded values that wait for their frame. The oldest are dropped, but a few are always kept.
+ * Byte limit on received large values that still await their entries. Above it, the oldest values are dropped, but a
+ * few are always kept.
  */
 const MAX_COMPLETE_BYTES = 64 * 1024 * 1024
 const MIN_COMPLETE_TEXTS = 4
@@ -21,7 +22,10 @@ export class PartReceiver implements PartListener {
     this.#partials = partials
   }
 
-  /** @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID */
+  /**
+   * Stores one part of a large value, and returns the acknowledgement with the bytes received so far.
+   * @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID
+   */
   take(part: Part): PartReceived {
     const { id } = part
     const upTo = this.#completeTexts.get(id)?.bytes ?? this.#partials.take(part, this)
@@ -52,7 +56,7 @@ export class PartReceiver implements PartListener {
     return found.text
   }
 
-  /** Releases the uploaded values after their frame is decoded; returns the bytes that the frame referred to. */
+  /** Frees the large values received in parts for the frame just decoded. Returns their size in bytes. */
   takeNamed(): number {
     const bytes = this.#referredBytes
     if (bytes > 0) this.#completeTexts.clear()

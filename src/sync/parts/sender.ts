@@ -8,7 +8,7 @@ import { SendWindow } from '../protocol/window.ts'
 /** The default size, in characters, from which entry data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** The size of an upload part is the threshold for uploading in parts (`partsFrom`) divided by this number. */
+/** The number of chunks in the smallest chunked upload. The chunk size is `partsFrom` divided by this number. */
 const PARTS_IN_SMALLEST = 8
 
 const MAX_WINDOW_BYTES = 1024 * 1024
@@ -43,11 +43,11 @@ export class PartSender {
   readonly #env: Env
   readonly #send: (part: Part) => void
   readonly #window: SendWindow
-  /** The part whose round trip is being timed. */
+  /** The upload chunk used to measure the round-trip time: its end offset, and the time at which it was sent. */
   #timedPart: { readonly upTo: number; readonly atMs: number } | undefined
   #transfer: Transfer | undefined
   #queue: Promise<unknown> = Promise.resolve()
-  /** Uploaded texts that the next frame may refer to by id. */
+  /** The large values already uploaded to the peer. The next frame may refer to them by id. */
   #uploaded = NONE
   #referredBytes = 0
   #closed: SkerryError | undefined
@@ -61,8 +61,8 @@ export class PartSender {
   }
 
   /**
-   * Uploads the entries' large values; undefined if there are none. Send the entries' frame next, and then call the
-   * returned function. Other uploads wait until then.
+   * Sends the large values of the entries in parts; returns undefined if no value is large. The caller must then send
+   * the frame with the entries, and call the returned function. Other uploads wait for that function call.
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = new Set<string>()
@@ -92,7 +92,7 @@ export class PartSender {
     }
   }
 
-  /** The id of uploaded data, for use in a frame. */
+  /** Returns the id that stands in for already uploaded entry data in a frame; undefined if not uploaded. */
   refer(data: string): string | undefined {
     // Skip the lookup, which hashes the whole text.
     if (this.#uploaded === NONE) return undefined
@@ -101,7 +101,7 @@ export class PartSender {
     return uploaded?.id
   }
 
-  /** Returns the bytes of the uploaded values that the last frame referred to, and resets the count. */
+  /** Returns and resets the byte count of large values that the last frame referenced instead of containing. */
   takeReferred(): number {
     const bytes = this.#referredBytes
     this.#referredBytes = 0

@@ -3,12 +3,12 @@ import type { Store } from '../../store/store.ts'
 import { nullable, record, stamp, text } from '../protocol/fields.ts'
 import { DurableMap, readNote } from '../protocol/records.ts'
 
-/** The name of the stored time at which a link was last up. After a crash, links count as ended at that time. */
+/** Storage key for the last time that any peer was connected. After a crash, it serves as the disconnect time. */
 const LINKED_UNTIL = 'linked-until'
 
 /** A node's state at the end of its last link. */
 export interface Departure {
-  /** The end of the link, in nanoseconds; undefined if unknown. */
+  /** The time at which the last connection to the node ended, in nanoseconds; undefined if unknown. */
   readonly ended?: bigint | undefined
   /** The peer's clock minus this node's, in nanoseconds. */
   readonly clockOffset?: bigint | undefined
@@ -49,7 +49,7 @@ export class Departures extends DurableMap<Departure> {
     }
   }
 
-  /** Changes some members of a node's record: in memory at once, and then on disk. */
+  /** Updates fields in the record of how a node's last link ended: in memory at once, and then on disk. */
   update(nodeId: string, changed: Departure): Promise<void> {
     const departure = { ...this.get(nodeId), ...changed }
     this.set(nodeId, departure)

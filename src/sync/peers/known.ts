@@ -19,9 +19,9 @@ export interface KnownPeer {
   readonly epoch: string
   /** The keys sent to the peer on its last link. */
   readonly keys: readonly string[]
-  /** The keys only received from the peer. */
+  /** The paths and globs that this node receives from the peer but does not send to it. */
   readonly receiveOnlyKeys: readonly string[]
-  /** True if this node's rights at the peer limited the shared keys. */
+  /** True if fewer paths are replicated with the peer because this node lacks permissions there. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
@@ -35,7 +35,7 @@ export interface KnownPeer {
   readonly forgotten: boolean
 }
 
-/** The stored form of a peer. Records of older releases end after `forgotten`. */
+/** The storage encoding of a peer's record. Older releases wrote only the fields up to `forgotten`. */
 const PEER = record<Omit<KnownPeer, 'nodeId'>>({
   epoch: text,
   keys: texts,
@@ -81,14 +81,14 @@ export class KnownPeers {
     return sharedKeys(this.#keys, keys)
   }
 
-  /** The peers whose acknowledgements count: they keep their data on disk, and were not declared gone. */
+  /** The peers that count towards a quorum: those that store data on disk and were not declared gone. */
   get counted(): KnownPeer[] {
     return this.all.filter(({ durable, forgotten }) => durable && !forgotten)
   }
 
   /**
-   * The peers that count towards a quorum, each with the keys replicated to it. A peer counts for all of this node's
-   * keys if access rights are what narrowed the replication.
+   * The peers that count towards a quorum, each with the path patterns replicated to it. If access rights restrict
+   * replication with a peer, that peer is listed with all of this node's patterns.
    */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {
@@ -177,7 +177,7 @@ export class KnownPeers {
       .map(({ nodeId, since }) => [nodeId, since] as const)
   }
 
-  /** Marks a node as gone; false if it already is, or has linked after that time. */
+  /** Marks a peer as permanently gone. Returns false if it already is, or has connected after the time `since`. */
   async forget(nodeId: string, since: bigint): Promise<boolean> {
     const known = this.#peers.get(nodeId)
     if (known !== undefined && (known.forgotten || known.since >= since)) return false

@@ -20,7 +20,7 @@ const PAGE_CHANGES = 256
 /** Minimum interval between measurements. */
 export const MIN_PAUSE_MS = 500
 
-/** The pause after a measurement as a multiple of its duration, up to {@link MAX_PAUSE_MS}. */
+/** After measuring lag, wait this many times as long as the measurement took, up to {@link MAX_PAUSE_MS}. */
 const PAUSE_FACTOR = 50
 
 const MAX_PAUSE_MS = 60_000
@@ -30,16 +30,16 @@ export interface KeyLag {
   readonly key: string
   /** Number of paths with an unacknowledged change; a path with several changes counts once. */
   readonly entries: number
-  /** Age of the oldest of these changes; 0 if there is none. */
+  /** Age of the oldest change that the peer has not acknowledged; 0 if there is none. */
   readonly seconds: number
-  /** True if the scan was incomplete, so both figures are lower bounds. */
+  /** True if the change feed was only partly scanned, so `entries` and `seconds` are lower bounds. */
   readonly more: boolean
 }
 
 /** A peer's acknowledged position in a store's feed, for one key. */
 export interface ReplicationPosition {
   readonly store: Store
-  /** The name under which the feed records the peer's own changes. Those don't count as lag. */
+  /** The peer's name in the change feed. Changes received from this peer don't count towards its lag. */
   readonly peer: string
   readonly key: string
   readonly position: number
@@ -48,13 +48,13 @@ export interface ReplicationPosition {
 /** The changes in the feed that a peer lacks. */
 interface LagCount {
   readonly epoch: string
-  /** The peer's position at the time of the count. */
+  /** The sequence number that the peer had acknowledged when its lag was measured. */
   readonly position: number
   /** The sequence number up to which the peer lacks nothing. */
   readonly start: number
-  /** The end of the scanned range. */
+  /** The sequence number up to which the change feed was scanned to measure the peer's lag. */
   readonly upTo: number
-  /** The sequence number of the newest counted change. */
+  /** The sequence number of the newest change that was counted as missing at the peer. */
   readonly last: number
   readonly entries: number
   readonly oldest: bigint | undefined
@@ -97,7 +97,7 @@ export class LagSurvey {
     return this.#scanning
   }
 
-  /** Returns the last measured lag of a peer and key. Zero entries without `more` means that the peer has caught up. */
+  /** Returns a peer's last measured lag for a key. The peer has caught up if `entries` is 0 and `more` is false. */
   of(replication: ReplicationPosition): KeyLag {
     const { store, key, position } = replication
     if (position >= store.seq) return { key, entries: 0, seconds: 0, more: false }
@@ -127,7 +127,7 @@ export class LagSurvey {
     }
   }
 
-  /** The last count, if it is still valid for the peer's position. */
+  /** Returns the cached measurement of a peer's lag; undefined after a new store epoch or a rollback of the peer. */
   #lastCount(replication: ReplicationPosition): LagCount | undefined {
     const found = this.#counts.get(nameOf(replication))
     const { store, position } = replication

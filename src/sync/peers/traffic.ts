@@ -28,7 +28,7 @@ export interface PeerTraffic {
   readonly keys: readonly { readonly key: string; readonly days: readonly number[] }[]
 }
 
-/** The bytes of one day by key, both ways together. */
+/** One day's traffic with a peer: the bytes sent plus received, for each replicated path or glob. */
 type DayTotals = readonly (readonly [key: string, bytes: number])[]
 
 interface Account {
@@ -54,7 +54,7 @@ export class Traffic {
     return this.#accounts.load()
   }
 
-  /** Saves the counts, and drops peers without traffic on any of the days. */
+  /** Saves each peer's byte counts, and forgets the peers without traffic in the last 31 days. */
   async save(): Promise<void> {
     for (const { peer, days } of this.status) {
       if (days.some((bytes) => bytes > 0)) continue
@@ -77,8 +77,8 @@ export class Traffic {
   }
 
   /**
-   * Makes the function that counts one link's frames. A frame's bytes are divided among the keys by the size of its
-   * entries.
+   * Creates a function that counts the bytes of one link's frames. Each frame's bytes are attributed to the replicated
+   * paths and globs (`keys`), in proportion to the size of their entries in the frame.
    */
   counter(peer: string, keys: readonly string[]) {
     return (way: TrafficDirection, bytes: number, message?: Message): void => {

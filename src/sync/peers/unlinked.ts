@@ -4,7 +4,7 @@ import type { CollectionRule } from '../../store/replication.ts'
 export interface UnlinkedPeers {
   /** Loads the peers; does nothing after the first success. */
   load(): Promise<void>
-  /** True if any such peer was ever recorded. Even a dropped one may still hold entries that were deleted here. */
+  /** True if a peer using another protocol was ever recorded. Even a removed peer may still hold deleted entries. */
   readonly any: boolean
   /** True if the peer at the address currently shares keys. */
   sharesAt(address: string): boolean
@@ -12,7 +12,7 @@ export interface UnlinkedPeers {
   drop(name: string): Promise<boolean>
   /**
    * Lists the peers that tombstone collection must wait for.
-   * @param expired tombstones up to this stamp have expired, as have peers silent since then
+   * @param expired the timestamp up to which tombstones have expired; peers silent since then are left out
    */
   waitFor(expired: bigint): CollectionRule['waitFor']
 }

@@ -23,7 +23,7 @@ const MAX_COUNTED = 10_000
 export interface CarrierLink {
   /** Data of at least this many characters is sent in parts, if the peer supports that. */
   readonly partsFrom: number
-  /** Uploads large entry data ahead of its frame; see `PartSender.upload`. */
+  /** Sends the entries' large values to the peer in parts, ahead of the frame that carries the entries. */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined
 }
 
@@ -32,7 +32,7 @@ export class EntryCarrier {
   readonly #link: CarrierLink
   readonly #takesParts: boolean
   readonly #takesAnyPath: boolean
-  /** The sizes of the entries that exceed a frame, by path. They can't be sent to a peer that accepts no parts. */
+  /** Sizes of entries too large for one frame, by path. Only peers that support chunking can receive them. */
   readonly #oversized = new Map<string, number>()
   readonly #unsupported = new Set<string>()
 
@@ -42,13 +42,13 @@ export class EntryCarrier {
     this.#takesAnyPath = supports(peer, 'paths')
   }
 
-  /** Entries held back as too large for the peer's release. */
+  /** The entries that are not sent because they are too large for the peer's software version. */
   get oversized(): { readonly count: number; readonly named: readonly OversizedEntry[] } {
     const named = [...this.#oversized].slice(0, MAX_NAMED).map(([path, bytes]) => ({ path, bytes }))
     return { count: this.#oversized.size, named }
   }
 
-  /** Paths held back for characters that the peer's release refuses. */
+  /** The paths not sent to the peer because its older release rejects their characters: a count and examples. */
   get unsupportedPaths(): { readonly count: number; readonly named: readonly string[] } {
     return { count: this.#unsupported.size, named: [...this.#unsupported].slice(0, MAX_NAMED) }
   }
@@ -58,7 +58,7 @@ export class EntryCarrier {
     return this.#takesAnyPath || isNarrow(path)
   }
 
-  /** True if the entry can be sent; otherwise records it for the status. */
+  /** True if the peer accepts the entry's path and size. A rejected entry is recorded for the link's status. */
   fits({ path, data }: Entry): boolean {
     if (!this.takes(path)) {
       if (this.#unsupported.size < MAX_COUNTED) this.#unsupported.add(path)
@@ -80,8 +80,8 @@ export class EntryCarrier {
   }
 
   /**
-   * Uploads the entries' large data. Send their frame, then call the returned function. Undefined if there is nothing
-   * to upload.
+   * Uploads large entry data to the peer ahead of the entries' frame. Resolves to a release function; call it after
+   * sending the frame. Returns undefined if there is nothing to upload.
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     return this.#takesParts ? this.#link.upload(entries) : undefined

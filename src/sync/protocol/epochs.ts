@@ -6,21 +6,21 @@ import {
 } from '../../store/store.ts'
 import type { Hello, Resume } from './messages.ts'
 
-/** True if the peer's feed continues the epoch: it is the current one, or a former one that ended without data loss. */
+/** True if `other` is the current epoch of the peer's change feed, or an earlier one that lost no data. */
 export function isPeerEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
   return epoch === other || previousEpochs.includes(other)
 }
 
 /**
- * True if this store's feed continues the epoch: it is the current one, or a former one that ended without data loss.
+ * True if `other` is the current epoch of this store's change feed, or an earlier epoch that ended without data loss.
  */
 export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
   return epoch === other || formerly.includes(other)
 }
 
 /**
- * Returns the stored acknowledgement from the peer for a key; undefined if there is none, or the peer has lost data
- * since. The result's `seq` is 0 if this node has lost data since.
+ * Returns the peer's stored acknowledgement for a replicated key. Returns undefined if none is stored, or if the peer
+ * has lost data since acknowledging. If this node has lost data since, the result's `seq` is 0.
  */
 export function savedAckOf(
   store: Store,
@@ -39,8 +39,8 @@ export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: num
 }
 
 /**
- * Builds the `resume` message, which tells the peer how far this node has merged its feed. A peer that does not know
- * one of these positions detects that it was rolled back.
+ * Builds the `resume` message, which tells the peer how far this node has merged the peer's change feed. If the peer
+ * does not recognise a position in the message, it learns that its own store was rolled back.
  */
 export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Resume {
   const known = (key: string): Position | undefined => {
@@ -64,7 +64,7 @@ export function provesRewind(store: Store, position: Position | undefined): bool
   return isOwnEpoch(store, position.epoch)
 }
 
-/** Detects a peer that was rolled back to an earlier epoch; returns the later epoch that this node has seen of it. */
+/** Detects a rollback of the peer's change feed. Returns the feed's lost epoch (identity), else undefined. */
 function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
   if (seen === undefined || isPeerEpoch(peer, seen.epoch)) return undefined

@@ -22,7 +22,7 @@ export type Resolve = (id: string) => string
 export interface Field<T> {
   readonly write: (value: T, refer?: Refer) => Packable
   readonly read: (value: unknown, name: string, resolve?: Resolve) => T
-  /** True if an undefined value is omitted at the end of its record. */
+  /** True if the encoder may leave this field out when it is undefined and comes last in its record. */
   readonly isOmissible?: boolean
 }
 
@@ -36,7 +36,7 @@ export const flag: Field<boolean> = { write: same, read: (value) => value === tr
 export const counts = list(count)
 export const texts = list(text)
 
-/** The index of an entry's data in the tuple of the entry. */
+/** The position of the `data` field in the array that encodes an entry. */
 const DATA_INDEX = 4
 
 /** The encoding of an entry. Large data that was uploaded ahead of the frame is replaced by `[id]`. */

@@ -102,7 +102,7 @@ const hello: Field<Body<'hello'>> = {
   },
 }
 
-/** Encodes the keys that a node offers to replicate, omitting `keys`, which the handshake already lists. */
+/** Encodes a node's offer of paths to replicate. Omits those in `keys`, since the handshake already lists them. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]
@@ -114,7 +114,7 @@ function readOffer(value: unknown, keys: readonly string[]): Offer {
   return { sends: [...keys, ...sends], takes: [...keys, ...takes], follows }
 }
 
-/** The last fields of the messages that carry the entries of a repair. */
+/** The encoding of the trailing fields of every message that carries entries for anti-entropy repair. */
 const repairMarks = { fresh: counts, seq: nullable(count), had: optional(counts) }
 
 /** The wire format of each message. Its index in this table is its number on the wire: append, and never reorder. */
@@ -184,11 +184,14 @@ export const SEAL_OFFER = 'skerry seal 1'
 /** A frame with its number decoded, so that a duplicate can be dropped before its message is read. */
 export interface OpenedFrame {
   readonly frame: number
-  /** @throws SKERRY_CODEC_INVALID, and errors from `resolve` */
+  /**
+   * Decodes the frame's message.
+   * @throws SKERRY_CODEC_INVALID, and errors from `resolve`
+   */
   readonly message: (resolve: Resolve) => Message
 }
 
-/** @throws SKERRY_CODEC_INVALID if it is not a frame of this protocol */
+/** Decodes a frame's header; the message is decoded on demand. @throws SKERRY_CODEC_INVALID if malformed */
 export function openFrame(bytes: Uint8Array): OpenedFrame {
   const [frame, number, ...fields] = readTuple(unpack(bytes), 'frame')
   if (frame === SEAL_OFFER) {

@@ -10,12 +10,12 @@ export const OLDEST_PROTOCOL = 1
 
 /**
  * Protocol extensions, used only with peers that list them:
- * - `withheld`: counts of withheld versions
- * - `progress`: progress of a repair
- * - `had`: marks on repaired entries that the receiver once had
+ * - `withheld`: counts of the versions held for operator review
+ * - `progress`: progress reports during anti-entropy repair
+ * - `had`: a repair marks the entries that the receiver once had
  * - `paths`: paths with any character
- * - `copy`: a full copy instead of a comparison
- * - `receipts`: the versions of settings that a node has applied
+ * - `copy`: repair by copying all entries instead of comparing hash trees
+ * - `receipts`: reports of the versions of settings that a node has applied
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 
@@ -41,7 +41,7 @@ export interface Hello {
   readonly durable: boolean
   /** The keys that replicate in both directions, for older nodes that don't read `offer`. */
   readonly keys: readonly string[]
-  /** The sender's corrected wall time in nanoseconds, which older nodes rely on. */
+  /** The sender's wall time in nanoseconds, corrected for known clock skew. Older nodes depend on this field. */
   readonly clock: bigint
   /** Receive window: the limit on unacknowledged bytes of changes. */
   readonly window: number
@@ -55,7 +55,7 @@ export interface Hello {
   readonly features?: readonly string[] | undefined
   /** The offered keys with their directions; omitted by older nodes. */
   readonly offer?: Offer | undefined
-  /** True if the sender offers fewer keys than it has, since the receiver's token has limited rights. */
+  /** True if the sender offers to replicate only some of its paths, as the receiver's token has limited rights. */
   readonly bounded?: boolean | undefined
   /** Keys to replicate before all others; omitted by older nodes. */
   readonly first?: readonly string[] | undefined
@@ -67,14 +67,15 @@ export interface Hello {
 export interface Resume {
   readonly kind: 'resume'
   /**
-   * The sender's checkpoint for each shared key. One from a former epoch can't be resumed, but can reveal a rollback.
+   * How far the sender has merged the receiver's change feed, for each replicated path pattern. A position from an
+   * earlier epoch of the feed can't be resumed, but can reveal a rollback.
    */
   readonly positions: readonly (Position | undefined)[]
   /** The furthest position in the receiver's feed that the sender has seen; omitted by older nodes. */
   readonly seen?: Position | undefined
 }
 
-/** The message that starts the sender's stream of changes, and says which shared keys resume without a repair. */
+/** The message that starts a node's stream of changes. It marks the keys that resume without anti-entropy. */
 export interface Stream {
   readonly kind: 'stream'
   readonly start: number
@@ -97,11 +98,11 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * Indexes in `entries` of the sender's earlier writes that have already replicated to some node. Such a write may
-   * have been deleted there since, so merging it could undo that delete. Omitted if there are none.
+   * Indexes in `entries` of the sender's own old writes that some node has already acknowledged. That node may have
+   * deleted the entry since, so merging the write could resurrect it. Omitted if there are none.
    */
   readonly heard?: readonly number[] | undefined
-  /** For a frame sent out of order, which can't advance `upTo`: the highest sequence number that the frame covers. */
+  /** The highest sequence number covered by this message. Set if it is sent out of order and can't move `upTo`. */
   readonly reached?: number | undefined
 }
 
@@ -111,7 +112,7 @@ export interface Ack {
   readonly upTo: number
   /** The sender's own newest sequence number. */
   readonly seq: number
-  /** Acknowledged paths whose versions the sender has stored but hides: they are future-dated, or may undo a delete. */
+  /** Acknowledged paths whose versions the sender hides, since they are future-dated or may undo a delete. */
   readonly aside: readonly string[]
 }
 
@@ -129,15 +130,16 @@ export interface Pong {
 }
 
 /**
- * A repair request with the sender's digests of one level of a key's hash tree: the children of `parents`, or the root.
+ * An anti-entropy request to compare one level of a hash tree. It carries the sender's hashes of the children of
+ * `parents`, or the hash of the root.
  */
 export interface Compare {
   readonly kind: 'compare'
   readonly id: number
-  /** Index of the shared key. */
+  /** The position of the compared path or glob in the list of keys that both nodes replicate. */
   readonly key: number
   readonly level: number
-  /** True if tombstones are left out, since nodes collect them at different times. */
+  /** True if the compared hashes exclude tombstones, since nodes purge tombstones at different times. */
   readonly live: boolean
   readonly parents: readonly number[]
   readonly sums: Uint8Array
@@ -165,28 +167,28 @@ export interface Copy {
   readonly kind: 'copy'
   readonly id: number
   readonly key: number
-  /** The previous page's `upTo`; empty at first. */
+  /** The paging cursor: the field `upTo` of the previous response; empty for the first page. */
   readonly after: string
 }
 
-/** The versions that a repair sends, with hints for deciding whether an old one would undo a purged delete. */
+/** The entries sent in an anti-entropy repair, with hints to detect those that would resurrect deleted data. */
 export interface RepairEntries {
   readonly entries: readonly Entry[]
   /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
-  /** Indexes in `entries` of versions that the receiver once had; omitted if unneeded or unknown. */
+  /** Indexes in `entries` of versions that the receiving node stored earlier; omitted if unneeded or unknown. */
   readonly had?: readonly number[] | undefined
-  /** The sender's sequence number after reading the entries; omitted by older nodes. */
+  /** The sender's change-feed position just after it read `entries`. Nodes of older releases omit it. */
   readonly seq?: number | undefined
 }
 
-/** The response to `items` or `copy`: the versions that the requester lacks. */
+/** The response to the repair requests `items` and `copy`. It carries the versions that the requester lacks. */
 export interface Entries extends RepairEntries {
   readonly kind: 'entries'
   readonly id: number
   /** The path hashes of the versions that the responder lacks. */
   readonly wanted: readonly string[]
-  /** The end of the range that this response covers. */
+  /** The path hash at which the range covered by this repair response ends. */
   readonly upTo: string
 }
 
@@ -210,20 +212,20 @@ export interface Repaired {
 }
 
 /**
- * Confirms that the sender has adopted the receiver's GC horizon (the stamp of its newest purged tombstone). The
- * sender's changes after `seq` can't undo a purged delete.
+ * A message that confirms the receiver's GC horizon: the timestamp of its newest purged tombstone. The sender has
+ * adopted that horizon, so its changes after `seq` can't undo a purged delete.
  */
 export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
-  /** The adopted GC horizon; omitted by older nodes. */
+  /** The timestamp of the receiver's newest purged tombstone, as adopted by the sender. Older nodes omit it. */
   readonly stamp?: bigint | undefined
 }
 
 /**
- * Announces that the sender has purged tombstones up to `stamp`. The receiver may have missed those deletes, so its old
- * versions are withheld until it confirms this message.
+ * Announces that the sender has purged tombstones up to `stamp`. The receiver may have missed those deletes. Until the
+ * receiver confirms, the sender holds the receiver's old entries for operator review.
  */
 export interface HorizonRaised {
   readonly kind: 'horizon'
@@ -231,7 +233,7 @@ export interface HorizonRaised {
   readonly stamp: bigint
 }
 
-/** Nodes that an operator has declared gone, each with the time. */
+/** A message that lists the nodes permanently removed by an operator, each with the time of its removal. */
 export interface Forget {
   readonly kind: 'forget'
   readonly nodes: readonly (readonly [nodeId: string, since: bigint])[]
@@ -240,7 +242,7 @@ export interface Forget {
 /** A piece of a large value, uploaded ahead of the frame that has its entry. */
 export interface Part {
   readonly kind: 'part'
-  /** The hash of the whole value. */
+  /** The hash of the complete value that this piece belongs to. */
   readonly id: string
   /** The encoded size of the whole value, in bytes. */
   readonly total: number
@@ -262,11 +264,11 @@ export interface Reports {
   readonly reports: readonly string[]
 }
 
-/** Counts the receiver's versions that the sender hides until an operator decides, since they may undo a delete. */
+/** Reports how many of the receiver's entries the sender holds for operator review, as they may undo a delete. */
 export interface WithheldReport {
   readonly kind: 'withheld'
   readonly count: number
-  /** The paths of the first of these versions. */
+  /** The paths of the first few withheld versions, as examples. */
   readonly named: readonly string[]
 }
 
@@ -281,7 +283,7 @@ export interface ProgressReport {
 /** A leader's announcement of its new address. */
 export interface Relocation {
   readonly kind: 'relocation'
-  /** Time of the announcement by the sender's clock, which also identifies it. */
+  /** The time of this address announcement, by the leader's clock. Also serves as the announcement's id. */
   readonly stamp: bigint
   /** The new address; undefined withdraws an earlier announcement. */
   readonly url: string | undefined

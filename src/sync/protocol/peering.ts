@@ -4,7 +4,7 @@ import type { EntryCarrier } from './carrier.ts'
 import type { Hello, Message } from './messages.ts'
 import type { Sharing } from './sharing.ts'
 
-/** The parts of an open link that its streams and repairs use. */
+/** The state and methods of an open peer connection, as needed by change streaming and anti-entropy repair. */
 export interface Peering {
   readonly store: Store
   readonly env: Env

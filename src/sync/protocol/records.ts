@@ -15,7 +15,7 @@ export class DurableMap<T> extends Map<string, T> {
     this.#field = field
   }
 
-  /** Loads the stored values, and deletes those whose key is not wanted any more. */
+  /** Loads this map's saved values from the store, and deletes those whose key fails `isWanted`. */
   async load(isWanted: (key: string) => boolean = () => true): Promise<void> {
     const unwanted: string[] = []
     for (const { name, value } of await this.#store.notes(this.#prefix)) {
@@ -27,7 +27,7 @@ export class DurableMap<T> extends Map<string, T> {
     if (unwanted.length > 0) await this.write(unwanted.map((key) => [key, undefined]))
   }
 
-  /** Sets a value once it is durable. */
+  /** Writes a value to the store, and sets it in the in-memory map once the write is durable. */
   async save(key: string, value: T): Promise<void> {
     await this.write([[key, value]])
     this.set(key, value)

@@ -8,7 +8,7 @@ export interface Offer {
   readonly sends: readonly string[]
   /** Keys whose changes the node accepts. */
   readonly takes: readonly string[]
-  /** Accepted keys for which the peer's versions always win. */
+  /** The paths and globs for which the peer's versions always override the offering node's. */
   readonly follows: readonly string[]
 }
 
@@ -19,7 +19,7 @@ export interface PeerRights {
   readonly write: readonly string[]
 }
 
-/** The direction of a one-way key: from the leader to this node (`pull`), or from this node to the leader (`push`). */
+/** The direction of one-way replication: from the leader to this node (`pull`), or the reverse (`push`). */
 export type Direction = 'pull' | 'push'
 
 export type Directions = ReadonlyMap<string, Direction>
@@ -31,7 +31,7 @@ export function bothWays(keys: readonly string[]): Offer {
   return { sends: keys, takes: keys, follows: [] }
 }
 
-/** Makes the offer to the leader, with one-way keys in their direction only. */
+/** Lists the paths that this node offers to send to and accept from its leader, respecting one-way paths. */
 export function offerToLeader(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const follows = keys.filter((key) => directions.get(key) === 'pull')
@@ -39,14 +39,14 @@ export function offerToLeader(keys: readonly string[], directions = NONE): Offer
   return { sends, takes: keys.filter((key) => directions.get(key) !== 'push'), follows }
 }
 
-/** Makes the offer to peers other than the leader. They can't change keys pulled from the leader. */
+/** Lists the keys to replicate with non-leader peers. Keys pulled from the leader are sent but not accepted. */
 export function offerToOthers(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const takes = keys.filter((key) => directions.get(key) !== 'pull')
   return { sends: keys, takes, follows: [] }
 }
 
-/** Limits the keys that this node offers to those that the peer also offers, and that its token may read or write. */
+/** Narrows the paths offered for replication to those that the peer also offers and has the rights for. */
 export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRights): Offer {
   return {
     sends: sharedKeys(sharedKeys(own.sends, theirs.takes), read),
@@ -61,7 +61,7 @@ export function plainKeys({ sends, takes }: Offer): string[] {
   return both.filter((key) => !isSubtree(key))
 }
 
-/** Reads the keys that a peer offers from its hello. The first release sends only `keys`. */
+/** Reads the keys that a peer offers to replicate from its handshake. Release 0.1.0 sends only `keys`. */
 export function offerOf({
   keys,
   offer,
@@ -80,12 +80,12 @@ export class Sharing {
   readonly sent: readonly string[]
   /** Keys whose changes this node accepts. */
   readonly taken: readonly string[]
-  /** Offered keys that the peer accepts only in part, or not at all. */
+  /** The paths and globs that this node offers to send, but the peer accepts only in part or not at all. */
   readonly unsent: readonly string[]
   readonly #peerWinsKeys: readonly string[]
   readonly #ownWinsKeys: readonly string[]
 
-  /** @param offered the keys that this node would send; by default those of its offer */
+  /** @param offered the paths and globs that this node would like to send; default `own.sends` */
   constructor(own: Offer, theirs: Offer, offered = own.sends) {
     const sent = sharedKeys(own.sends, theirs.takes)
     const isAlike = own.sends === own.takes && theirs.sends === theirs.takes
@@ -108,7 +108,7 @@ export class Sharing {
     return this.sent.some((key) => matches(key, path))
   }
 
-  /** True if the peer's versions always win under the key. */
+  /** True if, for this replicated path or glob, the peer's versions always override this node's. */
   follows(key: string): boolean {
     return isIn(this.#peerWinsKeys, key)
   }
@@ -118,7 +118,7 @@ export class Sharing {
     return this.#peerWinsKeys.some((key) => matches(key, path))
   }
 
-  /** True if this node's versions always win under the key. */
+  /** True if, for this replicated path or glob, this node's versions always override the peer's. */
   leads(key: string): boolean {
     return isIn(this.#ownWinsKeys, key)
   }

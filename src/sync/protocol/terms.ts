@@ -24,14 +24,14 @@ export interface LinkPreferences {
 export interface LinkTerms {
   readonly compress: 'always' | 'if slow' | 'never'
   readonly metered: boolean
-  /** Keys that replicate before all others, highest priority first. */
+  /** The paths and globs that replicate before all others, highest priority first. */
   readonly first: readonly string[]
 }
 
 /** The settings of a link until the handshake has agreed on others. */
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
-/** Encodes the preferred settings of a link as names in the `features` of a hello. */
+/** Encodes this node's preferred link settings as strings for the `features` of the handshake message. */
 export function preferredFeatures({
   compress,
   metered,
@@ -47,7 +47,7 @@ export function preferredFeatures({
   ]
 }
 
-/** Limits the priority keys to the offered keys, so that a peer learns no path beyond its rights. */
+/** Narrows the high-priority paths to those offered to a peer, so the peer learns no path beyond its rights. */
 export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
   return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
 }

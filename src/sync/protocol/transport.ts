@@ -7,7 +7,7 @@ export interface ChannelListener {
 
 /** An open connection that carries binary frames both ways. */
 export interface Channel {
-  /** Sets the listener; called once, in the tick in which the channel is handed over. */
+  /** Sets the channel's listener. Call it once, in the same event-loop tick in which you obtain the channel. */
   listen(listener: ChannelListener): void
   /** Sends a frame; after the channel closed it does nothing. */
   send(frame: Uint8Array): void

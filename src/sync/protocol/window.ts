@@ -1,4 +1,4 @@
-/** The window grows after a round trip below `QUICK_MS`, and shrinks after one above `SLOW_MS`. */
+/** The send window grows after a round trip shorter than this. It shrinks after one longer than `SLOW_MS`. */
 const QUICK_MS = 500
 const SLOW_MS = 2000
 

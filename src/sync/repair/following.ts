@@ -7,8 +7,8 @@ import type { Peering } from '../protocol/peering.ts'
 // one-way. The local version is overwritten; a history keeps it.
 
 /**
- * Enforces the leader's versions under pull-only keys: one that lost a merge to a local write is written again, so that
- * it wins.
+ * Makes the leader's versions win under pull-only keys. If a local write has beaten the leader's version in a merge,
+ * this writes the leader's data again.
  */
 export async function adoptBeaten(
   { store, peer, sharing }: Peering,
@@ -21,8 +21,8 @@ export async function adoptBeaten(
 }
 
 /**
- * Enforces the leader's versions under pull-only keys: overwrites newer local versions with those from a repair.
- * Entries that the leader lacks stay.
+ * Overwrites newer local versions with the leader's older versions, received in an anti-entropy repair. Used for paths
+ * that replicate only from the leader. Entries that the leader lacks are kept.
  */
 export async function adoptOlder(
   { store }: Peering,

@@ -31,7 +31,7 @@ export interface IntakeLink extends Peering {
   readonly handover: Handover
   /** A snapshot of which local changes the peer has seen. */
   readonly peerHasSeen: HasSeen
-  /** The keys for which this node sent the peer a checkpoint. */
+  /** The replicated paths and globs for which this node sent the peer a position to resume replication from. */
   readonly checkpointed: readonly string[]
   readonly host: IntakeHost
 }
@@ -45,14 +45,14 @@ export class Intake {
   readonly #link: IntakeLink
   /** Running merges of repairs. A failed merge is never removed, since its entries are still missing. */
   readonly #merges = new Set<Promise<unknown>>()
-  /** Conflicts already reported, since frames that are merged together share one result. */
+  /** The conflicts already reported. Frames merged in one commit share a result, which would repeat each report. */
   readonly #reported = new WeakSet<StoredConflict>()
 
   constructor(link: IntakeLink) {
     this.#link = link
   }
 
-  /** True if every merge of a repair has succeeded. */
+  /** True if all entries received by anti-entropy repair are merged: no merge is running, and none has failed. */
   get idle(): boolean {
     return this.#merges.size === 0
   }
@@ -80,7 +80,7 @@ export class Intake {
     })
   }
 
-  /** Merges the entries that the repair of a key has received. */
+  /** Merges the entries received from a peer during anti-entropy repair of `key`, a replicated path or glob. */
   async mergeRepaired(
     { entries, fresh, had, seq }: RepairEntries,
     key: string,
@@ -112,8 +112,8 @@ export class Intake {
   }
 
   /**
-   * Lists the paths of streamed entries that an operator must decide on if they predate a purged tombstone.
-   * @param accepted the frame's valid entries
+   * Lists the paths in a peer's message to quarantine for an operator if their entries predate a purged tombstone.
+   * @param accepted the valid entries of the message
    */
   toWithhold(message: Changes, accepted: readonly Entry[]): string[] {
     const { handover, peer, sharing, checkpointed } = this.#link

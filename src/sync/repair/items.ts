@@ -14,7 +14,7 @@ export interface Item {
   readonly settled: boolean
 }
 
-/** True for a tombstone that the peer has acknowledged. */
+/** A predicate that returns true if the entry is a tombstone and the peer has acknowledged it. */
 export type IsSettled = (placed: SequencedEntry) => boolean
 
 export function packItems(

@@ -27,10 +27,10 @@ const FEW_ITEMS = 16
 /** Number of the peer's entries above which a hash range is split, so that the pieces are fetched in parallel. */
 const MANY_ITEMS = 1000
 
-/** Limit on the parent nodes in one `compare` message. */
+/** Maximum number of hash tree nodes whose children are compared in one `compare` message. */
 const MAX_PARENTS = 512
 
-/** The number of pages of a copy that are merged at the same time. */
+/** Maximum number of pages merged concurrently while copying all of a peer's entries. */
 const MERGES_AHEAD = 8
 
 const CONCURRENCY = 8
@@ -46,7 +46,7 @@ export interface RepairDriver {
     kind: K,
     make: (id: number) => Request,
   ): Promise<Extract<Response, { kind: K }>>
-  /** Reports that about `done` of the peer's `total` entries under the key are here. */
+  /** Reports repair progress: this node has about `done` of the peer's `total` entries under `key`. */
   progressed(key: string, done: number, total: number): void
 }
 
@@ -67,7 +67,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /** The versions to compare. Only the first repair includes tombstones, since nodes purge them at different times. */
+  /** Selects whether tombstones are compared. Only a link's first repair does, as nodes purge at different times. */
   readonly #scope: DigestScope
   #total = 0
 
@@ -107,8 +107,8 @@ export class Repair {
   }
 
   /**
-   * Fetches all of the peer's entries under a key that is empty here. The comparison afterwards finds concurrent
-   * changes.
+   * Copies all of the peer's entries under a replicated path or glob that is empty on this node. Changes made during
+   * the copy are found afterwards, by comparing hash trees.
    */
   async #copy(digest: Digest): Promise<void> {
     const { key, index } = this.#target
@@ -184,8 +184,8 @@ export class Repair {
   }
 
   /**
-   * Sends the versions that the peer asked for. Under a key that is only pulled from the leader, adopts the leader's
-   * instead.
+   * Sends the versions that the peer asked for. If the key replicates one way from the leader, this node adopts the
+   * leader's versions instead.
    */
   async #reconcile(local: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link
@@ -207,7 +207,7 @@ export class Repair {
   }
 }
 
-/** Concatenates the digests of the parents' children in the hash tree. At level 0, returns the root's digest. */
+/** Concatenates the hashes of all children of the hash tree nodes `parents`. Level 0 gives the root's hash. */
 function packSums(
   digest: Digest,
   scope: DigestScope,

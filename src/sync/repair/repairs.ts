@@ -25,7 +25,7 @@ export interface RepairProgress {
 }
 
 export interface RepairsLink extends RepairLink {
-  /** Called when both sides have the same versions under the key. */
+  /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
   /** The connection itself, for sending progress messages directly. */
   readonly wire: { send(message: ProgressReport): number }
@@ -39,7 +39,7 @@ interface PendingRequest {
 
 /** Runs the repairs of one link: drives them on the dialing side, and responds on the other. */
 export class Repairs implements RepairDriver {
-  /** Keys whose first repair on this link has not finished. Until then, the two nodes may differ in older changes. */
+  /** Paths and globs whose first anti-entropy repair on this link is unfinished, so their old data may differ. */
   readonly open = new Set<string>()
   /** The progress of the running repair, whichever side drives it. */
   progress: RepairProgress | undefined
@@ -65,8 +65,8 @@ export class Repairs implements RepairDriver {
   }
 
   /**
-   * Repairs the keys, by default those not yet repaired on this link. Then repeats for all keys periodically, with ±50%
-   * jitter.
+   * Runs anti-entropy repair for `keys` (default: those not yet repaired on this connection). Then repairs all
+   * replicated keys every `intervalMs`, with ±50% jitter.
    */
   drive(intervalMs: number, keys: readonly string[] = [...this.open]): void {
     const { env, sharing, fail } = this.#link
@@ -120,8 +120,8 @@ export class Repairs implements RepairDriver {
   }
 
   /**
-   * Responds to a request of the peer. Large entry data is uploaded ahead of the response.
-   * @throws SKERRY_LINK_PROTOCOL if the request names no shared key
+   * Responds to a peer's anti-entropy request. Large entry data is uploaded ahead of the response.
+   * @throws SKERRY_LINK_PROTOCOL if the request names a key that the two nodes don't replicate
    */
   answer(request: Request): void {
     const link = this.#link
@@ -160,7 +160,7 @@ export class Repairs implements RepairDriver {
     }
   }
 
-  /** Returns a page of a full copy, and prefetches the next one. */
+  /** Answers a peer's request for one page of a full data copy, and prefetches the next page. */
   async #copyPage(target: RepairTarget, request: Copy): Promise<Entries> {
     const { paths } = target
     const prefetched = this.#prefetched

@@ -10,20 +10,20 @@ export const MAX_PAGE_ENTRIES = 1000
 
 export interface RepairLink extends Peering {
   merge(received: RepairEntries, key: string): Promise<void>
-  /** Lists the indexes of the entries that the peer once had; undefined if unneeded or unknown. */
+  /** Returns the positions in `found` of entries that the peer once stored; undefined if unneeded or unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
 }
 
 /** The unit of a repair: a shared key, or a high-priority part of one that is repaired ahead of the rest. */
 export interface RepairTarget {
   readonly key: string
-  /** The pattern of the paths to compare: the key itself, or a part of it. */
+  /** The pattern of the paths that this repair compares: the whole replicated pattern `key`, or a subset. */
   readonly paths: string
-  /** The number that identifies the target in messages. The shared keys come first, then their high-priority parts. */
+  /** The id of this repair target in messages. Whole replicated globs are numbered first, then priority subsets. */
   readonly index: number
 }
 
-/** Lists the keys of a link in the order of their repair: the high-priority keys or parts of keys, then the others. */
+/** Orders the path patterns shared with a peer for anti-entropy repair, with high-priority paths first. */
 export function repairOrder({ sharing: { keys }, first, peer }: Peering): RepairTarget[] {
   // A release without `first` keys repairs whole keys only.
   const takesParts = peer.first !== undefined
@@ -40,12 +40,12 @@ export function repairOrder({ sharing: { keys }, first, peer }: Peering): Repair
   return [...new Set([...order, ...wholes])]
 }
 
-/** Makes the test for whether the peer has acknowledged a tombstone under the key. */
+/** Returns a predicate: has the peer acknowledged a given tombstone under the replicated path or glob `key`? */
 export function settledUnder({ store, peer }: Peering, key: string): IsSettled {
   return ({ seq }) => hasAcknowledged(store, peer, key, seq)
 }
 
-/** Prepares local versions for a repair message, with the hints that the peer needs to detect undone deletes. */
+/** Builds a repair message from local versions, with hints that let the peer detect resurrected entries. */
 export async function repairEntries(
   link: RepairLink,
   key: string,

@@ -1,6 +1,6 @@
 import type { Peering } from '../protocol/peering.ts'
 
-/** A peer's acknowledgement: how far it has this node's feed (`upTo`), and where its own feed ended then (`seq`). */
+/** A peer's acknowledgement of this node's changes through `upTo`. `seq` is the peer's own latest change. */
 interface Ack {
   readonly upTo: number
   readonly seq: number
@@ -31,16 +31,16 @@ export class Acknowledged {
     return this.#settled > this.#saved.settled || this.latest > this.#saved.latest
   }
 
-  /** Records an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
+  /** Records that the peer acknowledged this node's changes up to `upTo`, when its own feed had reached `seq`. */
   note(upTo: number, seq: number): void {
     if (upTo >= this.#latest.upTo) this.#latest = { upTo, seq }
     this.#unsettled ??= this.#latest
   }
 
   /**
-   * Marks an acknowledgement as safe for tombstone collection (settled) once all changes that the peer made before
-   * sending it are merged here. Call this only while no repair runs.
-   * @param merged the position up to which the peer's feed is durable here
+   * Marks the peer's acknowledgement as safe for tombstone collection, once this node has merged all changes that the
+   * peer made before acknowledging. Call this method only while no repair runs.
+   * @param merged the sequence number up to which the peer's changes are durable on this node
    */
   settle(merged: number): void {
     if (this.#unsettled === undefined || this.#unsettled.seq > merged) return

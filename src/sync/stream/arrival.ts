@@ -7,18 +7,18 @@ import { collectedTo } from '../tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
 /**
- * The largest entry that every release accepts. An old peer's acknowledgement does not prove that it has a larger one.
+ * The largest entry size that every release accepts. An older peer may lack a larger entry despite acknowledging it.
  */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
-/** A peer's state for one shared key at the start of a link. */
+/** A peer's replication progress for one replicated path or glob (`key`) at the time when the peer connects. */
 export interface KeyArrival extends Resumption {
   readonly key: string
   /** The sequence number up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
   readonly checkpoint: number | undefined
 }
 
-/** Derives from a peer's checkpoints which keys can resume, and which local entries the peer once had. */
+/** Reads a connecting peer's checkpoints to tell which keys can resume replication, and what it once held. */
 export class Arrival {
   readonly keys: readonly KeyArrival[]
   readonly #link: Peering
@@ -29,7 +29,7 @@ export class Arrival {
     this.keys = link.sharing.keys.map((key, i) => this.#judge(key, positions[i], isForgotten))
   }
 
-  /** Lowers the saved acknowledgements to the peer's checkpoints, if the peer was restored to an earlier state. */
+  /** Lowers the record of what the peer has acknowledged to what it has now, if it was restored to older data. */
   async lowerAcknowledgements(): Promise<void> {
     const { store, peer, ownEpoch } = this.#link
     const lowered = this.keys
@@ -45,9 +45,7 @@ export class Arrival {
     return keys.some((key) => seq > (this.#checkpointOf(key) ?? Infinity) && matches(key, path))
   }
 
-  /**
-   * Lists the indexes of the entries that the peer once had, since it sent or acknowledged them; undefined if unknown.
-   */
+  /** Returns the indexes in `found` of entries that the peer has sent or acknowledged; undefined if unknown. */
   async had(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
     const { store, peer } = this.#link
     const checkpoint = this.#checkpointOf(key)

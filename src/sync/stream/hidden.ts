@@ -1,4 +1,4 @@
-/** Limit on the tracked paths that the peer has stored but hides. */
+/** Limit on the paths remembered as stored by a peer but not yet visible to its readers. */
 const MAX_PATHS = 1000
 
 /**
@@ -6,12 +6,12 @@ const MAX_PATHS = 1000
  * count towards a quorum.
  */
 export class HiddenChanges {
-  /** The acknowledged position at which the peer reported each path as hidden, most recent last. */
+  /** For each path that the peer stores but hides: the sequence number in the ack that said so. Oldest first. */
   readonly #paths = new Map<string, number>()
-  /** All changes up to this sequence number count as hidden at the peer, since `#paths` overflowed and forgot some. */
+  /** The peer is assumed to hide all changes up to this sequence number, since `#paths` has evicted their paths. */
   #hiddenUpTo = 0
 
-  /** Records the paths reported as hidden in an acknowledgement up to `upTo`. */
+  /** Records the paths that the peer has stored but hides from readers, from its acknowledgement of `upTo`. */
   note(paths: readonly string[], upTo: number): void {
     for (const path of paths) {
       this.#paths.delete(path)
@@ -23,7 +23,7 @@ export class HiddenChanges {
     }
   }
 
-  /** True if any of the changes may be hidden at the peer. */
+  /** True if the peer may still hide any of these changes (path → sequence number) from its readers. */
   hides(changes: ReadonlyMap<string, number>): boolean {
     for (const seq of changes.values()) if (seq <= this.#hiddenUpTo) return true
     for (const [path, upTo] of this.#paths) {

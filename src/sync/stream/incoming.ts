@@ -11,15 +11,15 @@ export class Incoming {
   readonly #link: Peering
   readonly #repairing: Set<string>
   #received: number
-  /** The last position merged durably, with its checkpoints. */
+  /** The position in the peer's change feed up to which changes and their checkpoints are durable here. */
   merged: number
   /** The highest sequence number of the peer that this node has seen (its high watermark). */
   #highWatermark: number
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
   #waitingEntries: Entry[] = []
   /**
-   * Functions that list the waiting entries that may undo a delete. They run just before the merge, since more
-   * tombstones may be purged until then.
+   * Functions that return the paths of queued entries at risk of undoing a delete. They run just before the entries are
+   * merged, since more tombstones may be purged until then.
    */
   #withholdChecks: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
@@ -38,8 +38,8 @@ export class Incoming {
   }
 
   /**
-   * Records the highest sequence number seen from the peer, and returns that as a checkpoint to save. If the peer's
-   * feed later ends below this number, the peer was rolled back.
+   * Records a sequence number of the peer's change feed, and returns the highest one seen as a checkpoint to save. A
+   * feed that later ends below that checkpoint shows that the peer was rolled back.
    */
   saw(seq: number): Checkpoint {
     this.#highWatermark = Math.max(this.#highWatermark, seq)
@@ -52,7 +52,7 @@ export class Incoming {
   }
 
   /**
-   * Merges a frame, possibly together with others; resolves to the joint result once it is durable.
+   * Stores a frame's entries, possibly batched with other frames. Resolves to the batch's result once durable.
    * @param doubted finds the paths of entries that may undo a delete
    */
   merge(
@@ -70,8 +70,8 @@ export class Incoming {
   }
 
   /**
-   * Merges the waiting entries after the previous merge. After a failure no later merge runs, since its checkpoint
-   * would cover the lost changes.
+   * Merges the buffered entries into the store once the previous merge, `before`, is done. A failed merge stops all
+   * later merges, since their checkpoints would skip the lost changes.
    */
   async #mergeAfter(before: Promise<unknown>): Promise<Merged | undefined> {
     await before
@@ -98,7 +98,7 @@ export class Incoming {
     await Promise.allSettled([this.#nextMerge ?? this.#merging])
   }
 
-  /** Starts checkpointing a key after its repair. */
+  /** Resumes saving replication checkpoints for a replicated key, once its anti-entropy repair has finished. */
   async repaired(key: string): Promise<void> {
     this.#repairing.delete(key)
     await this.#link.store.saveCheckpoints(this.#checkpoints(this.merged))

@@ -7,7 +7,7 @@ export const MAX_FRAME_ENTRIES = 256
 /** Size at which a frame of changes is full, in characters of paths and data. */
 export const MAX_FRAME_CHARACTERS = 256 * 1024
 
-/** The changes under one priority key for one frame, with the end of the scanned range. */
+/** One message's worth of changes under a high-priority key, with the feed position at which the scan ended. */
 export interface LanePage extends FeedPage {
   readonly lane: number
 }
@@ -21,7 +21,7 @@ export class Lanes {
   readonly #store: Store
   readonly #keys: readonly string[]
   readonly #mayOvertake: (change: SequencedEntry) => boolean
-  /** The position up to which the changes under each priority key were sent. */
+  /** For each high-priority path or glob: the change-feed position up to which its changes were sent. */
   readonly #sent: number[]
   #acknowledged: readonly number[]
 
@@ -37,7 +37,7 @@ export class Lanes {
     this.#acknowledged = [...this.#sent]
   }
 
-  /** Finds the most urgent changes beyond the stream's cursor; undefined if all were sent. */
+  /** Reads the next unsent high-priority changes ahead of the change stream's cursor; undefined if none remain. */
   async next(cursor: number): Promise<LanePage | undefined> {
     for (const [lane, sent] of this.#sent.entries()) {
       const page = await this.#read(lane, Math.max(sent, cursor))
@@ -55,7 +55,7 @@ export class Lanes {
     this.#acknowledged = this.#acknowledged.with(lane, upTo)
   }
 
-  /** True if the change was already sent ahead of the stream, under a priority key. */
+  /** True if the change was already sent ahead of the normal order, because its path has replication priority. */
   hasSent(change: SequencedEntry): boolean {
     const lane = this.#laneOf(change.entry.path)
     return lane >= 0 && change.seq <= this.#sent[lane]! && this.#mayOvertake(change)
@@ -66,7 +66,7 @@ export class Lanes {
     return Math.max(0, ...this.#acknowledged)
   }
 
-  /** A snapshot that maps a path to the acknowledged position of its priority key; 0 for other paths. */
+  /** Returns a function that tells how far the peer has acknowledged a high-priority path by now; 0 for others. */
   get acknowledgedNow(): (path: string) => number {
     const acknowledged = this.#acknowledged
     return (path) => acknowledged[this.#laneOf(path)] ?? 0

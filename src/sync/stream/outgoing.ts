@@ -8,7 +8,7 @@ import { type PostponedVersion, PostponedEntries } from './postponed.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
 
-/** Backlog, in changes, up to which priority keys are not sent ahead of the others. */
+/** High-priority changes jump the queue only if more than this many changes are waiting to be sent. */
 const SHORT_BACKLOG = 16
 
 /**
@@ -21,11 +21,11 @@ const MIN_WINDOW_BYTES = 64 * 1024
 const MAX_RESENDS = 1000
 
 export interface OutgoingLink extends Peering {
-  /** Shared keys for which the peer may lack changes from before the stream. */
+  /** The replicated paths and globs under which the peer may lack changes older than this stream's start. */
   readonly unrepaired: readonly string[]
   /**
-   * Keys for which this node may have missed deletes that the peer has purged. The peer then needs changes in feed
-   * order.
+   * The replicated paths and globs where this node may have missed deletes, whose tombstones the peer has purged. While
+   * any are listed, changes must be sent in change-feed order.
    */
   readonly doubted: readonly string[]
 }
@@ -36,11 +36,11 @@ export type HasSeen = (path: string, seq: number) => boolean
 /** A frame that the peer has yet to acknowledge. */
 interface SentFrame {
   readonly upTo: number
-  /** The feed position that the frame covers, except for large entries that are sent later. */
+  /** The change feed position read up to for this frame. Large entries before it may still be unsent. */
   readonly reached: number
   readonly feedEnd: number
   readonly bytes: number
-  /** The versions in this frame whose acknowledgement also covers a skipped or postponed version of their path. */
+  /** Versions in this frame that settle a skipped or postponed version of the same path, once acknowledged. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
   /** The send time, if the frame filled the send window. Only such frames measure the bandwidth. */
@@ -58,25 +58,25 @@ export class Outgoing {
   readonly #lanes: Lanes
   /** The position from which each shared key is streamed. */
   readonly #startsByKey: ReadonlyMap<string, number>
-  /** The store's sequence number when the link began. Older writes may have been deleted elsewhere since. */
+  /** The store's sequence number when this connection opened. Peers may since have deleted earlier writes. */
   readonly seqAtStart: number
   /** The last position read from the feed. */
   #cursor: number
-  /** The last position sent to the peer. */
+  /** The position in this store's change feed up to which changes have been sent to the peer. */
   #sent: number
   readonly acknowledged: Acknowledged
-  /** The highest position for which a prompt acknowledgement was requested. */
+  /** The highest sequence number that the peer should be asked to acknowledge without delay. */
   #ackRequested = 0
   /** Paths to resend, since the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The last position at which the stream reached the end of the change feed. Midway, a path may be missing, since the
-   * feed lists only its newest change.
+   * The sequence number at which the stream last caught up with the change feed. At other positions the peer may lack a
+   * path entirely, since the feed lists only each path's newest change.
    */
   #feedEnd: number
-  /** The last position at which the whole feed was read, as of the last frame sent. */
+  /** The last sequence number at which the stream had caught up with the change feed, as of the last frame sent. */
   #feedEndSent: number
-  /** The last position at which the whole feed was read, as of the last frame acknowledged. */
+  /** The last position at which this stream had caught up with the change feed, as acknowledged by the peer. */
   #feedEndAcked: number
   #reachedAcked = 0
   #inFlight: SentFrame[] = []
@@ -88,7 +88,7 @@ export class Outgoing {
   #isSending = false
   #closed = false
 
-  /** @param floors the start position of each shared key; the stream starts at the lowest */
+  /** @param floors the feed position from which to send each replicated key; the stream starts at the lowest */
   constructor(link: OutgoingLink, floors: readonly number[]) {
     const { store } = link
     const { window } = link.peer
@@ -106,7 +106,7 @@ export class Outgoing {
     this.#feedEndAcked = this.#feedEnd
   }
 
-  /** The stream's first position. Valid only until the first frame is sent. */
+  /** The change-feed position at which this stream starts. Valid only until the first frame is sent. */
   get start(): number {
     return this.#sent
   }
@@ -122,7 +122,7 @@ export class Outgoing {
     this.#sendLoop().catch(this.#link.fail)
   }
 
-  /** Handles an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
+  /** Handles the peer's ack of this node's changes up to `upTo`. `seq` is the peer's own sequence number. */
   acknowledge(upTo: number, seq: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].upTo <= upTo) {
       const frame = this.#inFlight.shift()!
@@ -171,8 +171,8 @@ export class Outgoing {
   }
 
   /**
-   * True if the peer has acknowledged each of these changes, or a newer one of its path.
-   * @param seq the highest number of the changes
+   * True if the peer has acknowledged every change in `changes`, or a newer change to the same path.
+   * @param seq the highest sequence number in `changes`
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
     if (seq > this.#feedEndAcked) return false
@@ -184,7 +184,7 @@ export class Outgoing {
     return true
   }
 
-  /** Requests a prompt acknowledgement up to `seq`, with an empty frame if need be. */
+  /** Asks the peer to acknowledge changes up to `seq` promptly. Sends an empty frame for that if necessary. */
   ask(seq: number): void {
     this.#ackRequested = Math.max(this.#ackRequested, seq)
     this.#sendRequestedFrame()
@@ -197,7 +197,7 @@ export class Outgoing {
     this.wake()
   }
 
-  /** Sends an empty frame to move the peer's checkpoint past unshared changes. */
+  /** Sends an empty frame, so that the peer's checkpoint advances past changes that are not replicated to it. */
   reportProgress(): void {
     const isBehind = this.#cursor > this.#sent && this.#postponed.isEmpty
     if (isBehind && this.#inFlight.length === 0) this.#send([], this.#cursor)
@@ -223,8 +223,8 @@ export class Outgoing {
   }
 
   /**
-   * True if the stream must wait for its postponed large entries: there are too many, or the peer needs changes in
-   * order.
+   * True if the stream must pause until its postponed large entries are sent. That is so if too many are postponed, or
+   * if the peer must receive changes in order.
    */
   get #mustWait(): boolean {
     return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.doubted.length > 0)
@@ -259,8 +259,8 @@ export class Outgoing {
   }
 
   /**
-   * True if priority keys should be sent ahead of the backlog. That is not allowed while the peer needs changes in
-   * order.
+   * True if changes to high-priority paths should be sent ahead of the backlog. Always false while the peer must
+   * receive changes in order.
    */
   get #sendsPriorityFirst(): boolean {
     const backlog = this.#store.seq - this.#cursor
@@ -273,7 +273,7 @@ export class Outgoing {
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
-  /** Sends a frame of priority keys ahead of the backlog; false if the stream should continue instead. */
+  /** Sends changes of high-priority keys ahead of the backlog. Returns false if the backlog should be sent next. */
   async #sendPriorityFrame(): Promise<boolean> {
     const page = await this.#lanes.next(this.#cursor)
     if (!this.#hasWork()) return true
@@ -299,8 +299,8 @@ export class Outgoing {
   }
 
   /**
-   * Takes an entry out of the stream if it is large (sent later, in parts) or the peer can't accept it; false
-   * otherwise.
+   * Postpones a large entry to send it in parts, or skips an entry that the peer can't accept. Returns true in both
+   * cases, and false if the entry is to be sent normally.
    */
   #postpones({ entry, seq }: SequencedEntry): boolean {
     const { carrier } = this.#link

@@ -5,7 +5,7 @@ export interface PostponedVersion {
   readonly seq: number
 }
 
-/** Limit on the large entries that later changes may overtake. At the limit, the stream waits. */
+/** Limit on large entries set aside while later changes are sent first. At the limit, replication waits. */
 const MAX_POSTPONED = 1000
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
@@ -15,11 +15,11 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
  * does not advance until they are sent, so a broken link loses none.
  */
 export class PostponedEntries {
-  /** Sequence numbers of the unsent large versions, by path. */
+  /** The sequence number of each large entry that still waits to be sent, by path. */
   readonly #unsent = new Map<string, number>()
   /**
-   * The sequence numbers of large or unsendable versions that the stream passed over, by path, until they are
-   * acknowledged.
+   * Sequence numbers of the versions skipped as too large or unacceptable to the peer, by path. Each stays until the
+   * peer acknowledges it.
    */
   readonly #unacknowledged = new Map<string, number>()
 
@@ -37,13 +37,13 @@ export class PostponedEntries {
     this.#unacknowledged.set(path, seq)
   }
 
-  /** Skips a version that the peer can't accept. */
+  /** Skips sending a version that the peer can't accept. The version's path stays unacknowledged. */
   skip(path: string, seq: number): void {
     this.#unsent.delete(path)
     this.#unacknowledged.set(path, seq)
   }
 
-  /** Cancels a postponed version, since the feed has a newer one. */
+  /** Cancels the postponed sending of a path's version, since the change feed has a newer version of the path. */
   replaced(path: string): void {
     this.#unsent.delete(path)
   }
@@ -61,7 +61,7 @@ export class PostponedEntries {
     if (this.#unsent.get(path) === seq) this.#unsent.delete(path)
   }
 
-  /** Selects the versions whose acknowledgement will also cover a skipped or postponed version of the same path. */
+  /** Selects the versions that make up for a skipped or postponed version of their path, once acknowledged. */
   outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {
     if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>
@@ -79,13 +79,13 @@ export class PostponedEntries {
     return this.#unacknowledged.size === 0 ? NOTHING : new Map(this.#unacknowledged)
   }
 
-  /** True if the path's unacknowledged version is at or before `seq`. */
+  /** True if the peer has yet to acknowledge a skipped version of the path with a sequence number up to `seq`. */
   #lacksUpTo(path: string, seq: number): boolean {
     const outstanding = this.#unacknowledged.get(path)
     return outstanding !== undefined && outstanding <= seq
   }
 
-  /** True if the path's unacknowledged version is at or after `seq`. */
+  /** True if the peer has yet to acknowledge a postponed version of `path` with sequence number `seq` or higher. */
   lacks(path: string, seq: number): boolean {
     const outstanding = this.#unacknowledged.get(path)
     return outstanding !== undefined && outstanding >= seq

@@ -5,16 +5,16 @@ export interface ResumptionFacts {
   /** The position up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
   readonly named: number | undefined
   /**
-   * False if the peer's checkpoint predates the restarts that this node still has on record. This node then can't
-   * verify that it was not rolled back since.
+   * False if the peer's checkpoint is older than this node's recorded restarts. This node then can't rule out that its
+   * own data was rolled back after that checkpoint.
    */
   readonly isRemembered: boolean
   readonly acknowledged: number | undefined
-  /** Whether the peer gave that acknowledgement in its current epoch or a former one. */
+  /** The peer's epoch in which it sent the position `acknowledged`: its current epoch, or a former one. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
   /**
-   * Whether this store's checkpoint in the peer's feed is from the peer's current epoch or a former one; else
-   * undefined.
+   * The epoch (identity) of the peer's change feed in which this store saved its replication checkpoint: the present
+   * one or a former one. Undefined if neither applies.
    */
   readonly mergedOf: 'present' | 'former' | undefined
   /** The highest sequence number of a purged tombstone. */

@@ -13,7 +13,7 @@ export class Handover {
   readonly doubted = new StaleKeys()
   readonly #store: Store
   readonly #keys: readonly string[]
-  /** The GC horizon that the peer was told to adopt, for each shared key; negative if none. */
+  /** For each shared key, the timestamp of the newest purged tombstone, as sent to the peer; negative if unsent. */
   readonly #sentHorizons: bigint[] = []
   /** The store's GC horizons at the last check, to detect that more tombstones were purged. */
   #lastChecked: readonly Horizon[] = []
@@ -26,8 +26,8 @@ export class Handover {
   }
 
   /**
-   * Marks the keys for which the peer may have missed purged deletes, and returns this node's GC horizon for each key.
-   * @param keys the peer's state for each shared key
+   * Marks the keys where the peer may have missed a delete. Returns the newest purged tombstone's timestamp per key.
+   * @param keys the peer's state for each replicated path or glob
    */
   begin(keys: readonly { resumes: boolean; staleness: Staleness | undefined }[]): bigint[] {
     this.#lastChecked = this.#store.horizons()
@@ -39,19 +39,19 @@ export class Handover {
     return horizons
   }
 
-  /** Records the peer's GC horizons, and the keys for which this node may have missed purged deletes. */
+  /** Records how far the peer has purged tombstones, and where this node may have missed those deletes. */
   receive(horizons: readonly bigint[], doubted: readonly boolean[]): void {
     this.#peerHorizons = [...horizons]
     for (const key of this.#keys.filter((_, i) => doubted[i])) this.doubted.begin(key)
   }
 
-  /** Records that the peer has purged more tombstones, which this node may have missed. */
+  /** Records that the peer has purged more tombstones. This node may have missed those deletes. */
   raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the timestamp of the peer's newest purged tombstone under the key, and notes that the peer knows it. */
+  /** Returns the timestamp of the peer's newest purged tombstone under `key`, and avoids announcing it back. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n
@@ -60,9 +60,10 @@ export class Handover {
   }
 
   /**
-   * Lists the notices to send for keys whose tombstones were purged before the peer had them. The peer's old versions
-   * under those keys are withheld until it confirms.
-   * @param has returns the peer's position for a key; undefined until the key is repaired
+   * Lists the notices that tell the peer of tombstones purged before it received them, one per replicated path or glob.
+   * The peer's old versions under those paths stay hidden here until the peer confirms the notice.
+   * @param has returns the peer's position in this node's change feed for a path or glob; undefined until its repair
+   * ends
    */
   due(has: (key: string) => number | undefined): HorizonRaised[] {
     const horizons = this.#store.horizons()

@@ -3,13 +3,13 @@ import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Staleness } from './stale-peer.ts'
 
-/** The decision on a peer's old entry, which may have been deleted here by a tombstone that is now purged. */
+/** What to do with a peer's old entry that could undo a local delete whose tombstone is already purged. */
 export type Ruling =
-  /** Merge the entry as usual. */
+  /** Merge the peer's entry into the local store, like any other replicated change. */
   | 'merged'
   /** Withhold the entry until an operator decides. */
   | 'withheld'
-  /** Delete the entry on all nodes, since it was deleted here. The tombstone gets the entry's own stamp. */
+  /** Delete the peer's entry on all nodes, as this node once deleted it. The tombstone reuses its timestamp. */
   | 'deleted'
 
 export interface OfferingPeer {
@@ -17,21 +17,22 @@ export interface OfferingPeer {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly staleness: Staleness
-  /** True if this node once had the entry; undefined if unknown. */
+  /** True if this node once stored the entry that the peer is sending; undefined if unknown. */
   readonly had: boolean | undefined
 }
 
 /**
- * Decides on the old entries of a peer that may have missed purged deletes. Under `leaderWins` keys, an entry counts as
- * deleted if the leader once had it, and otherwise as new. Under other keys an operator decides.
+ * Decides whether to keep an old entry from a peer that may have missed deletes with purged tombstones. On paths with
+ * the option `leaderWins`, the entry is deleted if the leader once had it, and kept otherwise. On other paths an
+ * operator decides.
  */
 export class Precedence {
   readonly #keys: readonly string[]
   readonly #isKnown: (nodeId: string) => boolean
 
   /**
-   * @param keys the keys where the leader's state wins
-   * @param isKnown true for known peers
+   * @param keys the paths and globs where the leader's data wins over a stale peer's
+   * @param isKnown tests whether a node id belongs to a known peer
    */
   constructor(keys: readonly string[], isKnown: (nodeId: string) => boolean) {
     this.#keys = keys

@@ -4,7 +4,7 @@ import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Horizon } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
 
-/** The highest stamp of a collected tombstone under keys that overlap `key`. */
+/** Returns the newest timestamp of any tombstone purged under a path or glob that overlaps `key`; 0 if none. */
 export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   let highest = 0n
   for (const { key: other, stamp } of horizons) {
@@ -13,15 +13,18 @@ export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   return highest
 }
 
-/** The highest sequence number of a collected tombstone under keys that overlap `key`. */
+/** Returns the highest sequence number of a purged tombstone, among the paths and globs that overlap `key`. */
 export function collectedTo(horizons: readonly Horizon[], key: string): number {
   const sharing = horizons.filter((each) => intersect(each.key, key) !== undefined)
   return Math.max(0, ...sharing.map(({ seq }) => seq))
 }
 
 /**
- * The reason why a peer may have missed purged deletes. `unknown`: this node has no record of it. `fenced`: it is
- * behind the purged tombstones, or was declared gone. `rewound`: it has lost changes that it had acknowledged.
+ * The reason why a peer may have missed deletes whose tombstones are purged.
+ *
+ * - `unknown`: this node has no record of the peer.
+ * - `fenced`: the peer's position is before the purged tombstones, or an operator declared the peer gone.
+ * - `rewound`: the peer has lost changes after acknowledging them.
  */
 export type Staleness = 'unknown' | 'fenced' | 'rewound'
 
@@ -33,9 +36,9 @@ export class StaleKeys {
   readonly #staleKeys = new Map<string, { staleness: Staleness; stamp: bigint; until: number }>()
 
   /**
-   * Marks a key as one whose purged deletes may have been missed.
-   * @param staleness the reason, which only the purging side knows
-   * @param stamp the GC horizon to adopt
+   * Records that one side of the link may have missed deletes under `key`, whose tombstones the other has purged.
+   * @param staleness the reason; only the side that purged knows it
+   * @param stamp the GC horizon that the stale side must adopt
    */
   begin(key: string, staleness: Staleness = 'unknown', stamp = 0n): void {
     this.#staleKeys.set(key, { staleness, stamp, until: Infinity })
@@ -46,8 +49,8 @@ export class StaleKeys {
   }
 
   /**
-   * Clears the mark of a key for changes after `seq`, unless more tombstones were purged meanwhile.
-   * @param stamp the adopted GC horizon; omitted by older nodes, which adopt only the first
+   * Stops treating a key's changes after `seq` as stale, unless more tombstones were purged than `stamp` covers.
+   * @param stamp the tombstone GC horizon that the stale node adopted; omitted by older nodes, which adopt only one
    */
   end(key: string, seq: number, stamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
@@ -56,9 +59,10 @@ export class StaleKeys {
   }
 
   /**
-   * Finds the streamed entries that may undo a purged delete, each with its key. The peer's own unacknowledged writes
-   * are exempt, unless the peer was rolled back.
-   * @param accepted the frame's valid entries
+   * Finds the received entries that may resurrect deleted data whose tombstone is already purged. Each is returned with
+   * its replicated path or glob (`key`). The peer's own unacknowledged writes are exempt, unless the peer's data was
+   * rolled back.
+   * @param accepted the valid entries of the received message
    */
   paths(
     { since, entries, heard = [] }: Changes,
@@ -77,7 +81,7 @@ export class StaleKeys {
     })
   }
 
-  /** Lists the keys under which deletes may still have been missed at stream position `since`; forgets the others. */
+  /** Lists the keys that may still lack purged deletes at change-stream position `since`, and drops the rest. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]

@@ -5,24 +5,24 @@ const MAX_NAMED = 100
 
 const PAGE = 1000
 
-/** Interval of recounting by peer while the total is unchanged, since the same total may consist of other versions. */
+/** Interval for recounting each peer's quarantined versions. They may change while their total stays the same. */
 const RECOUNT_MS = 60_000
 
 /** One peer's versions that a node hides until an operator decides, since they may undo a delete. */
 export interface WithheldFromPeer {
   readonly count: number
-  /** The paths of the first of these versions. */
+  /** The paths of the peer's first quarantined versions, at most `MAX_NAMED`. */
   readonly named: readonly string[]
 }
 
 export const NOTHING_WITHHELD: WithheldFromPeer = { count: 0, named: [] }
 
-/** Counts the versions that wait for an operator's decision, by the peer that sent them. All links share one count. */
+/** Counts, for each sending peer, the versions held for an operator's decision. All links share one instance. */
 export class WithheldCounts {
   readonly #store: Store
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
-  /** The store's total of withheld versions at the last count. */
+  /** The number of versions that awaited an operator's decision when the per-peer counts were last computed. */
   #totalAtLastCount = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined
@@ -38,7 +38,7 @@ export class WithheldCounts {
       : (this.#peers.get(peer) ?? NOTHING_WITHHELD)
   }
 
-  /** Recounts if the total has changed, or the last count is old. */
+  /** Recounts each peer's withheld versions, if the store's total has changed or the counts are outdated. */
   async refresh(): Promise<void> {
     const { withheldCount } = this.#store
     const isOld = this.#env.monotonicMs() - this.#countedAtMs >= RECOUNT_MS

@@ -36,8 +36,8 @@ export class Opener {
   }
 
   /**
-   * @returns undefined for a replayed frame
-   * @throws SKERRY_LINK_UNTRUSTED if it was not sealed with this key
+   * Decrypts and authenticates a frame; undefined if the frame is a replay.
+   * @throws SKERRY_LINK_UNTRUSTED if the frame was not encrypted with this key
    */
   open(frame: Uint8Array): Uint8Array | undefined {
     if (frame.length < COUNT_BYTES + TAG_BYTES) throw untrusted()

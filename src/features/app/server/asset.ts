@@ -9,7 +9,7 @@ import { contentTypeOf } from './files.ts'
 
 const COMPRESSIBLE = /^text\/|json|xml|wasm|ttf/
 
-/** A higher quality than for API responses, since each file is compressed only once. */
+/** Brotli options for static files. The quality is higher than for API responses, as a file is compressed once. */
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }
 
 export class Asset {

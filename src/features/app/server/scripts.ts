@@ -4,8 +4,8 @@ export const REGISTER_PATH = '_skerry/register.js'
 export const WORKER_PATH = '_skerry/worker.js'
 
 /**
- * The script in each page. It installs the service worker, sends it the page's release, and polls
- * for updates.
+ * The script added to each page of a hosted web app. It installs the service worker, tells the worker the page's app
+ * version, and polls for updates.
  */
 export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) => {
   if (!workers) return console.warn('Skerry: this page opens offline only over HTTPS or on localhost')

@@ -22,7 +22,7 @@ import { assertVacant, directoryOf, partsOf, STORE, STORES } from './directory.t
 export interface BackupManifest {
   /** The layout of the backup. Format 1 contains only the store. */
   readonly format: 1 | 2
-  /** The id of the backed-up node; `epoch` is that of its store. */
+  /** The id of the node that was backed up. */
   readonly node: string
   readonly epoch: string
   /** The number of records in all parts. */
@@ -137,7 +137,7 @@ async function writeRecords(
   return { ...read, sha256: sum.digest('hex') }
 }
 
-/** Yields the bytes and copies them to `sink`, with backpressure from both. */
+/** Passes a byte stream through and copies it to `sink`. Advances at the pace of the slower consumer. */
 async function* through(
   bytes: AsyncIterable<Uint8Array>,
   sink: NodeJS.WritableStream & { readonly destroyed: boolean },

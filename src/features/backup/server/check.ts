@@ -11,7 +11,7 @@ export interface PartFaults {
   readonly files: readonly string[]
   /** Paths of damaged entries, where still readable. */
   readonly paths: readonly string[]
-  /** Number of other damaged records. */
+  /** The number of damaged records that are not listed in `paths`. */
   readonly others: number
 }
 

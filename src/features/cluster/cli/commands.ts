@@ -119,8 +119,8 @@ async function join(
 }
 
 /**
- * Describes the member to join: at the given address, or else as the cluster knows it.
- * @returns undefined if `id` is the contacted node and has left, so that it rejoins by itself
+ * Builds the record of the member to add to the cluster, from the address `at` or else from the member list.
+ * @returns undefined if `id` is the node that the CLI talks to and has left the cluster; it then rejoins by itself
  */
 async function memberToJoin(
   control: ClusterControl,

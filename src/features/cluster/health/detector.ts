@@ -18,7 +18,7 @@ export type ProbeOutcome = 'alive' | 'unready' | 'missed'
 export type DetectorEffect =
   /** Run a health check of the member, and pass the result to `recordProbe`. */
   | { readonly kind: 'probe'; readonly id: string; readonly incarnation: number }
-  /** Ask the other monitors to check the member too, and report their success to `recordVouch`. */
+  /** Asks the other monitors to health-check the member. The caller reports a success with `recordVouch`. */
   | { readonly kind: 'ask'; readonly id: string; readonly incarnation: number }
   | ({ readonly kind: 'health'; readonly id: string; readonly incarnation: number } & Health)
 
@@ -47,8 +47,8 @@ const WIDESPREAD_MEMBERS_MIN = 4
  */
 const HANGING_SHARE = 0.1
 /**
- * Fraction of the timeout to wait for other monitors' checks, if the suspect member has also
- * stopped its heartbeats.
+ * Time to wait for other monitors to vouch for a suspect member, as a fraction of the health check timeout. Applies if
+ * the member's heartbeats have stopped too.
  */
 const SILENT_SHARE = 0.3
 /** Fraction of the timeout by which a timer must fire late to count as an event loop stall. */

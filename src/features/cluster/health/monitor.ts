@@ -393,11 +393,11 @@ function withChangedHealth(
   return rows
 }
 
-/** Measures how long counters have been unchanged, by this process's monotonic clock. */
+/** Measures the time since each heartbeat counter last changed, by this process's monotonic clock. */
 class StallTimer {
   readonly #seen = new Map<string, { count: string; at: number }>()
 
-  /** Returns the milliseconds since the counter `name` last changed its value. */
+  /** Records `count` as the value of the counter `name`, and returns how many ms that value has been unchanged. */
   since(name: string, count: string, now: number): number {
     const seen = this.#seen.get(name)
     if (seen?.count === count) return now - seen.at

@@ -8,8 +8,8 @@ export interface Electorate {
 /** Counts the votes of one election, that of the candidate included. */
 export class Ballot {
   /**
-   * Resolves with the shortest time since any voter's contact with a leader; undefined if the
-   * election is lost.
+   * Resolves to undefined if the election is lost. If it is won, resolves to the milliseconds since any voter last
+   * heard from a leader.
    */
   readonly result: Promise<number | undefined>
   readonly #electorate: Electorate
@@ -18,7 +18,7 @@ export class Ballot {
   #granted = 1
   #refused = 0
 
-  /** @param silentMs the time since the candidate's last message from a leader */
+  /** Starts counting an election's votes. `silentMs` is the time since the candidate last heard from a leader. */
   constructor(electorate: Electorate, silentMs: number) {
     this.#electorate = electorate
     this.#silentMs = silentMs

@@ -84,7 +84,7 @@ export class Followers {
     return this.#until(({ position }) => position?.term === term && position.index >= index)
   }
 
-  /** Resolves once a majority has confirmed this node's leadership since the call. */
+  /** Sends a new round of heartbeats, and resolves once a majority has confirmed that this node is still leader. */
   confirm(): Promise<void> {
     const round = ++this.#round
     const confirmed = this.#until((follower) => follower.confirmed >= round)

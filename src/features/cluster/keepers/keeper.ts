@@ -105,7 +105,7 @@ export class Keeper {
   }
 
   /**
-   * Resolves once a majority has confirmed, since the call, that this node is the leader of `term`.
+   * Asks the Raft followers anew, and resolves once a majority confirms that this node is the leader of `term`.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async confirm(term: number): Promise<void> {

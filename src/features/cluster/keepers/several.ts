@@ -12,7 +12,7 @@ const PAUSE_MS = 200
 
 interface LeaderConnection {
   readonly registry: Registry
-  /** Rejected once another leader is found, so that pending calls are retried there. */
+  /** Rejected when a new leader is found, so that calls pending on this connection are retried on that leader. */
   readonly superseded: Pledge<never>
 }
 

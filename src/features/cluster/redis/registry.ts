@@ -40,8 +40,8 @@ export class RedisRegistry implements Registry {
   readonly #closing = new AbortController()
   #slots = 0
   /**
-   * True if adding or removing work keys failed, but may have taken effect. The retry must then
-   * signal a change even if it finds none.
+   * True if a request to add or remove work keys failed, but may have taken effect in Redis. The retry must then
+   * announce a change, even if it changes nothing itself.
    */
   #hasUncountedChange = false
   #settingFaults: readonly Error[] = []

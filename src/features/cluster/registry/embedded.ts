@@ -19,9 +19,7 @@ import type {
 } from './registry.ts'
 import { formatTable, readKeptTable } from '../ring/table.ts'
 
-/**
- * Paths in the store. Member ids and keys are hex-encoded, since paths don't allow all characters.
- */
+/** Store path of the slot table. The paths below hex-encode ids and keys, to avoid forbidden characters. */
 export const TABLE = 'cluster/table'
 const MEMBERS = 'cluster/members'
 const KEYS = 'cluster/keys'
@@ -328,7 +326,7 @@ interface TableRecord {
   readonly slots: number
   readonly life?: string
   readonly owners: string
-  /** True if the registry was restored from a backup and has not been changed since. */
+  /** True if the registry was restored from a backup and has had no write since the restore. */
   readonly isRewound?: boolean
 }
 

@@ -2,18 +2,18 @@ import type { Member } from '../member.ts'
 import type { SlotMove } from '../ring/table.ts'
 
 /**
- * The data that all processes of a cluster share: members, slot table, keys, leader and slot
- * leases. Each method is one atomic step. `registrySuite` in the tests defines the contract.
+ * The shared state of a cluster: members, slot table, work keys, leader and slot leases. Each method is atomic.
+ * `registrySuite` in the tests defines the contract.
  *
- * A call settles within a few seconds. If it rejects with SKERRY_REGISTRY_UNAVAILABLE, it may or
- * may not have taken effect.
+ * Every method settles within a few seconds. After SKERRY_REGISTRY_UNAVAILABLE, the operation may or may not have taken
+ * effect.
  *
- * No lease depends on a wall clock. A lease is a counter that its holder raises. To end it, another
- * process must see the same count for a whole lease, by its own monotonic clock.
+ * Leases use no wall clock. The holder of a lease keeps incrementing a counter. Another process may end the lease after
+ * seeing that counter unchanged for a whole lease period, by its own monotonic clock.
  *
- * A restart or failover may lose the latest changes. The registry then reports a new `run`, drops
- * all sessions and slot leases, and is `recovering`. Processes write newer data back, workers
- * re-register their slots, and no slot is granted. The leader ends the recovery after one lease.
+ * A restart or failover may lose the latest changes. The registry then reports a new `run` id, drops all sessions and
+ * slot leases, and is `recovering`. During recovery, processes write their newer data back, workers re-register their
+ * slots, and no slot is granted. The leader ends the recovery after one lease period.
  */
 export interface Registry extends Partial<Checkpoints> {
   /** Connects, and stores or checks the number of slots. @throws SKERRY_CLUSTER_MISMATCH */

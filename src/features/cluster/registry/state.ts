@@ -45,8 +45,8 @@ export class RegistryState implements StateVerbs {
   readonly #nowMs: () => number
   #recovering: boolean
   /**
-   * True if changes are accepted while the registry recovers from a restart: it started empty, or
-   * lost only leases.
+   * True if the registry accepts changes while it recovers from a restart. It does so if it started empty, or if the
+   * restart lost only leases.
    */
   #writable = false
   readonly #isWhole: boolean
@@ -58,10 +58,9 @@ export class RegistryState implements StateVerbs {
   readonly #rights = new Map<number, { session: string; epoch: number }>()
 
   /**
-   * @param nowMs the wall clock; fencing tokens never fall below it, so they keep rising after data
-   * loss
-   * @param recovering true if workers may still hold leases from before a restart; `whole` if
-   * nothing but those leases was lost
+   * @param nowMs reads the wall clock. Fencing tokens never fall below that time, so they keep rising after data loss.
+   * @param recovering true if workers may still hold leases from before the registry restarted; `whole` if the restart
+   * lost only the record of those leases
    */
   constructor(
     run: string,
@@ -266,7 +265,7 @@ export class RegistryState implements StateVerbs {
     return this.data.checkpoints.get(key)
   }
 
-  /** Checks a checkpoint write without applying it. */
+  /** Checks that a session holds the slot's lease, and so may save a job's progress. Saves nothing. */
   checkCheckpoint(session: string, { slot, epoch }: Right): CheckpointAnswer {
     if (!this.#sessions.has(session)) return 'unknown'
     const held = this.#rights.get(slot)

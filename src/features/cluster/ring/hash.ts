@@ -1,8 +1,8 @@
 import { crc32 as crc32OfBytes, crc32OfAscii } from '../../../core/crc32.ts'
 
 /**
- * Strings are hashed as UTF-8, to agree with other languages. ASCII keys take a fast path without
- * encoding.
+ * The hash functions in this file hash strings as UTF-8, to agree with other languages. ASCII strings skip the
+ * encoding, for speed.
  */
 
 /**

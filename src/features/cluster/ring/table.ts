@@ -35,8 +35,8 @@ export function rebalance(
 }
 
 /**
- * Rebalances when only a few slots contain keys. Spreads those evenly first, then evens out the
- * totals with the empty slots.
+ * Reassigns slots to nodes when only a few slots contain keys. Spreads the non-empty slots evenly first, then uses the
+ * empty slots to balance each node's slot count.
  * @param used the non-empty slots in ascending order; at most half of all slots
  */
 export function rebalanceUsed(

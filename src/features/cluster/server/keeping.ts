@@ -25,7 +25,7 @@ interface KeepingOptions {
   readonly failed: (error: unknown) => void
 }
 
-/** This node's copy of a registry replicated by Raft, with its storage. */
+/** This node's Raft replica of the cluster registry, and the store in which the replica is saved. */
 export interface Keeping {
   readonly registry: KeptRegistry
   readonly store: LocalStore
@@ -33,10 +33,10 @@ export interface Keeping {
 }
 
 /**
+ * Starts this node's replica of the Raft-replicated cluster registry.
  * @param own this node's address
  * @param all the addresses of all registry nodes
- * @throws SKERRY_OPTION_INVALID without a data directory: a node that forgets its vote could help
- * elect two leaders
+ * @throws SKERRY_OPTION_INVALID without a data directory: a node that forgets its vote could help elect two leaders
  */
 export async function startKeeping(
   { env, options, directory, headers, tls, failed }: KeepingOptions,

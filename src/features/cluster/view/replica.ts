@@ -14,8 +14,8 @@ import type { Draft, View } from './view.ts'
 const ATTEMPTS_MAX = 100
 const BACKOFF_MAX_MS = 200
 /**
- * Weight of a retry against the attempt limit while the registry recovers from a restart. It is below 1 because
- * recovery may take two lease periods.
+ * The fraction of an attempt that a retry counts as while the registry recovers from a restart. Recovery may take two
+ * lease periods, so full attempts would reach the attempt limit too early.
  */
 const RECOVERY_COST = 0.2
 

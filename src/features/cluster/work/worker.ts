@@ -28,7 +28,7 @@ export type WorkerEvent =
       /** The reason: `moved` if another worker gets the slots next, `lost` if the lease expired. */
       readonly reason: 'moved' | 'lost'
       readonly slots: readonly Right[]
-      /** Delays the handover of the slots until the promise settles. */
+      /** Lets a listener delay handing the revoked slots to another worker until `done` settles. */
       readonly waitUntil: (done: Promise<unknown>) => void
     }
   | ErrorEvent
@@ -37,7 +37,7 @@ export interface WorkerOptions {
   readonly slots: number
   readonly leaseMs: number
   readonly moveConcurrency: number
-  /** Time after which slots are released even if `waitUntil` has not settled. */
+  /** Time limit for a listener to delay a slot handover with `waitUntil`. The slots are then released anyway. */
   readonly handoverTimeoutMs: number
 }
 

@@ -13,7 +13,7 @@ import type { SortedPaths } from './sorted-paths.ts'
 /** Limit on the deletions listed; the newest are kept. */
 const MAX_DELETIONS = 100_000
 
-/** For a store that can't list its deletions: the number of recent changes searched, and the batch size. */
+/** How many recent changes are searched for deletes, if the store can't list its deletions directly. */
 const MAX_CHANGES = 20_000
 const CHANGES_AT_ONCE = 1000
 
@@ -23,7 +23,7 @@ const VERSIONS_BEFORE = 10
 /** A path that was deleted. */
 export interface DeletedPath {
   readonly path: string
-  /** The time, in nanoseconds since the epoch. */
+  /** The time of the delete, in nanoseconds since the Unix epoch. */
   readonly deleted: bigint
   /** The principal that deleted the path. Without authentication, the node or offline client that did. */
   readonly writer: string
@@ -69,7 +69,7 @@ export class Inspector {
     return this.#parts.rules.reader(pattern) !== undefined
   }
 
-  /** Applies the read filters to a version; undefined if hidden. Tombstones of filtered paths are always hidden. */
+  /** Returns a version as the read filters show it, or undefined if hidden. Filtered paths never show tombstones. */
   shown(entry: Entry): Entry | undefined {
     const reader = this.#parts.rules.reader(entry.path)
     if (reader === undefined) return entry

@@ -34,7 +34,10 @@ export class LogStart {
     return this.#key
   }
 
-  /** Drops all events with lower keys. @returns the number of events that were deleted */
+  /**
+   * Advances the retention cutoff to `key`, and deletes all events below it.
+   * @returns the number of events deleted
+   */
   async moveTo(key: string): Promise<number> {
     if (key > this.#key) {
       const before = this.#key

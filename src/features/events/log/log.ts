@@ -280,8 +280,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Throws if the key has a different event, stored or pending.
-   * @returns true if the same event is already stored or pending
+   * Throws SKERRY_EVENTS_CONFLICT if a different event is stored or being written under the key.
+   * @returns true if the same event is already stored or being written
    */
   #assertNoConflict(key: string, text: string): boolean {
     if (key > this.#newest) return false

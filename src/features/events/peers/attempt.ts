@@ -28,20 +28,20 @@ export interface AttemptHost {
 export class Attempt {
   readonly node: WriteNode
   /**
-   * The first attempt to store this replica: this one, or the failed one that this attempt
-   * replaces.
+   * The first attempt to store this replica. It differs from `this` only if this attempt is a retry on a substitute
+   * node.
    */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
   /**
-   * True once the replica is stored, on the chosen node or on a substitute. Set only on the first
-   * attempt.
+   * True once this attempt, or a retry on a substitute node, has stored the replica. Never set on the retries
+   * themselves.
    */
   isFilled = false
   readonly #host: AttemptHost
 
-  /** @param original the attempt being replaced, if `node` is a substitute */
+  /** @param original the failed attempt to store the replica, if `node` stands in for that attempt's node */
   constructor(host: AttemptHost, node: WriteNode, startedMs: number, original?: Attempt) {
     this.#host = host
     this.node = node

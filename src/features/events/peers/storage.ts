@@ -94,8 +94,8 @@ export interface DroppingStore extends ReplicaStore {
    */
   agreeToDrop(droppable: string): void
   /**
-   * Returns the highest retention cutoff that deletes neither events since `timeMs` nor a partition
-   * that is still open.
+   * Returns the key below which retention may delete events. Events since `timeMs` are kept, and so are all partitions
+   * still open for writes.
    */
   startFor(timeMs: number): string
   intervalOf(key: string): { readonly from: string; readonly below: string }

@@ -48,8 +48,8 @@ function inOrder(replicationFactor: number): CopyRule {
 }
 
 /**
- * Picks candidate nodes by the placement rule, and adds them to `holders` until the event has
- * enough replicas.
+ * Adds nodes from `candidates` to `holders`, the nodes with a replica of an event, until the placement rule is
+ * satisfied.
  * @param useful true to stop at the first node that doesn't lower the number of missing replicas
  * @returns the added nodes
  */

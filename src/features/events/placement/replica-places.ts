@@ -9,8 +9,8 @@ interface CopyOptions {
 }
 
 /**
- * A node and its location. An empty region or zone means the same as this node's, or an unknown
- * zone in another region.
+ * A node and its location. An empty region means this node's region. An empty zone means this node's zone, or an
+ * unknown zone if the region differs.
  */
 interface Site {
   readonly id: string
@@ -39,7 +39,7 @@ interface RequiredReplicas {
 interface MissingReplicas {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
-  /** The number of replicas missing from other zones or regions. */
+  /** The number of further replicas needed outside the zone or region in which the event was written. */
   readonly elsewhere: number
   /**
    * The number of replicas missing from the zone in which the event was written. Only breaks ties
@@ -51,9 +51,9 @@ interface MissingReplicas {
 const MAX_SETS = 10_000
 
 /**
- * Checks that an event's replicas are spread over enough zones and regions, and picks the node for
- * the next replica. The original writer is unknown, so a placement counts as valid if it is valid
- * from any replica's location.
+ * Checks that an event's replicas are spread over enough zones and regions, and picks the node for the next replica.
+ * The rules are relative to the event's first node, which is unknown. So any node with a replica may be taken as the
+ * first.
  */
 export class ReplicaPlaces {
   readonly #options: CopyOptions
@@ -99,7 +99,7 @@ export class ReplicaPlaces {
     return missing
   }
 
-  /** Returns the placement rule for repairing an event that is on the nodes `holders`. */
+  /** Returns the rule that chooses nodes for an event's missing replicas. `holders` already have the event. */
   ruleFor(key: string, holders: readonly string[]): CopyRule {
     const origins = [...holders]
     return {
@@ -131,8 +131,8 @@ export class ReplicaPlaces {
   }
 
   /**
-   * Counts an event's missing replicas. The rules depend on where it was written, so the best case
-   * among `origins` counts.
+   * Counts an event's missing replicas. Placement rules depend on the node that accepted the event, so this tries each
+   * candidate node in `origins` and returns the best result.
    */
   #missingReplicas(holders: readonly string[], origins: readonly string[]): MissingReplicas {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)

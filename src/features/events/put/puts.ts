@@ -20,7 +20,7 @@ export interface PutsHost {
   readonly peers: PeerBook
   readonly local: LocalNode
   readonly sender: ReplicaSender
-  /** Validates events before any replica is sent; undefined for a write-only storage. */
+  /** The local event store, used to validate an event before replicating it; undefined if storage is write-only. */
   readonly store: ReplicaStore | undefined
   readonly antiEntropy: AntiEntropy
   readonly conflict: (key: string, nodes: readonly string[]) => void
@@ -237,7 +237,7 @@ export class Puts implements WriteHost {
     write.replicaDeadline = this.#writes.add(write, write.startedMs)
   }
 
-  /** Times out the replicas that have not answered a write. The first call also schedules the put's overall deadline. */
+  /** Times out a write's overdue replica requests. On the first timeout, also sets the write's overall deadline. */
   #timeOut(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)

@@ -33,7 +33,10 @@ export class Nodes {
     return this.#options.id
   }
 
-  /** @throws SKERRY_EVENTS_INCOMPLETE while the list of peers may be incomplete */
+  /**
+   * Checks that this node knows all of its peers.
+   * @throws SKERRY_EVENTS_INCOMPLETE
+   */
   assertKnown(): void {
     if (this.#peers.isComplete) return
     throw skerryError('EVENTS_INCOMPLETE', 'members of the cluster, which this node has not joined')

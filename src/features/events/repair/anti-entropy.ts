@@ -120,7 +120,7 @@ export class AntiEntropy {
     })
   }
 
-  /** Cancels the hinted handoff of an event, because the node acknowledged it after the timeout. */
+  /** Cancels an event's hinted handoff to the node `target`, which has acknowledged it after the timeout. */
   acknowledgedLate(target: string, key: string, holders: readonly string[]): void {
     this.runInBackground(async () => {
       await this.hints.remove(target, [key])

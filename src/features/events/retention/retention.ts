@@ -13,7 +13,7 @@ export interface RetentionHost {
   readonly peers: PeerBook
   /** The lowest event key in the range, across all nodes. */
   firstKey(from: string, to: string): Promise<string | undefined>
-  /** Called after events below `start` were dropped, to cancel their pending replication. */
+  /** Called after events with keys below `start` were deleted, to cancel their pending replication. */
   dropped(start: string): Promise<void>
   runInBackground(work: () => Promise<unknown>): void
   isClosed(): boolean
@@ -145,7 +145,7 @@ export class Retention {
     return extents
   }
 
-  /** The retention cutoff that all nodes agree on; empty unless a majority answered. */
+  /** Returns the event key below which all nodes agree to delete events; empty unless a majority answered. */
   #agreedCutoff(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
     const { list, size } = this.#host.peers
     let agreed = droppable

@@ -124,8 +124,8 @@ export class EventNode {
   }
 
   /**
-   * Returns the streams that make up a backup. Hints come first, so that the log contains every
-   * event that they refer to.
+   * Returns the byte streams of a backup: first the hinted-handoff queue, then the event log. This order ensures that
+   * the saved log contains the event of every saved hint.
    */
   backup(): BackupPart[] {
     const { engine, hints } = this.#opened
@@ -160,7 +160,10 @@ async function sendTail(tail: Tail, stream: LiveStream): Promise<void> {
   stream.end()
 }
 
-/** @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE */
+/**
+ * Opens a node's event log and the other parts that replicate its events.
+ * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE
+ */
 export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
   const { env, id, options, directory, headers, tls, reach } = parts
   const engines: Engine[] = []

@@ -30,7 +30,10 @@ export interface ResolvedServerEvents {
 const SWEEP_INTERVAL_MS = 600_000
 const CLOSE_GRACE_MS = 10_000
 
-/** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID */
+/**
+ * Validates a server's `events` options and adds defaults.
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
+ */
 export function resolveServerEvents(options: ServerEventsOptions, env: Env): ResolvedServerEvents {
   const { interval = 'P1D', closeGraceMs = CLOSE_GRACE_MS, exportDirectory, ...rest } = options
   for (const name of ['id', 'engine', 'transport', 'env']) {

@@ -10,7 +10,7 @@ import { OPERATORS } from '../../../server/access/policy.ts'
 import { JSON_TYPE } from '../../../server/rest/body.ts'
 import { versionMembers } from './versions.ts'
 
-/** The most paths that one answer looks at. */
+/** The maximum number of changed paths examined for one response of `GET /_skerry/changes`. */
 const MAX_LOOKED_PATHS = 1000
 
 interface ChangesRoute {
@@ -32,9 +32,9 @@ interface Asked {
 }
 
 /**
- * `GET /_skerry/changes?origin=&by=&since=&key=&after=` lists the writes and deletes of a node or person since a
- * time. It covers the newest change of each path, and earlier ones if history is kept. `next` is the `after` of the
- * next page.
+ * Adds `GET /_skerry/changes?origin=&by=&since=&key=&after=`, which lists the writes and deletes by a node or person
+ * since a time. The list has each path's newest change, plus earlier changes if history is kept. To get the next page,
+ * pass the response's `next` as `after`.
  */
 export function changesRoute(app: FastifyInstance, store: Store, state: State): void {
   const operators = { config: { access: OPERATORS } }
@@ -57,7 +57,7 @@ export function changesRoute(app: FastifyInstance, store: Store, state: State): 
   })
 }
 
-/** Serialises the versions of a path that match the query. */
+/** Returns a path's versions as JSON texts, filtered by the requested origin, author and start time. */
 async function written(
   state: State,
   path: string,
@@ -82,7 +82,7 @@ async function written(
   }
 }
 
-/** @throws SKERRY_RANGE_INVALID */
+/** Parses a query parameter as a non-negative integer; default 0. @throws SKERRY_RANGE_INVALID */
 function wholeIn(query: ChangesRoute['Querystring'], name: 'since' | 'after'): bigint {
   const text = query[name] ?? '0'
   if (/^\d{1,19}$/.test(text)) return BigInt(text)

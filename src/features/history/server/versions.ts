@@ -83,7 +83,7 @@ function pathOf({ raw }: FastifyRequest): string {
   return targetPath(raw.url!).slice(HISTORY_PATH.length)
 }
 
-/** @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID */
+/** Parses the body `{"restore":"<version>"}`. @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID */
 function versionIn(body: string): string {
   scanRequest(body)
   const members = splitMembers(body)
@@ -92,7 +92,7 @@ function versionIn(body: string): string {
   throw skerryError('REQUEST_INVALID', 'send {"restore":"<version>"}, nothing else')
 }
 
-/** @throws SKERRY_RANGE_INVALID */
+/** Parses the paging parameters `limit` and `before`. @throws SKERRY_RANGE_INVALID if one is repeated */
 function rangeOf(query: URLSearchParams): HistoryOptions {
   const limit = whole(query, 'limit')
   const before = whole(query, 'before')
@@ -108,7 +108,7 @@ function whole(query: URLSearchParams, name: string): number | undefined {
   return WHOLE.test(value) ? Number(value) : NaN
 }
 
-/** Builds the JSON by hand: parsing the data would round large numbers. */
+/** Serialises a page of a path's versions. The data is not parsed, since that would round large numbers. */
 function pageJson(path: string, { versions, next }: PathVersions): string {
   const more = next === undefined ? '' : `,"next":${next}`
   return `{"path":${pathJson(path)},"versions":[${versions.map(versionJson).join(',')}]${more}}`

@@ -10,8 +10,8 @@ const MAX_NAMED_PAIRS = 1000
 export type Series = readonly [labels: Readonly<Record<string, string>>, value: number]
 
 /**
- * Limits a metric's cardinality by keeping the series with the largest absolute values. The largest series of each kept
- * peer comes before the second largest of any peer.
+ * Limits a metric's cardinality by keeping the series with the largest absolute values. Peers take turns: each gets its
+ * largest series before any gets a second one.
  */
 export function worstOf(all: readonly Series[]): Series[] {
   const counts = new Map<string | undefined, number>()

@@ -38,7 +38,7 @@ export class RequestFigures {
     this.#durations = new Durations(registry, this.#routes)
   }
 
-  /** Attaches the counters of its route to each request, which is cheaper than asking Fastify for the route. */
+  /** Adds a hook that attaches the route's metrics to each request. That is cheaper than a route look-up. */
   follow(app: FastifyInstance): void {
     app.addHook('onRoute', (route) => {
       const figures = this.#figuresOf(route.url)
@@ -50,7 +50,7 @@ export class RequestFigures {
     })
   }
 
-  /** Attaches the counters to a request that was refused before its route's hooks ran. */
+  /** Assigns a request to its route's metrics, for a request refused before the route's hooks could do so. */
   refused({ raw, routeOptions }: FastifyRequest): void {
     raw[FIGURES] ??= this.#figuresOf(routeOptions.url ?? NO_ROUTE)
   }
@@ -61,7 +61,7 @@ export class RequestFigures {
     figures.answered(request.method!, statusCode, elapsedMs)
   }
 
-  /** @param route the pattern of a route, never the path that was asked for */
+  /** Gets or creates a route's request metrics. `route` is the route's pattern, never the requested path. */
   #figuresOf(route: string): RouteFigures {
     let figures = this.#routes.get(route)
     if (figures === undefined) this.#routes.set(route, (figures = new RouteFigures()))
@@ -69,7 +69,7 @@ export class RequestFigures {
   }
 }
 
-/** The figures of one route, by method. */
+/** The request counts and durations of one route, by HTTP method. */
 class RouteFigures {
   readonly series = new Map<string, Series>()
 

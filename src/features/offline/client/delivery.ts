@@ -16,8 +16,8 @@ export interface Delivery {
 }
 
 /**
- * Splits the pending writes into messages. Each write names the stamp of the previous write still in the outbox, so the
- * node learns that stamps in between will never be sent again.
+ * Splits the pending writes into messages for the node. Each write carries the timestamp of its predecessor in the
+ * outbox. The node thus learns that no write between the two timestamps will be sent again.
  */
 export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))

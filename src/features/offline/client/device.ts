@@ -15,7 +15,7 @@ export { withLiveClock } from './stamps.ts'
 export { selectByPrincipal, selectByToken } from './storage-map.ts'
 export { overlaid, overlayOf } from './overlay.ts'
 
-/** The attempts to reopen IndexedDB, and their pause: a browser may refuse while it is still clearing the database. */
+/** The number of attempts to reopen IndexedDB. A browser may refuse while it is still clearing the database. */
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
 

@@ -153,7 +153,7 @@ class DiskEngine extends MemoryEngine {
     await this.#syncDirectory()
   }
 
-  /** Makes the rename durable. Windows can't sync a directory. */
+  /** Syncs the log file's directory, so that a rename is durable. Errors are ignored: Windows can't do this. */
   async #syncDirectory(): Promise<void> {
     const { dirname } = node('node:path')
     const directory = await this.#files.open(dirname(this.#path), 'r').catch(() => undefined)

@@ -36,7 +36,7 @@ export interface Engine {
 /** A change of a row; `row` is undefined for a delete. */
 export type Change = readonly [table: TableName, key: string | number, row: Row | undefined]
 
-/** Keeps the tables in memory. */
+/** A storage engine that keeps an offline client's tables in memory. */
 export class MemoryEngine implements Engine {
   readonly lasts: boolean = false
   protected readonly rows: Readonly<Record<TableName, Map<string | number, Row>>> = {
@@ -110,7 +110,7 @@ export class MemoryEngine implements Engine {
   }
 }
 
-/** Numbers come before texts, as in IndexedDB. */
+/** Compares two rows by key. Numeric keys sort before string keys, as in IndexedDB. */
 function byKey([a]: [string | number, Row], [b]: [string | number, Row]): number {
   if (typeof a !== typeof b) return typeof a === 'number' ? -1 : 1
   return a < b ? -1 : 1

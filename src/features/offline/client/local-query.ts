@@ -27,7 +27,10 @@ export function selected(
     .map(({ entry }) => entry)
 }
 
-/** @throws SKERRY_CLIENT_OPTION_INVALID */
+/**
+ * Evaluates a count query on the entries cached on the device.
+ * @throws SKERRY_CLIENT_OPTION_INVALID
+ */
 export function counted(target: string, entries: readonly Entry[]): Count {
   const tally = new Tally(optionsIn(target, refuse)!, refuse)
   for (const entry of selected(target, entries)) tally.add(fieldsOf(entry))

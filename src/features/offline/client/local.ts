@@ -33,8 +33,9 @@ export async function readLocally(
 }
 
 /**
- * Reads the cached value of a path, glob or query. A query is run on the cached unfiltered list if that is newer.
- * @param needsWhole false to skip the unfiltered list if the result of the query is cached
+ * Reads the cached value of a path, glob or query. If the glob's full list was cached later than the query's result,
+ * the query is rerun on that list.
+ * @param needsWhole false to skip reading the full list when the query's result is cached
  */
 export async function copiesOf(
   storage: Storage,

@@ -27,14 +27,14 @@ interface OpenStorage {
   readonly copyWriter: CopyWriter
 }
 
-/** The report that says that no write is refused. A node assumes it on each new connection, so it need not be sent. */
+/** The client's report of zero refused writes. It is not sent on a new connection, since the node assumes it. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 
 const REOPEN_MS = 1000
 
 /**
- * A function that picks the local storage to use next, and returns the map with the key `last` set to that storage's
- * name. `before` is the current storage; `busy` means that it has pending writes.
+ * A function that chooses the local database to use next. It returns the updated map, where the key `last` names the
+ * chosen database. `before` describes the current database; `busy` is true if that has pending writes.
  */
 type StorageChoice = (
   storageMap: StorageMap,
@@ -51,7 +51,7 @@ class Offline implements OfflineMode {
   readonly #module = import('./device.ts')
   readonly #storages = new Map<string, Storage>()
   #opening: Promise<OpenStorage>
-  /** Undefined while the storage is being chosen. */
+  /** The open offline storage of the current user; undefined while it is being selected. */
   #current: OpenStorage | undefined
   #hello: Hello | undefined
   #disconnects = 0
@@ -61,7 +61,7 @@ class Offline implements OfflineMode {
   /** A hash or the JWT subject of the latest token, by which its storage is looked up. */
   #tokenKey: string | undefined
   #identified!: () => void
-  /** True while writes queued before the user was identified are delivered. The user's own storage is opened next. */
+  /** True while writes queued before sign-in are being delivered. The user's own storage is opened afterwards. */
   #isTemporary = false
   #cancelReopen: (() => void) | undefined
 
@@ -82,7 +82,7 @@ class Offline implements OfflineMode {
     else void this.#switchStorage()
   }
 
-  /** Advances the clock past the stamps read, so that later writes are newer. */
+  /** Advances the client's logical clock past the timestamps in `value`, so that later writes win over them. */
   #observe(value: Value): void {
     if (value === null) return
     const entries: readonly Entry[] = Array.isArray(value) ? value : [value as Entry]
@@ -93,7 +93,7 @@ class Offline implements OfflineMode {
     }
   }
 
-  /** Switches to the storage of the principal that the node names. */
+  /** Handles a new connection: switches to the local storage of the user that the node has authenticated. */
   async opened(greeting: Hello): Promise<void> {
     const losses = this.#disconnects
     const { selectByPrincipal, withLiveClock } = await this.#module
@@ -124,7 +124,7 @@ class Offline implements OfflineMode {
     if (taken > 0) await outbox.adopted()
   }
 
-  /** Shows the changed outbox in all watches. Once a temporary storage is drained, switches to the user's own. */
+  /** Updates all watches after the queued writes change. Leaves a temporary storage once its queue is empty. */
   #changed(overlay: Overlay | undefined): void {
     const { watches } = this.#user
     for (const shared of watches.values()) {
@@ -140,7 +140,7 @@ class Offline implements OfflineMode {
     void this.opened(this.#hello)
   }
 
-  /** Reports the number of refused writes to the node. A count of 0 waits until all pending writes are delivered. */
+  /** Tells the node how many writes were refused. Zero is reported only once all pending writes are delivered. */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}
@@ -279,7 +279,7 @@ class Offline implements OfflineMode {
     if (this.#current !== undefined && !this.#closed) this.#user.reconnect()
   }
 
-  /** Switches to the storage that `choose` selects; by default to that of the token, or to a new one. */
+  /** Switches to the local storage that `choose` selects. Default: the token's storage, or else a new one. */
   async #switchStorage(choose?: StorageChoice): Promise<void> {
     const before = this.#opening.catch(() => undefined)
     this.#current = undefined

@@ -25,7 +25,7 @@ const MAX_PENDING = 10_000
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 120_000
 
-/** Bounds of the backoff for retrying refused writes, in case rights or rules were fixed. */
+/** First delay before a refused write is retried, in case permissions or validation rules have been fixed. */
 const FIRST_REQUEUE_MS = 2000
 const MAX_REQUEUE_MS = 3_600_000
 
@@ -71,7 +71,7 @@ export class Outbox {
   #cancelRefresh: (() => void) | undefined
   #cancelRequeue: (() => void) | undefined
   #requeues = 0
-  /** The number of writes that are being stored. An outcome may arrive before that ends; see `#earlyOutcomes`. */
+  /** The number of writes being saved to local storage. Outcomes that arrive meanwhile go to `#earlyOutcomes`. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
   /** Counts stored writes, so that a read of the storage can tell whether one was added meanwhile. */
@@ -351,7 +351,7 @@ export class Outbox {
     return elementsIn(await this.#user.ask(`"op":"deliver","client":"${client}","data":${data}`))
   }
 
-  /** Removes accepted and refused writes from the outbox. Stops at the first transient failure. */
+  /** Removes the writes that the node accepted or refused from the outbox, up to the first transient failure. */
   async #settle(
     batch: readonly PendingWrite[],
     results: readonly string[],

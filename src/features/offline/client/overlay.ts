@@ -19,9 +19,9 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
 }
 
 export interface ShownWrite extends PendingWrite {
-  /** The node's refusal. A refused write is shown only where the node has no entry. */
+  /** The node's error for a refused write. Such a write is shown locally only if the node has no entry there. */
   readonly refused?: Refusal
-  /** Set once the write is delivered. */
+  /** True once this queued offline write has been delivered to the server. */
   readonly landed?: true
 }
 

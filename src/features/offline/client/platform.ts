@@ -16,7 +16,7 @@ export interface Globals {
   readonly navigator?: {
     readonly locks?: Locks
     readonly vendor?: string
-    /** True on the home screen of an iPhone or iPad. */
+    /** True if the web app was launched from the home screen of an iPhone or iPad. */
     readonly standalone?: boolean
     readonly storage?: { persist?(): Promise<boolean> }
   }

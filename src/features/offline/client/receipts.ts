@@ -5,7 +5,7 @@ import type { PendingWrite } from '../../../client/writes.ts'
 // So each addition counts once, whichever node takes it. The client stores receipts without reading
 // them.
 
-/** A node's receipts for a client's additions to numbers, by path and then by member. */
+/** A node's proofs that it applied a client's counter increments, by path and then by JSON field. */
 type Receipts = Readonly<Record<string, object>>
 
 export interface ReceiptRow {
@@ -24,7 +24,7 @@ export async function readReceipts(
   return rows.filter(Boolean) as ReceiptRow[]
 }
 
-/** Saves a node's receipts for additions. Stored receipts of other members stay, since that node may not know them. */
+/** Saves a node's receipts for counter increments. Receipts for other fields are kept: the node may lack them. */
 export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
   for (const row of rows) {
     const key = `${row.client} ${row.path}`
@@ -40,7 +40,7 @@ export async function dropReceipts(record: Table): Promise<boolean> {
   return rows.length > 0
 }
 
-/** Serialises receipts as a JSON member of a delivery, with a leading comma. */
+/** Formats receipts (a node's records of this client's increments) as `,"receipts":{…}` for a request. */
 export function receiptsMember(rows: readonly ReceiptRow[]): string {
   const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`

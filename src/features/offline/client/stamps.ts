@@ -21,7 +21,7 @@ export class Stamps {
     if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
   }
 
-  /** Records the node's time, and returns its offset from the device's clock. */
+  /** Records the server's time from the handshake. Returns that time minus the device's time, in nanoseconds. */
   syncWith({ time, maxClockDriftMs }: Hello): bigint {
     this.#maxDriftMs = maxClockDriftMs
     this.#nodeTimeAtZero = time - this.#platform.ticks()
@@ -33,8 +33,8 @@ export class Stamps {
   }
 
   /**
-   * Restamps, in order, writes that are too far ahead of the node's clock. This is safe, since no node can have
-   * accepted them.
+   * Gives new timestamps to queued writes that are too far ahead of the server's clock, keeping their order. This is
+   * safe, since no node can have accepted those writes.
    */
   corrected(
     record: ClientRecord,

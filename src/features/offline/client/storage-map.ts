@@ -1,33 +1,31 @@
 /**
- * Maps users of this device to storage names. Keys are `t…` for a token, `j…` for a JWT subject, `h…` for a principal
- * named by a node, and `last` for the storage used last.
+ * Maps each user of this device to the name of their offline storage. A key's prefix tells how it identifies the user:
+ * `t` by token, `j` by JWT subject, `h` by the name from a node. The key `last` holds the storage used last.
  */
 export type StorageMap = Readonly<Record<string, string>>
 
 export interface StorageUser {
-  /** The name of the device's first storage. Release 0.1.0 used it for all users. */
+  /** The name of the first offline database on this device. In release 0.1.0, all users shared that database. */
   readonly base: string
-  /** The key of the client's token; see `tokenKey`. */
+  /** The lookup key derived from the client's access token by `tokenKey`. It does not reveal the token. */
   readonly key: string
 }
 
 /** Limit on the remembered tokens of known principals; the oldest are dropped first. */
 const MAX_TOKENS = 100
 
-/**
- * Selects the storage of a token, or a new one for an unknown token. Its name goes under `last` in the returned map.
- */
+/** Picks a token's local storage, or a new one if it has none. Returns the map with `last` set to its name. */
 export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser): StorageMap {
   const name = storageMap[key] ?? unused(storageMap, base)
   return { ...storageMap, [key]: name, last: name }
 }
 
 /**
- * Selects the local storage of the user that a node has authenticated, and returns the map with the key `last` set to
- * that storage's name.
- * @param holder the user; empty if anonymous
- * @param name the token's storage so far
- * @param busy true if that storage has pending writes
+ * Chooses the local database for a user after a node has authenticated them. Returns the updated map, where the key
+ * `last` names the chosen database.
+ * @param holder the user's name; empty if anonymous
+ * @param name the database used for the user's token so far
+ * @param busy true if the database `name` has pending writes
  */
 export function selectByPrincipal(
   storageMap: StorageMap,
@@ -42,7 +40,7 @@ export function selectByPrincipal(
   return pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
 
-/** Drops the oldest tokens from the map. Each one's storage can still be found by the name of its user. */
+/** Drops the oldest tokens from the map. A dropped token's storage can still be found by its user's name. */
 function pruned(storageMap: StorageMap): StorageMap {
   const tokens = Object.keys(storageMap).filter(
     (key) => key[0] === 't' && isOwned(storageMap, storageMap[key]),

@@ -11,7 +11,7 @@ import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './rec
 export interface ClientRecord {
   /** The client id, 32 random hex digits: the origin of its writes. */
   readonly client: string
-  /** The highest stamp issued. */
+  /** The highest timestamp that this client has given to a write. */
   readonly mark: bigint
   /** The highest stamp that a node has confirmed. New stamps stay above it, even if the clock is corrected. */
   readonly delivered: bigint
@@ -21,7 +21,7 @@ export interface ClientRecord {
 
 export type KeptCopy = Pick<Snapshot, 'value'> & {
   readonly version: string | undefined
-  /** The time at which the node's copy was stored; omitted if the value consists only of this device's writes. */
+  /** The time at which the server's value was cached; omitted if the value comes only from local writes. */
   readonly keptAtMs?: number
 }
 
@@ -40,10 +40,10 @@ export interface Settlement {
   readonly refused: readonly RefusedWrite[]
 }
 
-/** A write in the outbox; its key sorts as its stamp does. */
+/** A stored pending write. Sorting the rows by `key` puts them in timestamp order. */
 type OutboxRow = PendingWrite & {
   readonly key: string
-  /** Set once delivered; the row stays until the cached copies include the write. */
+  /** Set once a node has accepted this write. The row stays in the outbox until cached reads include the write. */
   readonly landed?: true
 }
 
@@ -75,7 +75,7 @@ export class Storage {
     return (await this.#engine()).lasts
   }
 
-  /** Appends the write that `mint` makes to the outbox, and saves the updated clock in the same transaction. */
+  /** Queues a write in the outbox. `mint` builds the write and advances the clock; both are saved atomically. */
   async append(
     mint: (record: ClientRecord) => [ClientRecord, PendingWrite],
   ): Promise<PendingWrite> {
@@ -127,8 +127,8 @@ export class Storage {
   }
 
   /**
-   * Moves refused writes back into the outbox. They get a new client id, since a node accepts the writes of one id only
-   * in stamp order, and has seen later ones.
+   * Moves the chosen refused writes back into the outbox, under the new client id `client`. The old id would fail: a
+   * node accepts each id's writes only in timestamp order, and has already seen later ones.
    */
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
@@ -142,8 +142,9 @@ export class Storage {
   }
 
   /**
-   * Prepares the pending writes for a move into another user's storage. They keep their client id, and this storage
-   * gets the new client id `name`: a node skips writes older than the last one that it got under the same id.
+   * Returns the pending writes, for a move into another user's storage. The writes keep their client id, and this
+   * storage takes the new id `name`. Sharing one id would lose writes: a node skips any write older than the last one
+   * from that id.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
@@ -177,7 +178,7 @@ export class Storage {
     })
   }
 
-  /** Reads the stored receipts for those writes that add to numbers. `client` applies to writes without a client id. */
+  /** Reads the nodes' stored confirmations of the counters that `writes` increment. `client` is the default id. */
   async receipts(writes: readonly PendingWrite[], client?: string): Promise<ReceiptRow[]> {
     const additions = writes.flatMap(partsOf).filter(({ kind }) => kind === 'add')
     if (additions.length === 0) return []
@@ -219,7 +220,7 @@ export class Storage {
     })
   }
 
-  /** Caches values, and applies delivered writes to all cached values. */
+  /** Saves the values in the offline cache, and applies the writes accepted by a node to all cached values. */
   keepCopies(kept: ReadonlyMap<string, KeptCopy>): Promise<void> {
     const keep: Step<void> = async ({ copies, outbox }) => {
       const [rows, patterns] = await Promise.all([outbox.all(), copies.keys() as Promise<string[]>])
@@ -244,7 +245,7 @@ export class Storage {
     return this.#change(['copies', 'outbox'], keep, true)
   }
 
-  /** Updates the map from users to their storages. It is kept in the first storage of the device. */
+  /** Updates the map from each user to the name of their local database. The device's first database holds it. */
   async updateStorageMap(change: (places: StorageMap) => StorageMap): Promise<StorageMap> {
     let places: StorageMap | undefined
     try {
@@ -352,7 +353,7 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
   return (rows as OutboxRow[]).filter(({ landed }) => landed)
 }
 
-/** Applies delivered writes to a cached value. A changed value loses its version, so a watch can't resume from it. */
+/** Applies delivered writes to a cached value. Any change clears its version id, so no watch resumes from it. */
 function withDelivered(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { ...copy, value, version: undefined }

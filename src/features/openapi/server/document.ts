@@ -31,7 +31,7 @@ export class Routes {
   readonly #keys = new Set<string>()
   readonly #undeclared = new Set<string>()
 
-  /** Records all routes added later. */
+  /** Installs a hook that records each route added to `app` from now on, for the OpenAPI document. */
   record(app: FastifyInstance, features: readonly Feature[]): void {
     this.#features = features
     app.addHook('onRoute', ({ method, url, config }) => {

@@ -63,7 +63,7 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
   )
 }
 
-/** Lists the GC horizons for the withheld versions: the latest time of any delete that these could undo. */
+/** Lists as JSON the newest purged tombstone's timestamp for each replicated glob with a version in `listed`. */
 function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   const horizons = store
     .horizons()
@@ -72,7 +72,7 @@ function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   return horizons.length === 0 ? '' : `,"horizons":[${horizons.join(',')}]`
 }
 
-/** Builds the JSON by hand: parsing the data would round large numbers. */
+/** Serialises a version that awaits an operator's decision. The data is not parsed, to keep numbers exact. */
 function withheldJson({ entry, peer }: Withheld): string {
   const { path, created, updated, origin, data }: Entry = entry
   return (
@@ -91,7 +91,7 @@ function pathsOf(name: string, value: unknown = []): string[] {
   throw skerryError('REQUEST_INVALID', why)
 }
 
-/** Fills a page with versions that the principal may read, so that `next` names no other path. */
+/** Reads a page of quarantined versions. Skips those the principal may not read, so the cursor leaks no path. */
 async function readablePage(store: Store, principal: Principal, after: string | undefined) {
   const listed = []
   while (listed.length < MAX_WITHHELD_PATHS) {

@@ -3,14 +3,14 @@
  * data loss at the leader.
  */
 export interface PullRecord {
-  /** The key's last-change time, as the leader reported it at that pull. */
+  /** The time of the leader's last change to the replicated path or glob, as of the last successful pull. */
   readonly lastEntry: bigint
-  /** The local store's sequence number at the time of the pull. */
+  /** The local store's sequence number when this follower last pulled from its leader. */
   readonly seq: number
-  /** The sequence number up to which the leader had acknowledged local writes before the pull. */
+  /** The local sequence number up to which the leader had acknowledged writes when this record's pull began. */
   readonly cursor: number
   /**
-   * True if the leader has lost entries since the pull, and they have not all been pushed again.
+   * True if the leader has lost entries since this follower's last successful pull, and some are not yet pushed again.
    */
   readonly rewound: boolean
   /** An id of the leader's process, which changes with each restart; undefined if unknown. */
@@ -44,13 +44,11 @@ export interface PullFindings {
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Decides whether entries missing from a leader's list were deleted or lost. A restart may empty a
- * leader, so absence proves a delete only if the same process served this list and the previous
- * one.
+ * Decides whether entries missing from a leader's list were deleted or lost. A restart may empty a leader, so absence
+ * proves a delete only if the same process served this list and the previous one.
  *
- * If the process can't be identified, the leader's last-change time must not have decreased. Its
- * list must also contain an unchanged entry, or be empty with a last-change time newer than every
- * missing entry.
+ * If the process is unknown, a delete needs other evidence. First, the leader's last-change time has not decreased.
+ * Second, the list has an unchanged entry, or is empty and changed after every missing entry was written.
  */
 export function judgeAbsence(record: PullRecord | undefined, findings: PullFindings): Verdict {
   const { lastEntry, listed, hasUnchangedEntry, missing, incarnation } = findings

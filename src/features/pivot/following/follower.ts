@@ -36,7 +36,7 @@ export interface FollowerOptions {
   readonly own: () => string | undefined
   /** Interval between polls of the leader, in case a notification is lost. */
   readonly pollIntervalMs: number
-  /** True to pull at startup, rather than at the first notification or poll. */
+  /** True to pull from the leader at startup, without waiting for a change notification or the first poll. */
   readonly syncAtStart: boolean
   readonly changed: () => void
 }

@@ -14,8 +14,8 @@ export interface Undeliverable {
   readonly path: string
   readonly seq: number
   /**
-   * HTTP status of the leader's refusal. 0: not sent, since its timestamp is in the future. 200:
-   * the leader stored it but hides it from readers.
+   * The HTTP status with which the leader refused the version. 0 means that the version was not sent, since its
+   * timestamp is in the future. 200 means that the leader stored the version but hides it from readers.
    */
   readonly status: number
   readonly reason: string
@@ -29,8 +29,8 @@ export interface Undeliverable {
  */
 export type Pushed =
   /**
-   * The leader has the version. If it had deleted the entry later, `deleted` is the time of that
-   * delete.
+   * The leader has received the pushed version. `deleted` is the time of a newer delete of that entry on the leader, if
+   * there is one.
    */
   | { readonly status: 'delivered'; readonly deleted: bigint | undefined }
   | { readonly status: 'hidden' }
@@ -56,8 +56,7 @@ export interface OutboxHost {
   /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
   push(entry: Entry): Promise<Pushed>
   /**
-   * Called when the leader hides a pushed version from readers, a sign that the local clock may be
-   * ahead.
+   * Called when the leader hides a pushed version from readers as future-dated. This node's clock may then be ahead.
    */
   hidden(): void
 }
@@ -81,7 +80,7 @@ export class Outbox {
   /** Sequence number up to which all changes are delivered or listed as undeliverable. */
   #cursor = 0
   #savedCursor = 0
-  /** Sequence number up to which changes were read, including those in flight. */
+  /** The sequence number up to which local changes were read for pushing to the leader, delivered or not. */
   #readUpTo = 0
   #retriesSinceMs = 0
 
@@ -128,8 +127,8 @@ export class Outbox {
   }
 
   /**
-   * Queues a change for pushing if the feed cursor has already passed it, as with a future-dated
-   * version that has just become visible.
+   * Queues a change for pushing to the leader if the feed cursor is already past the change. This happens when a
+   * future-dated version becomes visible.
    */
   note(change: SequencedEntry): void {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
@@ -165,8 +164,8 @@ export class Outbox {
 
   /**
    * Pushes one page of new changes and one page of retries to the leader.
-   * @param listed the leader's entries, if known; equal versions are skipped
-   * @throws the error of a failed push; the cursor stays before that change
+   * @param listed the leader's entries, if known; versions that the leader already has are skipped
+   * @throws the error of a failed push; the change-feed cursor then stays before the unsent change
    */
   async drain(listed: ReadonlyMap<string, Entry> | undefined): Promise<void> {
     const { store } = this.#key
@@ -204,8 +203,8 @@ export class Outbox {
   }
 
   /**
-   * Pushes versions in parallel, and returns the oldest failed one. If the leader refuses only a
-   * few, they are set aside for a later retry instead.
+   * Pushes versions to the leader in parallel, and returns the failure of the oldest version, if any. A few refused
+   * versions do not count as failures: they are set aside for a later retry.
    */
   async #pushAll(
     due: readonly SequencedEntry[],
@@ -311,7 +310,7 @@ export function isRefusal(error: unknown): error is SkerryError {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }
 
-/** The status recorded for a version that the leader accepted but hides from readers. */
+/** The HTTP status recorded for a pushed version if the leader stores it but hides it from readers. */
 const HIDDEN = 200
 
 const HIDDEN_REASON =

@@ -53,7 +53,7 @@ export class Puller {
    * must fetch everything.
    */
   #position: string | undefined
-  /** Counters of full pulls requested and done; one is due while they differ. */
+  /** The number of full pulls requested. A full pull is due while this differs from the number completed. */
   #fullPullsAsked = 0
   #fullPullsDone = 0
   #refused = 0

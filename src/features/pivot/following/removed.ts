@@ -34,7 +34,7 @@ export class RemovedEntries {
   }
 
   /**
-   * Loads the saved copies of deleted entries. The caller must already be passing commits to
+   * Loads the saved copies of deleted entries. Before calling this, start passing the store's commits to the method
    * `follow`.
    */
   async open(): Promise<void> {
@@ -124,7 +124,7 @@ export class RemovedEntries {
     }
   }
 
-  /** True if the path was not written again since the entry was removed. */
+  /** True if the removed entry's path has not been written since the removal. */
   async #isInEffect(entry: Entry): Promise<boolean> {
     const held = await this.#store.newest(entry.path)
     return held === undefined || (held.data === null && stampOf(held) === stampOf(entry))

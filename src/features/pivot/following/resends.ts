@@ -18,7 +18,7 @@ export class Resends {
     this.#env = env
   }
 
-  /** Replaces the set of paths to resend, and returns the paths whose backoff has expired. */
+  /** Tracks `paths` as the only paths to resend to the leader, and returns those whose backoff has expired. */
   due(paths: Iterable<string>): string[] {
     const nowMs = this.#env.monotonicMs()
     const sent = new Map<string, Resend>()
@@ -37,7 +37,7 @@ export class Resends {
     return due
   }
 
-  /** True if the last pull found nothing to resend. */
+  /** True if the last pull from the leader found no entries that must be pushed to the leader again. */
   get isEmpty(): boolean {
     return this.#sent.size === 0
   }

@@ -7,7 +7,7 @@ import type { PivotKey } from '../protocol/keys.ts'
  */
 export const HOLD_LIMIT_MS = 5000
 
-/** Delay after refusing a follower's poll, until the followers are told to poll again. */
+/** The delay between refusing a follower's poll and telling all followers to poll again. */
 const REFUSED_MS = 500
 
 interface Hold {
@@ -48,8 +48,8 @@ export class Holds {
   }
 
   /**
-   * True if polls of the key are currently refused. If so, also arranges to notify the followers
-   * afterwards.
+   * True if the leader currently refuses followers' polls of `key`. If so, the followers are notified once polls are
+   * accepted again.
    */
   refuses(key: PivotKey): boolean {
     const hold = this.#holds.get(key)
@@ -59,8 +59,8 @@ export class Holds {
   }
 
   /**
-   * Records that a poll of the key was refused, and tells all followers to poll again after a short
-   * delay.
+   * Records that this leader refused a follower's poll of `key`. After a short delay, tells all followers to poll
+   * again.
    */
   refused(key: PivotKey): void {
     if (this.#refused.has(key)) return

@@ -15,8 +15,8 @@ import type { Registrars } from './registrars.ts'
 export const MAX_NODES = 1024
 
 /**
- * Limit on the followers behind one IP address whose unsent writes the leader fetches before it
- * answers a pull from there.
+ * Before answering a pull, the leader fetches unsent writes from the Go followers at the caller's IP address. This is
+ * the maximum number of those followers.
  */
 const MAX_COLLECTED_NODES = 8
 
@@ -139,9 +139,8 @@ export class Leader {
   }
 
   /**
-   * Fetches a Go follower's unsent writes before answering its pull, since it deletes every entry
-   * missing from the answer. The pull is not postponed instead: a large backlog can deadlock a Go
-   * follower.
+   * Fetches a Go follower's unsent writes before answering its pull, since the follower deletes every entry missing
+   * from the answer. Refusing the pull is no alternative: a large backlog can deadlock a Go follower.
    */
   async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
@@ -173,8 +172,8 @@ export class Leader {
   }
 
   /**
-   * Fetches and merges a Go follower's unsent writes. Polls of the key are refused meanwhile, so
-   * that the follower can't pull and delete them.
+   * Fetches and merges a Go follower's unsent writes under `key`. Meanwhile polls of `key` are refused, since a pull
+   * would make the follower delete those writes.
    */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
     const { http, bumpLastEntry } = this.#options
@@ -240,7 +239,7 @@ export class Leader {
     this.#options.changed()
   }
 
-  /** Returns the address of each follower to notify, with the keys that it may change. */
+  /** Maps the address of each follower to notify to the paths and globs that the follower may write. */
   #keysByAddress(): Map<string, readonly PivotKey[]> {
     const { extraNodes, keys, registrars, own } = this.#options
     const wanted = new Map(extraNodes.map((address) => [address, keys]))

@@ -97,11 +97,11 @@ export class NodePeer {
    */
   #isCollected = false
   /**
-   * True if a poll came from the follower's IP address while its unsent writes were still to be
-   * fetched.
+   * True if the follower's IP address has polled this leader before the leader fetched the writes that the follower
+   * made while disconnected.
    */
   #hostHasPolled = false
-  /** Keys for which the follower was notified but did not poll. */
+  /** The replicated keys whose change notifications the follower has ignored by not polling. */
   readonly #ignoredKeys = new Set<PivotKey>()
   /** True if the follower may have polled while the current notification was in flight. */
   #hasPolled = false
@@ -168,9 +168,9 @@ export class NodePeer {
   }
 
   /**
-   * Handles a poll from this follower's IP address, and starts fetching its unsent writes if
-   * needed.
-   * @returns true if the poll must be refused until they are fetched
+   * Handles a poll from this follower's IP address. If needed, starts fetching the writes that the follower failed to
+   * push.
+   * @returns true if the poll must be refused until those writes are fetched
    */
   async needsCollecting(): Promise<boolean> {
     if (this.#isCollected || this.#stopped) return false
@@ -180,7 +180,7 @@ export class NodePeer {
     return true
   }
 
-  /** Fetches a healthy Go follower's unsent writes of a key, before its pull is answered. */
+  /** Fetches a healthy Go follower's unsent writes under `key`. Runs before this leader answers that follower. */
   async collectBefore(key: PivotKey): Promise<void> {
     if (!this.#isCollected || this.#isSkerry || !this.#healthy || this.#stopped) return
     await this.#options.collect(this.address, key, true)
@@ -188,8 +188,8 @@ export class NodePeer {
 
   /**
    * Handles writes that claim to come from this follower. The claim may be false, so the follower is still notified of
-   * them at its next health check. If a write overlapped a notification, the follower may have skipped that pull, and
-   * is notified at once.
+   * the writes at its next health check. If a write overlapped a change notification, the follower may have ignored the
+   * notification, so another is sent at once.
    */
   recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n
@@ -381,8 +381,8 @@ export class NodePeer {
   }
 
   /**
-   * Records that the follower was reached, so that tombstones are kept for it. A follower with a
-   * WebSocket link is dropped from this record, since the link tracks it.
+   * Records a contact with the follower, so that tombstones are kept for it. If the follower has a WebSocket
+   * replication link, deletes its contact record instead, since the link tracks its progress.
    */
   async #recordContact(linksNatively: boolean): Promise<void> {
     const { peers, keys } = this.#options

@@ -9,8 +9,8 @@ import { serial } from '../../../core/serial.ts'
 const NOTES = 'pivot/registrar/'
 
 /**
- * A metadata record that exists once followers' permissions are tracked. Followers registered
- * before then keep full permissions.
+ * The name of a marker record, written when the leader starts tracking followers' permissions. Followers registered
+ * earlier keep full permissions.
  */
 const RECORDING_MARKER = 'pivot/registrars'
 
@@ -41,7 +41,7 @@ export class Registrars {
   }
 
   /**
-   * Loads the followers' recorded permissions. On the first run, existing followers get full
+   * Loads the followers' stored permissions. If none were ever stored, the followers in `registered` get full
    * permissions.
    */
   async load(registered: readonly string[]): Promise<void> {
@@ -93,8 +93,8 @@ export class Registrars {
   }
 
   /**
-   * Saves a follower's permissions in the background. If that fails, the follower has none after a
-   * restart, and the status says so.
+   * Saves a follower's permissions in the background. If saving fails, the follower has no permissions after this node
+   * restarts, and the node's status reports that.
    */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options

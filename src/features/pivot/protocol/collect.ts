@@ -13,9 +13,9 @@ import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './w
 const BATCH = 500
 
 /**
- * Fetches a Go follower's entries of a key, and merges them into this leader. Such a follower never
- * retries a failed push, and would delete the entry at its next pull. Entries that it lacks are not
- * deleted here.
+ * Fetches a replicated key's entries from a follower written in Go, and merges them into this leader. Go followers
+ * never retry a failed push, and would delete the unsent entry at their next pull. Entries missing on the follower are
+ * not deleted here.
  * @returns true if the follower lacks a write or a delete
  */
 export async function collectFrom(
@@ -49,8 +49,8 @@ export async function collectFrom(
 }
 
 /**
- * Fetches a Go follower's last-change time of a key. That follower pulls only if its leader reports
- * a later one.
+ * Fetches the time of a key's last change from a follower that runs the Go implementation. Such a follower pulls only
+ * if its leader reports a later time.
  */
 export async function activityOf(
   http: HttpClient,

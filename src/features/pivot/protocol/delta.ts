@@ -26,8 +26,8 @@ export class DeltaFeed {
   readonly #key: PivotKey
   #seq: number
   /**
-   * Counts changes that became visible out of feed order, such as future-dated versions. Each
-   * invalidates all positions handed out before.
+   * The number of changes that became visible out of change-feed order, such as future-dated versions. Each such change
+   * invalidates all feed cursors given to followers before.
    */
   #generation = 0
 

@@ -78,8 +78,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Records that an unidentified peer has pulled the key, so that the key's tombstones are kept for that peer. Does
-   * nothing if they are already kept for a named peer.
+   * Records that an anonymous peer has pulled a replicated path or glob, so that its tombstones are kept. Does nothing
+   * if those tombstones are already kept for a named peer.
    */
   async read(key: PivotKey): Promise<void> {
     await this.load()
@@ -90,8 +90,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Stops keeping tombstones for a peer; returns false if none were kept. The peer stays on record,
-   * since it may still have deleted entries.
+   * Stops keeping tombstones for a peer; returns false if none were kept. The peer stays on record, since it may still
+   * hold copies of entries that were deleted here.
    */
   async drop(name: string): Promise<boolean> {
     await this.load()

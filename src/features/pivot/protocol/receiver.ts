@@ -19,7 +19,7 @@ export interface Target {
 }
 
 export interface PostResult {
-  /** The time of the entry's deletion, if that is newer than the posted version. */
+  /** The time at which the entry was deleted; set only if that delete is newer than the write that was pushed. */
   readonly deleted?: bigint
   /**
    * Set if the version was stored but is not yet visible to readers. The sender must keep its copy.
@@ -104,8 +104,8 @@ export class Receiver {
   }
 
   /**
-   * Rewrites the current version with a new timestamp, so that the peer pulls it in place of its
-   * own losing version.
+   * Gives the local version that won a conflict a new timestamp, so that the peer pulls it and replaces its own losing
+   * version.
    */
   async #restampWinner(target: Target): Promise<void> {
     const { store } = target.key

@@ -73,7 +73,7 @@ export class PivotGate {
     if (!isNode(principal)) this.#filters.assertUnfiltered(key)
   }
 
-  /** Returns the write filter for a caller's data; undefined for a trusted node. */
+  /** Returns the function that runs a caller's data through the write filters; undefined if it is a trusted node. */
   admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
     if (isNode(principal)) return undefined
     return (path, data) => this.#filters.admitted(path, data, principal)
@@ -88,7 +88,7 @@ export class PivotGate {
   }
 }
 
-/** The principal of a node without credentials, trusted for its IP address. */
+/** The principal for a peer node that sends no credentials and is trusted because of its IP address. */
 const NAMED_NODE: Principal = Object.freeze({
   name: 'a node without credentials',
   authenticated: true,

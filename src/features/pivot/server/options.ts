@@ -53,8 +53,8 @@ export function withNodesKey(options: AllOptions): AllOptions {
 }
 
 /**
- * Throws if the pivot protocol can't replicate the key. With WebSocket links turned off, the key
- * would silently not replicate.
+ * Throws if the pivot HTTP protocol can't replicate this path or glob. With WebSocket links turned off, its entries
+ * would silently stay local.
  */
 function assertNamed(key: KeyOptions): void {
   if (isPivotKey(key)) return

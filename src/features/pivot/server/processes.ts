@@ -12,8 +12,8 @@ const ANSWER_LIMIT_MS = 2000
 const QUIET_PATH = '/skerry/process'
 
 /**
- * The path at which a Go server streams its clock. Used to detect restarts if the server refuses
- * other subscriptions.
+ * The WebSocket path at which a Go server streams its time. This node subscribes there to detect that server's
+ * restarts, if the server refuses subscriptions to other paths.
  */
 const CLOCK_PATH = '/'
 
@@ -33,9 +33,8 @@ interface Contact {
 }
 
 /**
- * Detects restarts of Go servers, by giving each running process an id. The id is the version that
- * the server reports for an unwritten path. Failing that, it is random, and lasts as long as a
- * WebSocket to the server stays open.
+ * Detects restarts of Go servers, by giving each server process an id. The id is the version that the server reports
+ * for an unwritten path. If it reports none, a random id is used while a WebSocket to it stays open.
  */
 export class ProcessNames {
   readonly #credentials: SocketCredentials
@@ -69,7 +68,7 @@ export class ProcessNames {
     this.#contacts.delete(url)
   }
 
-  /** Connects and waits for the first message; undefined on a timeout or refusal. */
+  /** Opens a WebSocket to a Go server and awaits its first message. Undefined on a timeout or refusal. */
   #open(base: string, path: string): Promise<Contact | undefined> {
     const { headersFor, tls } = this.#credentials
     const url = base + path

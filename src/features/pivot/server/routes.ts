@@ -25,8 +25,8 @@ const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
 /**
- * Maximum wait for a pull before the leader's notification is answered anyway. Leaders time out
- * after 5 s.
+ * Maximum time that a follower waits for its own pull before answering the leader's change notification. The leader's
+ * request times out after 5 s.
  */
 const PULL_ANSWER_MS = 4000
 

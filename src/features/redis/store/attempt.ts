@@ -21,7 +21,7 @@ export interface Work<T> {
   readonly run: (group: Group) => T | Steps<T>
   /** True if only the lease holder may run the operation. */
   readonly fenced?: boolean
-  /** Replaces provisional sequence numbers in the result by the committed ones. */
+  /** Returns the operation's result with its provisional sequence numbers replaced by the committed ones. */
   renumbered?(result: T, renumber: (seq: number) => number): T
 }
 
@@ -55,14 +55,14 @@ export interface Attempt {
 export interface AttemptContext {
   readonly clock: HybridClock
   /**
-   * Timestamps reserved in Redis for a retry, because another server had issued higher ones than
-   * the first attempt.
+   * Timestamps reserved in Redis for retrying a commit. A retry needs them if another server has issued timestamps
+   * above those of the first attempt.
    */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
   /**
-   * The newest sequence number known to this server. Changes are numbered from it, until Redis
-   * assigns their final numbers.
+   * The newest sequence number known to this server. The commit's changes get provisional numbers after it, until Redis
+   * assigns the final ones.
    */
   readonly provisional: number
   readonly remains: number

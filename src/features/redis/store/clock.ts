@@ -29,8 +29,8 @@ export class GroupClock extends HybridClock {
   }
 
   /**
-   * The first timestamp taken from the local clock, which Redis must check against other servers'
-   * timestamps. Undefined if they were reserved in Redis.
+   * The first timestamp issued from the local clock. Redis must check it against the timestamps of other servers.
+   * Undefined if this clock issues timestamps from a range reserved in Redis.
    */
   get first(): bigint | undefined {
     return this.#grant === undefined ? this.#first : undefined

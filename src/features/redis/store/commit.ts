@@ -20,21 +20,19 @@ export interface Commit {
    * others committed first.
    */
   readonly provisional: number
-  /** The highest sequence number seen by this server. A lower one in Redis proves data loss. */
+  /** The highest sequence number that this server has seen. If Redis's own is lower, Redis has lost data. */
   readonly seen: number
   /** The lease term to check as a fencing token; empty if the commit needs no lease. */
   readonly term: string
   readonly server: string
-  /**
-   * The revision of the tombstone metadata that this commit is based on. Redis refuses a stale one.
-   */
+  /** The revision of the tombstone metadata read for this commit. Redis rejects the commit if it is outdated. */
   readonly remains: number
   /**
-   * The commit's first timestamp. Redis checks that no other server has issued a higher one;
-   * undefined skips that check.
+   * The commit's first timestamp. Redis checks that no other server has issued a higher timestamp. If this field is
+   * undefined, Redis skips the check.
    */
   readonly first: bigint | undefined
-  /** Number of timestamps to reserve for a retry, if the commit's timestamps are too low. */
+  /** The number of timestamps that Redis reserves for a retry if another server has already issued higher ones. */
   readonly stamps: number
   readonly mark: bigint
   readonly channel: string

@@ -10,8 +10,8 @@ import type { Step } from './steps.ts'
 const MAX_BUILDS = 10
 
 /**
- * A key range that was read to build a hash tree: its end, and the change feed's position at the
- * time.
+ * A Redis key range already scanned for a hash tree. `to` is the range's end, and `seq` is the change feed's position
+ * during the scan.
  */
 interface ScannedRange {
   readonly to: string
@@ -22,7 +22,7 @@ interface ScannedRange {
 class CachedDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
-  /** The key ranges read so far, kept to avoid counting a concurrent change twice. */
+  /** Key ranges scanned so far to build the hash tree, so that a concurrent change is not counted twice. */
   scanned: ScannedRange[] = []
   waiting: Step[] = []
   building = true
@@ -73,8 +73,8 @@ export class RedisDigests {
   }
 
   /**
-   * Discards the hash trees' bookkeeping of their initial scan, once the change feed has caught up
-   * with it.
+   * Drops each hash tree's record of the ranges scanned to build it, once the change feed position `point` is past that
+   * scan.
    */
   reached(point: Point): void {
     for (const cached of this.#digests.values()) {

@@ -40,8 +40,8 @@ export interface FollowerHost {
   /** Called after this server has jumped to another feed position without reporting each change to `seen`. */
   missed(): void
   /**
-   * Called when pub/sub announces this server's own commit. That may come before the commit's
-   * reply, or in place of it.
+   * Called when Redis pub/sub announces a commit made by this server. The announcement may arrive before Redis replies
+   * to the commit, or although that reply is lost.
    */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** Called when Redis signals a new lease holder, or a new epoch of the change feed. */
@@ -270,8 +270,8 @@ export class Follower {
   }
 
   /**
-   * Reads the future-dated versions that have become visible since this feed position. Duplicates
-   * are harmless.
+   * Reads the versions that were hidden for a future timestamp and have become visible since the given feed position.
+   * Reading a version twice is harmless.
    */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)

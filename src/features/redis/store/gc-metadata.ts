@@ -73,7 +73,7 @@ export class GcMetadata {
     throw skerryError('STORE_BUSY')
   }
 
-  /** Updates the cache after this server's own commit, which was based on revision `version`. */
+  /** Applies this server's own commit to the cached tombstone metadata, if the cache is at revision `version`. */
   apply(group: Group, version: number): void {
     const ops = atOnce(group.steps()).flatMap((step) => {
       return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []

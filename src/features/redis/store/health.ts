@@ -20,7 +20,7 @@ export class RedisHealth implements DiskHealth {
   #trouble: Trouble | undefined
   #refusedAtMs = -Infinity
 
-  /** @param holdMs time to keep reporting "full" after a refused write, since small heartbeats may still succeed */
+  /** Reports Redis as full for `holdMs` after each refused write, since small heartbeats may still succeed. */
   constructor(env: Env, holdMs: number) {
     this.#env = env
     this.#holdMs = holdMs

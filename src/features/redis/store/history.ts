@@ -23,8 +23,8 @@ interface Renewal {
   readonly mark?: bigint | undefined
   readonly next: Identity
   /**
-   * True to treat all stored changes as acknowledged by peers, because the real acknowledgements
-   * may be lost.
+   * True to treat all stored changes as acknowledged by peers, because Redis may have lost the record of their
+   * acknowledgements.
    */
   readonly all?: boolean
 }
@@ -141,9 +141,7 @@ export class History {
 
   /**
    * Starts a new epoch of the change feed, which makes peers resynchronise.
-   *
-   * @param mark the value to which the store's highest timestamp is lowered, after a clock ran
-   * ahead
+   * @param mark the store's new, lower highest timestamp; given after correcting a clock that ran ahead
    * @throws SKERRY_LEASE_LOST
    */
   async renew(term: string, mark?: bigint): Promise<void> {

@@ -140,8 +140,9 @@ export class Keyspace {
   }
 
   /**
-   * Lists the paths whose future-dated version became visible or whose tombstone was purged, since
-   * the counter value `released`. Redis keeps the latest 10,000.
+   * Lists the paths that changed without a new write: a future-dated version became visible, or a tombstone was purged.
+   * Redis numbers these events, and keeps the latest 10,000.
+   * @param released only events with a higher number are listed
    */
   async releasedAfter(released: number): Promise<string[]> {
     const range = [`(${released}`, '+inf'] as const

@@ -358,7 +358,8 @@ return 1
 `,
 
   /**
-   * Reads a page of the change feed. Replies like `skerryPage`, with pairs of path and record.
+   * Reads a page of the change feed. Returns the feed position, 1 if it is the last page, the epoch, then pairs of path
+   * and record.
    * Arguments: from (exclusive), to, change limit, byte limit.
    */
   skerryChanges: `

@@ -29,11 +29,9 @@ export interface Step {
   readonly old: Entry | undefined
   /** True if the new version is hidden from readers, because its timestamp is in the future. */
   readonly isDeferred: boolean
-  /** For a local write: the timestamps of the overwritten versions. */
+  /** The timestamps of the versions that this change overwrote, if the change is a local write. */
   readonly replaced: Replaced | undefined
-  /**
-   * True if this step only makes a future-dated version visible. Its sequence number is unchanged.
-   */
+  /** True if this change only makes a stored future-dated version visible. The version keeps its sequence number. */
   readonly release: boolean
   readonly collected: boolean
 }
@@ -61,7 +59,7 @@ export function stepsOf(group: Group, provisional: number, seq: number): Step[] 
   return [...gone, ...done]
 }
 
-/** Encodes a commit's changes for other servers, with relative sequence numbers; empty if they are too large. */
+/** Encodes a commit's changes for other servers, with relative sequence numbers. Empty for a large commit. */
 export function packSteps(group: Group, provisional: number): Buffer {
   if (group.characters > MAX_MESSAGE_CHARACTERS) return Buffer.alloc(0)
   return pack(stepsOf(group, provisional, 0).map(packStep)) as Buffer

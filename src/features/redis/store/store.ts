@@ -121,7 +121,7 @@ export class RedisStore implements port.Store {
     return listing(this.#server.keyspace, pattern)
   }
 
-  /** Loads the whole listing before visiting it, because only the complete listing is a consistent snapshot. */
+  /** Calls `visitor` for each matching entry. Loads all of them first, since only a full listing is consistent. */
   async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     const { seq, entries } = await this.list(pattern)
     await (turns ?? new Turns(this.#server.env)).each(entries, visitor)

@@ -4,7 +4,7 @@ import { valuesOf } from '../../../core/members/version.ts'
 import type { Commit } from '../../../store/store.ts'
 import type { Logger } from '../../../server/log.ts'
 
-/** The most paths listed; the newest are kept. */
+/** Limit on the paths listed as having a negative counter; the most recently changed are kept. */
 const MAX_NAMED = 20
 
 /** A counter in an entry whose increments and decrements sum to less than 0. */
@@ -23,7 +23,7 @@ export class BelowZero {
     this.#logger = logger
   }
 
-  /** Newest first. */
+  /** The counters found to be below 0, the most recently changed first. */
   get named(): NegativeCount[] {
     return [...this.#named.values()].reverse().flat()
   }

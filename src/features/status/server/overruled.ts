@@ -16,7 +16,7 @@ export interface OverruledVersion {
   /** The principals that made the losing and the winning write, if known. */
   readonly by?: string | undefined
   readonly overruledBy?: string | undefined
-  /** The JSON members whose values lost; absent if the whole version lost. */
+  /** The JSON fields whose values lost the write conflict; absent if the whole version lost. */
   readonly members?: readonly string[] | undefined
 }
 
@@ -24,7 +24,7 @@ export interface OverruledVersion {
 export class Overruled {
   #named: readonly OverruledVersion[] = []
 
-  /** Newest first. */
+  /** The most recent versions that lost a write conflict, newest first. */
   get named(): readonly OverruledVersion[] {
     return this.#named
   }
@@ -43,7 +43,7 @@ export class Overruled {
   }
 }
 
-/** Returns the stamp and author of the write that set a JSON member, or else of the entry's last write. */
+/** Returns the timestamp and author of the write that set a JSON field; without `member`, of the last write. */
 export function writeOf(entry: Entry, member: string | undefined): Stamped {
   const version = versionIn(entry)
   if (member === undefined) return lastWrite(version)

@@ -1,7 +1,7 @@
 import { EVERYTHING, literalPrefix, matches } from '../../../core/path.ts'
 import type { Commit, EntryStore } from '../../../store/entry-store.ts'
 
-/** Limit on the first path segments reported; entries under further ones are counted under an empty name. */
+/** Limit on the reported groups of unreplicated entries, one per first path segment. The rest are named ''. */
 const MAX_GROUPS = 100
 
 /** The largest edit distance that counts as a typo. */
@@ -9,10 +9,10 @@ const MAX_TYPOS = 2
 
 /** A group of entries that are not replicated, because no shared key covers their paths. */
 export interface UnsharedEntries {
-  /** The first segment of their paths. */
+  /** The first path segment that the entries of this group share, such as `users`. */
   readonly below: string
   readonly count: number
-  /** One of their paths, as an example. */
+  /** The path of one entry in this group of unreplicated entries, as an example. */
   readonly path: string
   /** A shared key with a similar name, if any: the path may have a typo. */
   readonly nearest?: string
@@ -24,7 +24,7 @@ export class Unshared {
   readonly #keys: readonly string[]
   readonly #groups = new Map<string, { count: number; path: string }>()
   #unwatch: () => void = () => undefined
-  /** Commits buffered while a full scan counts the unreplicated entries; undefined while no scan is running. */
+  /** Commits buffered during the full scan for unreplicated entries; undefined while no scan is running. */
   #missed: Commit[] | undefined
   #failed: (error: unknown) => void = () => undefined
 
@@ -89,7 +89,7 @@ export class Unshared {
   }
 }
 
-/** The key whose first segment is closest to the name, within the distance of a typo. */
+/** Finds the replicated key whose first path segment is most like `name`; undefined unless a typo is plausible. */
 function nearestOf(name: string, keys: readonly string[]): string | undefined {
   const found = keys
     .map((key) => ({ key, typos: editDistance(name, literalPrefix(key).split('/')[0]!) }))

@@ -23,7 +23,7 @@ import { WatchedFiles } from '../../../server/access/watch.ts'
 export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #options: ResolvedOptions
   readonly #jwt: Jwt | undefined
-  /** Sockets and links that a token has opened. */
+  /** The client WebSockets and replication links that were authenticated with a token. */
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   /**
@@ -106,7 +106,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     return this.#asAnonymous(skerryError('UNAUTHENTICATED', `the one it brings ${why}`))
   }
 
-  /** A token gives at least the anonymous rights. */
+  /** Returns the token holder's principal, extended by the rights that anonymous callers have. */
   #withAnonymousRights(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder

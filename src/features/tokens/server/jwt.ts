@@ -116,7 +116,7 @@ export class Jwt {
   }
 }
 
-/** The suffix of the claim that lists node ids. */
+/** The suffix that turns the name of the JWT's rights claim into the name of its claim with node ids. */
 const NODES = '_nodes'
 
 const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)

@@ -51,8 +51,8 @@ export class Holder implements Principal {
   readonly #paths: Readonly<Record<Verb, readonly string[]>>
 
   /**
-   * @param rights checked against {@link rightsSchema}
-   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a right names no path or glob
+   * Creates a principal. `rights` must already be validated against {@link rightsSchema}.
+   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if a right has an invalid path or glob
    */
   constructor(
     name: string,

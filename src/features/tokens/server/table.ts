@@ -15,8 +15,9 @@ export interface JwtOptions {
   /** Algorithms that are accepted, all of them asymmetric. Default `['RS256', 'ES256', 'EdDSA']`. */
   readonly algorithms?: readonly string[]
   /**
-   * The claim with the rights, in the format of token files. Default `skerry`. The claim with the suffix `_nodes`
-   * lists the ids of the nodes that may link with the token; without it any may.
+   * The name of the JWT claim that lists the holder's rights, in the format of token files. Default `skerry`. A second
+   * claim, named with the suffix `_nodes`, lists the node ids that may replicate with the token. Without that claim,
+   * any node may.
    */
   readonly rightsClaim?: string
 }

@@ -7,7 +7,7 @@ import { Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
 
 const MAX_TOKENS = 10_000
 
-/** Shorter tokens could be guessed. */
+/** Minimum length of an access token, since shorter ones could be guessed. */
 const MIN_TOKEN_LENGTH = 16
 
 /** JSON Schema of a token file; `docs/token-file.schema.json` is its published copy. */
@@ -94,8 +94,8 @@ export class Tokens {
   readonly #anonymousDefinition: string | undefined
 
   /**
-   * @param text of a token file
-   * @param before the previous version; unchanged principals keep their object identity
+   * Parses the text of a token file.
+   * @param before the tokens loaded previously; unchanged principals keep their object identity
    * @throws Error that describes the fault without quoting a token
    */
   constructor(text: string, before?: Tokens) {

@@ -50,7 +50,7 @@ function* csvLines(rows: Rows): Iterable<string> {
   for (const row of rows) yield row.map(csvCell).join()
 }
 
-/** After: RFC 4180. An apostrophe keeps a spreadsheet from running stored text as a formula. */
+/** Formats a CSV cell per RFC 4180. Prefixes formula-like text with `'`, so that spreadsheets don't run it. */
 function csvCell(cell: Cell): string {
   const isFormula = typeof cell === 'string' && /^[=+\-@\t\r]/.test(cell) && !/^-[\d.]+$/.test(cell)
   const text = isFormula ? `'${cell}` : textOf(cell)

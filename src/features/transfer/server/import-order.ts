@@ -1,13 +1,13 @@
 import type { ServerResponse } from 'node:http'
 import { skerryError } from '../../../core/errors.ts'
 
-/** The limits on tracked imports, and on waiting requests per import. */
+/** Limit on the imports whose request order is tracked at the same time. */
 const MAX_IMPORTS = 100
 const MAX_WAITING = 8
 
 const PLACE = /^(\S{1,64}) (\d{1,12})$/
 
-/** The outcome of a request: true if its entries were merged. */
+/** The pending result of one import request. `isMerged` resolves to true if the request's entries were stored. */
 interface Outcome {
   readonly isMerged: Promise<boolean>
   readonly settle: (isMerged: boolean) => void
@@ -16,7 +16,7 @@ interface Outcome {
 interface Import {
   /** The outcomes of recent requests, by request number. */
   readonly outcomes: Map<number, Outcome>
-  /** The number of the last request allowed to merge. */
+  /** The position, within the import, of the latest request that was allowed to store its entries. */
   reached: number
 }
 
@@ -76,8 +76,8 @@ export class ImportOrder {
 }
 
 /**
- * Starts tracking an import. Its first request must be number 0; otherwise earlier ones went to another node, or
- * preceded a restart.
+ * Starts tracking an import, given the sequence number of its first request seen here. Throws unless that is 0: the
+ * earlier requests then went to another node, or arrived before a restart.
  */
 function newImport(number: number): Import {
   if (number > 0) throw skerryError('IMPORT_UNORDERED')

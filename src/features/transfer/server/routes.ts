@@ -121,7 +121,7 @@ async function* exportLines(store: Store, key: string): AsyncGenerator<string> {
   }
 }
 
-/** Pages by path hash through a store that can't stream, so that each entry comes once. */
+/** Yields each entry of a path or glob once, paging by path hash. Used for stores without streaming reads. */
 async function* entriesByHash(store: Store, key: string): AsyncGenerator<readonly Entry[]> {
   for (let from = FIRST_HASH; from !== AFTER_LAST_HASH;) {
     const page = await store.hashed(key, from, AFTER_LAST_HASH, EXPORT_PAGE)
@@ -142,7 +142,10 @@ function oneLine(data: string): string {
   return /[\r\n]/.test(data) ? data.replace(/[\r\n]/g, ' ') : data
 }
 
-/** @throws SKERRY_IMPORT_INVALID naming the line */
+/**
+ * Parses the entries of an NDJSON import.
+ * @throws SKERRY_IMPORT_INVALID naming the line
+ */
 function* importedEntries(text: string): Steps<Entry[]> {
   const lines = text.split('\n', MAX_IMPORT_LINES + 2)
   if (lines.at(-1) === '') lines.pop()
@@ -175,7 +178,7 @@ function importedEntry(line: string): Entry {
   return entry
 }
 
-/** Parses a line in the exact form of an export, in half the usual time. Undefined for any other line. */
+/** Fast path (twice the speed) for parsing a line formatted exactly as exports write it. Undefined otherwise. */
 function exportedEntry(line: string): Entry | undefined {
   const [, path, created, updated, origin, data] = EXPORTED.exec(line) ?? []
   if (data === undefined) return undefined

@@ -8,15 +8,15 @@ export const MAX_INCIDENTS = 5000
 export const RELINK_MS = 60_000
 
 /**
- * Maximum delay in detecting a lost connection. An outage is backdated by no more than this before the previous poll,
- * since an earlier start time can only come from a wrong clock.
+ * Maximum delay in detecting a lost connection. An outage is recorded as starting at most this long before the previous
+ * status poll. An earlier start time can only come from a wrong clock.
  */
 const NOTICE_MS = 60_000
 
 /** A link that reconnects within this time counts as no outage. */
 const MIN_OUTAGE_MS = 1000
 
-/** The state saved for the next start of the node, which uses it to date a stop or crash. */
+/** The saved record of a process's run. After a restart, the node reads it to tell when it stopped or crashed. */
 interface Run {
   readonly aliveMs: number
   readonly stopped: boolean
@@ -26,7 +26,7 @@ interface Run {
 interface Tracked {
   /** The time at which recording of this node's incidents began. */
   sinceMs: number
-  /** The last start, by the node's own clock. */
+  /** The time of the tracked node's last start, by that node's clock. */
   startedMs?: number | undefined
 }
 

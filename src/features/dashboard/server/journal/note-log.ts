@@ -15,7 +15,7 @@ export class NoteLog<T> {
   readonly #store: NoteStore
   readonly #prefix: string
   #records = new Map<string, T>()
-  /** The keys that may be on disk, and so need a delete when their record is dropped. */
+  /** Keys of the records that may be on disk. Dropping such a record must also delete it from the disk. */
   readonly #stored = new Set<string>()
   readonly #unsaved = new Set<string>()
   #added = 0
@@ -77,7 +77,7 @@ export class NoteLog<T> {
     return deleted
   }
 
-  /** @throws the store's error; the next call retries */
+  /** Writes the unsaved records to the store. @throws the store's error; the next save retries them */
   async save(): Promise<void> {
     const unsaved = [...this.#unsaved]
     while (unsaved.length > 0) {

@@ -3,7 +3,7 @@ import { type FleetNode, isBehind, type Survey } from '../../../status/survey.ts
 import type { Commit } from '../../../../store/store.ts'
 import { NoteLog, type NoteStore, sortable } from './note-log.ts'
 
-/** Limit of sampled nodes: this node, then the others by name. */
+/** Limit on the nodes whose metrics are recorded. This node comes first, then the others in name order. */
 const MAX_SAMPLED_NODES = 250
 
 /**
@@ -28,7 +28,7 @@ export class Samples extends NoteLog<Sample> {
     }
   }
 
-  /** @param events the number of events acknowledged since the node's start */
+  /** Adds the nodes' figures to the current sample. `events` counts the events acknowledged since startup. */
   observe({ nodes, nowMs }: Survey, events: number): void {
     const fromMs = nowMs - (nowMs % SAMPLE_MS)
     const before = this.records.get(sortable(fromMs))

@@ -11,7 +11,7 @@ const BURST_GAP_MS = 2000
 /** The most deletes in the short list of `api=deletes`. */
 const MAX_DELETES = 100
 
-/** Deletes in quick succession whose paths share the first segment (`group`). */
+/** A series of deletes in quick succession. All deleted paths have the same first segment, `group`. */
 interface Burst {
   readonly group: string
   fromMs: number
@@ -50,8 +50,8 @@ export async function deletedPage(
 }
 
 /**
- * Adds a delete to the current burst (deletes in quick succession) of its first path segment, or starts a new burst.
- * Call it with the newest delete first.
+ * Adds a delete to a burst: a series of deletes in quick succession under the path prefix `group`. Starts a new burst
+ * after a pause. Pass the deletes newest first.
  */
 function joinBurst(latest: Map<string, Burst>, group: string, deletedMs: number): Burst {
   let burst = latest.get(group)

@@ -19,7 +19,7 @@ import type { PagesSource } from './source.ts'
 const MAX_CHANGES = 100_000
 const CHANGES_AT_ONCE = 256
 
-/** The most lagging peers whose version of the path is shown. */
+/** Limit on the number of lagging peers for which the dashboard shows their version of a path. */
 const MAX_COMPARED_PEERS = 20
 
 /** Lists a page of the changes that the peer `node` has not acknowledged, oldest first. */

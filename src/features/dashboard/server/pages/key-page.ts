@@ -10,7 +10,7 @@ export interface KeyPageRange extends Required<Omit<KeyRange, 'after'>> {
   readonly maxHeld?: number
 }
 
-/** Returns a page of paths and their total. A deep page takes several scans, to bound memory. */
+/** Returns a page of paths, and the total number of paths. Late pages take several scans, to bound memory. */
 export async function keyPage(
   keysOf: (range: KeyRange) => Promise<string[]>,
   { skip, limit, accepts, maxHeld = MAX_HELD }: KeyPageRange,

@@ -13,7 +13,7 @@ export const MAX_SEARCHED_CHARACTERS = 256 * 1024
 const MAX_FILTER_CHARACTERS = 1100
 const MAX_TERMS = 16
 
-/** Characters of an excerpt before and after the start of a word. */
+/** The characters shown in a search result's excerpt before and after the start of the matching word. */
 const EXCERPT_BEFORE = 30
 const EXCERPT_AFTER = 70
 
@@ -25,7 +25,7 @@ export class Matcher {
   readonly #group: string
   readonly #clauses: readonly Clause[]
 
-  /** @throws SKERRY_REQUEST_INVALID, SKERRY_RANGE_INVALID */
+  /** Parses a search. @throws SKERRY_REQUEST_INVALID if too long, SKERRY_RANGE_INVALID for a bad condition */
   constructor({ filter, group }: Search) {
     this.#terms = termsOf(filter.slice(0, MAX_FILTER_CHARACTERS))
     this.#group = group
@@ -63,7 +63,7 @@ export class Matcher {
     return this.#clauses.every(({ member, holds }) => holds(fields(member)))
   }
 
-  /** Returns the value's text around the first search word that the path lacks. */
+  /** Returns an excerpt of `data` around the first search word that does not occur in `path`. */
   excerpt(path: string, data: string): string | undefined {
     const word = this.#terms.words.find((one) => !path.toLowerCase().includes(one))
     if (word === undefined) return undefined

@@ -14,7 +14,7 @@ import type { PagesSource } from './source.ts'
 /** The most keys of one page. */
 const MAX_PAGE_KEYS = 500
 
-/** The most subscribed patterns that are listed. */
+/** The maximum number of subscribed paths and globs that `GET /?api=state` lists. */
 const MAX_PATTERNS = 1000
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown

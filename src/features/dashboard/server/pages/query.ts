@@ -6,7 +6,7 @@ const DEFAULT_PAGE_ROWS = 50
 /** Limit on the rows of a page that shows values, since each row costs a read. */
 const MAX_PAGE_ROWS = 100
 
-/** Reads `filter`, `group`, `page` and `limit`. @throws SKERRY_RANGE_INVALID */
+/** Parses the URL's search parameters `filter`, `group`, `page` and `limit`. @throws SKERRY_RANGE_INVALID */
 export function searchIn(query: URLSearchParams, maxRows = MAX_PAGE_ROWS): Search {
   return {
     filter: query.get('filter') ?? '',

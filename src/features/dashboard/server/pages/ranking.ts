@@ -73,7 +73,7 @@ function memberKey(data: string, member: string): Key {
   return typeof value === 'number' ? value : String(value).slice(0, SORTED_CHARACTERS).toUpperCase()
 }
 
-/** Numbers come before texts, and entries without the member last, in both directions. */
+/** Ranks a sort value by type: numbers, then strings, then missing values, whatever the sort direction. */
 function rankOf(key: Key): number {
   return key === undefined ? 2 : Number(typeof key === 'string')
 }

@@ -7,9 +7,9 @@ const CHUNKS_PER_TURN = 32
 
 /** A search for paths, and the page of its result. */
 export interface Search {
-  /** A glob, or a text that the path contains. */
+  /** The search term: a glob that paths must match, or a substring that they must contain. */
   readonly filter: string
-  /** The first segment of the paths; empty for all. */
+  /** Restricts the search to paths with this first segment; empty for no restriction. */
   readonly group: string
   /** The page number, counted from 1. */
   readonly page: number

@@ -6,7 +6,7 @@ import type { NodeStatus } from '../../../../server/health/health.ts'
 import type { Inspector } from '../inspector.ts'
 import type { Journal } from '../journal/journal.ts'
 
-/** The parts of a node from which `GET /?api=` is answered. */
+/** The node's components that the dashboard's `GET /?api=` handlers read from. */
 export interface PagesSource {
   readonly state: State
   readonly store: Store

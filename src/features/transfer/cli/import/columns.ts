@@ -1,7 +1,7 @@
 import { skerryError } from '../../../../core/errors.ts'
 
 export interface Fields {
-  /** The columns to take, in order; `price:number` is numeric. Undefined: all, as text. */
+  /** The columns to import, in order. The suffix `:number` marks a numeric one. Default: all columns, as text. */
   readonly columns?: readonly string[] | undefined
   readonly number?: readonly string[] | undefined
   /** The decimal separator. Undefined: detected from the numbers. */

@@ -82,7 +82,7 @@ function delimiterOf(text: string): string {
   return best
 }
 
-/** Counts the sample lines with the most common number of fields, ignoring lines of one field. */
+/** Scores a CSV delimiter: the largest count of lines with equally many fields. One-field lines are ignored. */
 function agreeingLines(text: string, delimiter: string): number {
   const lines = new Map<number, number>()
   try {

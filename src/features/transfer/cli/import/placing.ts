@@ -12,9 +12,9 @@ export interface PathRecord {
 }
 
 export interface RecordOptions extends ReadOptions {
-  /** A glob with one `*`, its last segment. */
+  /** The destination of the imported records: a glob whose only `*` is the last segment, such as `users/*`. */
   readonly into: string
-  /** The field with the id; by default `id`, where a record has one. */
+  /** The name of the field that holds each record's id. Default: `id`, for records that have that field. */
   readonly id?: string | undefined
 }
 

@@ -12,7 +12,7 @@ interface Merged {
 
 interface Sent {
   readonly batch: Batch
-  /** The node's pending answer; undefined if the batch must be resent after all earlier ones are merged. */
+  /** The node's pending response to this batch; undefined if the batch must be resent after all earlier ones. */
   readonly answer: Promise<Merged> | undefined
 }
 
@@ -84,8 +84,8 @@ export class ImportRequests {
   }
 
   /**
-   * Stops pipelining, and marks all open requests for resending. Several nodes may share the address, or the body limit
-   * may be low.
+   * Stops pipelining, and marks all unanswered requests to be resent one at a time. Needed if several nodes share the
+   * address, or if the node's limit on request size is low.
    */
   #goOneByOne(): void {
     this.#abort.abort()

@@ -5,7 +5,7 @@ import { type TableLine, lineFault, type Row } from './row.ts'
 
 export interface TableOptions extends Fields {
   readonly id?: string | undefined
-  /** True to take every line under the first, even one that looks like units or totals. */
+  /** True imports every line below the header, even a line that looks like a row of units or totals. */
   readonly allRows?: boolean | undefined
   readonly leftOut: (line: number, text: string) => void
 }
