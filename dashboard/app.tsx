@@ -73,8 +73,8 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
 }
 
 /**
- * Loads the visitor's rights, and the reason if access is refused.
- * @param refusals the number of 401 responses so far; the first one triggers a reload, since the token may have expired
+ * Loads the dashboard user's permissions. Also returns the reason if the node denies access.
+ * @param refusals the number of 401 responses so far; the first causes a refetch, as the token may have expired
  */
 function useRightsOf(session: Session, refusals: number) {
   const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])

@@ -5,7 +5,7 @@ const MARKS = new Set('{}[],:" \t\r\n')
 
 export interface Readable {
   readonly text: string
-  /** False if the text was cut. */
+  /** True if `text` is the complete JSON; false if it was truncated for display. */
   readonly whole: boolean
 }
 

@@ -10,7 +10,7 @@ export interface PolledStatus {
   readonly turn: number
 }
 
-/** Makes the function that polls the status. After a 401 or 403, the function only checks that the node is alive. */
+/** Returns a function that fetches the node's status. After a 401 or 403, later calls only check liveness. */
 export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
   return useMemo(() => {
     let isRefused = false

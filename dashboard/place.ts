@@ -11,7 +11,7 @@ export interface Place {
   readonly filter: string
   /** The order of the entries, as `GET /?api=browse` takes it. */
   readonly sort: string
-  /** A flag: if non-empty, a search with exactly one result opens that entry. */
+  /** A flag in the dashboard's URL. If it is non-empty and a search finds exactly one entry, that entry opens. */
   readonly jump: string
   readonly page: number
   readonly open: string

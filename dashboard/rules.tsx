@@ -26,7 +26,7 @@ interface Subscription {
   readonly subscribers: number
 }
 
-/** Shows the filters and the watched paths. The paths are reloaded whenever `tick` changes. */
+/** Shows the node's filters and subscribed paths. The paths reload on each status poll, signalled by `tick`. */
 export function Rules({ session, tick }: { session: Session; tick: unknown }) {
   const filters = useLoaded<readonly Filter[]>(() => session.json('?api=filters'), [session])
   const state = useLoaded<readonly Subscription[]>(

@@ -144,7 +144,7 @@ export class Audience {
     this.#members.push({ pattern, query, node, state, watcher, subscription })
   }
 
-  /** Compares the subscribers' copies with the node's disk after each commit. */
+  /** Registers a check after each commit on the node: every subscriber's data must match the node's stored data. */
   #follow(node: Node, state: State): void {
     if (this.#followed.has(state)) return
     this.#followed.add(state)
@@ -176,7 +176,7 @@ export class Audience {
     this.#disconnected = [...this.#disconnected, ...left].slice(-MAX_WATCHING)
   }
 
-  /** Compares the copies of a node's subscribers with its disk. */
+  /** Checks that the data held by each of a node's subscribers matches the entries on the node's disk. */
   async #compare(node: Node, counts = isUpToDate): Promise<void> {
     this.#removeEnded()
     const members = this.#members.filter((member) => member.node === node && counts(member))
@@ -197,8 +197,8 @@ export class Audience {
   }
 
   /**
-   * Runs a subscriber's query once more as a plain read, and checks the result. Skips the check if
-   * a commit or fault overlaps it.
+   * Runs a subscriber's query as a one-off read, and checks the result against the expected `entries`. Skips the check
+   * if a commit or a fault happens during the read.
    */
   async #compareList({ node, state, pattern, query }: Member, entries: Entry[]): Promise<void> {
     let isOverlapped = false

@@ -16,7 +16,7 @@ export interface DiskOptions {
   readonly writeMs: readonly [low: number, high: number]
   /** Duration of reading one chunk of a scan. */
   readonly scanMs: readonly [low: number, high: number]
-  /** The maximum number of items in a chunk. */
+  /** The maximum number of records that a scan of the simulated disk returns in one chunk. */
   readonly chunk: number
   /**
    * Maximum number of recent writes that a simulated power cut can lose; each costs a copy of the

@@ -7,7 +7,7 @@ import type { World } from './world.ts'
 /** Wall time when a simulation starts: 2027-01-15, in nanoseconds. */
 const START_NS = 1_800_000_000_000_000_000n
 
-/** Converts milliseconds since the start to wall time, in whole milliseconds as on a real machine. */
+/** Converts milliseconds since the simulation began to Unix nanoseconds, rounded down to a whole millisecond. */
 export function wallNs(ms: number): bigint {
   return START_NS + BigInt(Math.floor(ms)) * NS_PER_MS
 }

@@ -125,7 +125,7 @@ export class History {
     }
   }
 
-  /** Records writes that reached a node's disk but were never announced, due to a crash. */
+  /** Records writes that reached a node's disk, but were never published to its listeners because it crashed. */
   kept(witness: Witness, records: readonly Held[]): void {
     const published = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
@@ -265,7 +265,7 @@ export class History {
     this.#requested.decided(path)
   }
 
-  /** True if a missing version was deleted, and its tombstone legitimately purged. */
+  /** True if the version `floor` may be absent because `path` was deleted and the tombstone correctly purged. */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
@@ -301,8 +301,8 @@ export class History {
   }
 
   /**
-   * True if the node has a live, replicated entry at this path, so that peers must keep the path's tombstone for it.
-   * Entries from a restored disk don't count.
+   * True if the node has a replicated, undeleted entry at the path. Peers must then keep the path's tombstone for that
+   * node. Entries from a restored backup don't count.
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry
@@ -369,7 +369,7 @@ export class History {
     return newest !== undefined && isTombstone(newest)
   }
 
-  /** True if a version's writer may not know that a peer has received it. */
+  /** True if the node that wrote this entry version may not know that a peer has received the version. */
   #isWriterUnaware({ origin, path }: Entry): boolean {
     const writers = this.#witnesses.filter(({ id }) => id === origin)
     return writers.some((writer) => writer.disk.losses > 0 || !writer.knowsAcknowledged(path))
@@ -383,7 +383,7 @@ export class History {
     })
   }
 
-  /** Records a local write. `inCommit` is the path's previous version in the same commit, if any. */
+  /** Records a node's own write. `inCommit` is an earlier version of the same path in the same commit, if any. */
   #recordWrite(witness: Witness, entry: Entry, inCommit?: Entry): void {
     this.#written.add(fingerprint(entry, sha256))
     this.#paths.add(entry.path)

@@ -13,18 +13,18 @@ export class LostDeletes {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /** Records a delete as lost with a node's disk, if the newest version of the path on that disk was a tombstone. */
+  /** Records that a node's disk failure lost a delete. `newest` is the path's newest version on the lost disk. */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)
   }
 
-  /** True if the node has ever had a delete at least as new as the version. */
+  /** True if the node has ever stored a tombstone for the path of `entry` that is at least as new as `entry`. */
   reached(node: string, entry: Entry): boolean {
     return isCovered(entry, this.#had.get(`${node} ${entry.path}`))
   }
 
-  /** True if a delete at least as new as the version was lost with a disk. */
+  /** True if a disk loss destroyed a tombstone for the path of `entry` that was at least as new as `entry`. */
   explain(entry: Entry): boolean {
     return isCovered(entry, this.#lost.get(entry.path))
   }

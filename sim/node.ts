@@ -64,10 +64,10 @@ export interface Surroundings {
 /** Delay before a failed start is retried, as by a supervisor. */
 const RESTART_MS = 500
 
-/** The longest time that a frame may be in flight: until its link times out. */
+/** The longest time that a replication frame can be in flight. After that, its connection times out. */
 const IN_FLIGHT_MS = LONGEST_SILENCE_MS
 
-/** Tombstones written per commit of a range delete: few, so that it takes several commits. */
+/** Tombstones written per commit when a glob is deleted. Kept small, so that the delete spans several commits. */
 const DELETES_PER_STEP = 2
 
 /** A simulated node: the real store and replication on a simulated disk, clock and network. */
@@ -224,7 +224,7 @@ export class Node {
     this.#process?.resume()
   }
 
-  /** Wipes or rolls back the stopped node's disk by `replacement`, and records the loss. */
+  /** Calls `replacement` to wipe or roll back the stopped node's disk, and records the data loss. */
   lose(replacement: () => void): void {
     replacement()
     this.#shared.history.lost(this)

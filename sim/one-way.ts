@@ -18,7 +18,7 @@ const SERVING_MS = 5000
 /** Interval between convergence checks; long enough for pending writes to reach the disks. */
 const POLL_MS = 500
 
-/** Time to wait while repairs and reconnects could wrongly bring deleted entries back. */
+/** The test's total wait for anti-entropy repairs and reconnects, which must not bring deleted entries back. */
 const OFFERED_MS = 60_000
 
 const PATHS = 4
@@ -30,8 +30,8 @@ const KINDS: readonly Fault[] = [
 ]
 
 /**
- * True if the node accepts other nodes' changes to the path. Shops accept only prices; the office
- * accepts all but prices.
+ * True if `node` accepts replicated changes to `path`. Shops accept only prices; the head office accepts everything
+ * else.
  */
 function takes(node: string, path: string): boolean {
   return path.startsWith('prices/') !== (node === 'n0')
@@ -47,7 +47,7 @@ class Chain {
   readonly cluster: Cluster
   readonly office: Node
   readonly shops: readonly Node[]
-  /** Entries from shops that head office deleted, by path. */
+  /** The latest tombstone written by the simulated head office (the leader) for each path. */
   readonly #deleted = new Map<string, Entry>()
   #number = 0
 
@@ -89,9 +89,7 @@ class Chain {
     node.write([{ path, decide: () => data }])
   }
 
-  /**
-   * Describes the first price or sale that has not been replicated yet; undefined if there is none.
-   */
+  /** Describes the first price or sale not yet replicated between the simulated head office and a shop, if any. */
   left(): string | undefined {
     const held = (node: Node, path: string) => node.disk.record(path)?.entry
     for (const shop of this.shops) {

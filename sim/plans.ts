@@ -13,10 +13,7 @@ export const HOUR_MS = 3_600_000
 /** An anti-entropy interval so long that normal replication has to do all the work. */
 export const RARE_REPAIRS_MS = 600_000
 
-/**
- * Intervals of tombstone collection for long simulations, which more frequent collections would
- * slow down.
- */
+/** Long intervals between tombstone collections. Shorter intervals would slow down long simulations. */
 export const RARE_COLLECTIONS_MS = [5000, 60_000]
 
 /** Chooses random clocks, disks, network behaviour and replicated paths for a simulated cluster. */

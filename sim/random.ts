@@ -30,7 +30,7 @@ export class Random {
     return low + this.next() * (high - low)
   }
 
-  /** True with the given probability; draws nothing if that is 0. */
+  /** Returns true with the given probability. A probability of 0 consumes no random number. */
   chance(probability: number): boolean {
     return probability > 0 && this.next() < probability
   }

@@ -6,7 +6,8 @@ export class RequestedDeletes {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
   /**
-   * Paths on which an operator has resolved a withheld version. Any delete of them is allowed.
+   * Paths where an operator has accepted or dropped a version that might undo a delete. The checker allows any delete
+   * of these paths.
    */
   readonly #decided = new Set<string>()
 
@@ -17,9 +18,7 @@ export class RequestedDeletes {
     deletes.set(path, (deletes.get(path) ?? 0) + 1)
   }
 
-  /**
-   * Records that an operator has resolved a withheld version of the path, which may delete it.
-   */
+  /** Records an operator's decision on a quarantined version of the path. The decision may delete the entry. */
   decided(path: string): void {
     this.#decided.add(path)
   }

@@ -74,10 +74,10 @@ class RolloutRun {
   /** The rollout versions that simulated shops (nodes) have applied, each as the string `<shop name> <version>`. */
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
-  /** For each shop and path, the version that its application has started to apply. */
+  /** The version of a setting that each simulated node has started to apply, by node and the setting's path. */
   readonly #applying = new Map<Node, Map<string, string>>()
   readonly #absences = new Map<string, Absence>()
-  /** For each version on trial, the shops that must apply it before all others get it. */
+  /** For each canary version of a setting, the names of the nodes that must apply it before the others get it. */
   readonly #trials = new Map<string, readonly string[]>()
   /** The time at which each version first appeared in the rollout status. */
   readonly #shownMs = new Map<string, number>()
@@ -136,9 +136,7 @@ class RolloutRun {
     if (trial?.state === 'running') world.fail('rollout-late', 'a trial still runs in the end')
   }
 
-  /**
-   * Occasionally writes a new version of the settings, either for all shops or as a trial for two.
-   */
+  /** Occasionally writes a new version of the settings: for all shop nodes, or as a canary release for two. */
   #change(): void {
     const { random } = this.#world
     if (!this.#office.serving || (this.#versions >= 3 && !random.chance(0.03))) return
@@ -234,8 +232,8 @@ class RolloutRun {
   }
 
   /**
-   * Describes an event that the rollout status should show by now but doesn't; undefined if there
-   * is none.
+   * Describes a change at a shop, such as a disconnect, that is overdue in the rollout status. Returns undefined if the
+   * status is up to date.
    */
   #missedEvent({ node, state, linked }: RolloutNode, version: string): string | undefined {
     const { nowMs } = this.#world

@@ -34,7 +34,7 @@ interface Sabotage {
   readonly rule: string
 }
 
-/** Defect: the change feed forgets which peer a change came from, so it is sent back. */
+/** Injected bug: the change feed omits which peer sent a change, so the change is echoed back to that peer. */
 const feedWithoutSender = replaced({
   changesAfter: async (store, seq: number, limit: number): Promise<FeedPage> => {
     const { changes, upTo } = await store.changesAfter(seq, limit)

@@ -34,7 +34,7 @@ export interface Scene {
 
 /** The hooks that a randomised scenario runs in each phase of a simulation. */
 export interface Act {
-  /** Runs before any fault. */
+  /** A hook for the simulation's first phase, before any fault is injected. */
   readonly calm?: () => Promise<void>
   /** Runs while the simulation applies its workload and injects random faults. */
   readonly storm?: () => Promise<void>

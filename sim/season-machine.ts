@@ -23,8 +23,8 @@ interface Surroundings {
 }
 
 /**
- * A simulated node for the scenario of shops that share a stock count. It skips the usual checkers,
- * which can't follow merged versions.
+ * A simulated node for the scenario in which shops share a stock count. The simulator's usual consistency checks are
+ * skipped, since they can't handle versions merged from several writes.
  */
 export class SeasonMachine {
   readonly name: string

@@ -95,9 +95,7 @@ class Season {
     if (data !== expected) this.#world.fail('count', `all nodes show ${data}, not ${expected}`)
   }
 
-  /**
-   * Starts all nodes, and creates the stock entry at the office. Offline shops get it by an import.
-   */
+  /** Starts the simulated office and shop nodes, and writes the stock entry. Disconnected shops import the entry. */
   async #open(): Promise<void> {
     for (const shop of this.#shops.slice(this.#shops.length / 2)) shop.cutOff()
     await this.#start([this.#office])
@@ -126,8 +124,8 @@ class Season {
   }
 
   /**
-   * Crashes and restarts some machines. Some are restored from a backup, but only if their data
-   * also exists elsewhere.
+   * Crashes and restarts some simulated machines. A machine may be restored from a backup, but only if another machine
+   * also has its data.
    */
   async #restart(isOfficeRestored: boolean): Promise<void> {
     const { random } = this.#world
@@ -186,7 +184,7 @@ class Season {
     await this.#until('start', () => starting === 0)
   }
 
-  /** Waits until all online shops have the office's version, then backs these machines up. */
+  /** Waits until all online shop nodes have the office node's data, then backs up the office and those shops. */
   async #converge(): Promise<void> {
     const print = ({ disk }: SeasonMachine): string | undefined => {
       const entry = disk.record(PATH)?.entry

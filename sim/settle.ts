@@ -80,8 +80,8 @@ export async function converge(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Accepts or discards each withheld version at random, as an operator would, and waits for
- * convergence.
+ * Acts as an operator: randomly accepts or discards the replicated writes that nodes have quarantined. Then waits for
+ * the nodes to converge.
  */
 async function decide(cluster: Cluster): Promise<void> {
   const { world, history } = cluster

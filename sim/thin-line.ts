@@ -111,8 +111,8 @@ export class ThinLine {
   }
 
   /**
-   * Estimates the bytes that an idle link sends in 30 days, headers included. Meanwhile the office
-   * makes writes that are not replicated, and polls its status.
+   * Estimates the bytes that an idle replication connection sends in 30 days, headers included. During the measurement,
+   * the node `office` writes to unreplicated paths and polls its status.
    * @param watch called every 30 s
    */
   async monthAtRest(measuredHours: number, watch?: () => void): Promise<number> {

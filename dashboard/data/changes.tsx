@@ -3,7 +3,7 @@ import { cut, visible } from '../json.ts'
 import { dayAndTime } from '../time.ts'
 import { compare } from './merge.ts'
 
-/** Limits on the changed JSON members shown: at first, and after a click on "more". */
+/** The number of changed JSON fields shown until the user clicks "more". */
 const FIRST_CHANGES = 6
 const MAX_CHANGES = 500
 

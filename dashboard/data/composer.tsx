@@ -8,7 +8,7 @@ import { faultOf } from './fault.ts'
 
 export interface ComposerProps {
   readonly session: Session
-  /** The initial text of the path field, such as the glob or group being shown. */
+  /** The initial text of the form's path field, such as the glob that the user is browsing. */
   readonly path: string
   /** Called with the path of the new entry, or with undefined if the form was cancelled. */
   readonly done: (path: string | undefined) => void

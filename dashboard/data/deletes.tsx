@@ -18,7 +18,7 @@ const RESTORE_PAGE_ROWS = 100
 /** Number of concurrent restore requests. */
 const RESTORES_AT_ONCE = 4
 
-/** Delay after a 429 response, and the limit on attempts to restore one entry. */
+/** The delay before a request to restore a deleted entry is retried after HTTP status 429. */
 const BUSY_PAUSE_MS = 1000
 const MAX_TRIES = 60
 
@@ -27,7 +27,7 @@ interface Deleted extends Previewed {
   readonly deletedMs: number
   /** The author of the delete; empty if unknown. */
   readonly by: string
-  /** The version that can be restored; absent if the history has none. */
+  /** The id of the deleted entry's earlier version to restore; absent if the entry's history has none. */
   readonly version?: string
 }
 

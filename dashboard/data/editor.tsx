@@ -129,7 +129,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
   return { text, base, type, error, busy, save, discard }
 }
 
-/** Caches formatted values, since the text is compared with the stored one at each key press. */
+/** Caches each entry's indented JSON, since the editor compares its text with that JSON at every key press. */
 const texts = new WeakMap<VersionedEntry, string>()
 
 function textOf(entry: VersionedEntry | null): string {

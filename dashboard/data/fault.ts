@@ -56,7 +56,7 @@ class Scan {
     return { at: this.#at, says: this.#says ?? EXPECTED[this.#expected] }
   }
 
-  /** Consumes the next token if it is allowed here. */
+  /** Consumes the JSON token that starts with the character `mark`. Returns false on a syntax error. */
   #step(mark: string): boolean {
     switch (this.#expected) {
       case 'value':

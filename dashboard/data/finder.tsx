@@ -61,7 +61,7 @@ function summaryOf(
   return `${countOf(total)} of ${counted(all, 'entry', 'entries')} found${rest}`
 }
 
-/** Links to deleted entries that match a search without results. */
+/** Shows a link to the deleted entries that match the search. Used when no existing entry matches. */
 function DeletedMatches({ session, place }: { session: Session; place: Place }) {
   const { value, isCurrent } = useListing<{ total: number }>('deleted', {
     session,

@@ -29,7 +29,7 @@ export interface Browsed {
 
 export const PAGE_ROWS = 50
 
-/** Pause before a list is reloaded, as a multiple of the last load's duration. */
+/** Pause before the dashboard reloads a list, as a multiple of the time that the previous load took. */
 const PAUSE_FACTOR = 9
 
 export interface ListProps {

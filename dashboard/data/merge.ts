@@ -4,7 +4,7 @@ import { compact, membersOf } from '../json.ts'
 export interface Difference {
   /** The member's dotted name, such as `address.city`; empty for the whole value. */
   readonly name: string
-  /** The member's JSON text in each version; undefined where it is absent. */
+  /** The field's JSON text before both edits; undefined if absent. `theirs` and `mine` hold the edited texts. */
   readonly before: string | undefined
   readonly theirs: string | undefined
   readonly mine: string | undefined

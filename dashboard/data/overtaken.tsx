@@ -14,7 +14,7 @@ export interface OvertakenProps {
   /** The entry when the edit began. */
   readonly base: VersionedEntry | null
   readonly entry: VersionedEntry | null
-  /** The history record of the stored entry, used to show its author. */
+  /** The history record of the concurrent change that overtook the user's edit; supplies its author and time. */
   readonly current: Version | undefined
   /** The edited text; undefined while it is not valid JSON. */
   readonly mine: string | undefined

@@ -7,13 +7,13 @@ const PAGE_VERSIONS = 20
 /** A current or earlier version of a path. */
 export interface Version extends Written {
   readonly version: string
-  /** `current`, `superseded` or `overruled`. */
+  /** `current` (stored now), `superseded` (by a later write) or `overruled` (lost to a concurrent write). */
   readonly kind: string
   /** True if this write created the entry. */
   readonly isFirst: boolean
   /** The JSON text; null for a delete. */
   readonly data: string | null
-  /** The author and time of each JSON member's last change. The key identifies the change across versions. */
+  /** The author and time of each JSON field's last change. Keyed by the change's JSON, to match across versions. */
   readonly memberChanges: ReadonlyMap<string, Written>
 }
 

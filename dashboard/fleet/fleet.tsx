@@ -13,7 +13,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** Maximum number of open problems at which their panel still has room to list recent incidents too. */
+/** Recent incidents share a panel with the open problems only if there are at most this many problems. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6

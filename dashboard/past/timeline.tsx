@@ -83,7 +83,7 @@ export function Timeline({
   )
 }
 
-/** Finds the outages of the nodes through which `node` is reached, including the local node. */
+/** Finds the outages of the nodes on the route to `node`, including the node that serves the dashboard. */
 function upstreamOutagesOf(
   node: FleetNode,
   nodes: readonly FleetNode[],

@@ -71,8 +71,8 @@ export class Checker {
   }
 
   /**
-   * Checks the cluster after all faults have ended. All processes see the same members, and every
-   * slot is held by its owner. Every key belongs to one member, and only stopped members are dead.
+   * Checks the cluster after all faults have ended. All processes must see the same members, and each slot's owner must
+   * hold that slot. Each work key must belong to one member. Only `lostMember` may be marked dead.
    */
   async checkQuiet(keys: ReadonlySet<string>, lostMember: string | undefined): Promise<void> {
     const live = this.#fleet.processes.filter(({ host }) => !host.crashed)
@@ -92,7 +92,7 @@ export class Checker {
     }
   }
 
-  /** Checks that an emptied registry has got its members and slot owners back. */
+  /** Checks that the registry, after losing its data, again has the same members and slot owners as in `before`. */
   checkReturned(before: Snapshot): void {
     const found = this.#fleet.server.state.read()
     const ids = ({ members }: Snapshot): string => members.map(({ id }) => id).join(', ')

@@ -11,7 +11,7 @@ const TIMING: ClusterOptions = { leaseMs: 10_000, heartbeatIntervalMs: 30_000, s
 const OWNED_WITHIN_MS = 15_000
 const START_MS = 20_000
 const TROUBLE_MS = 60_000
-/** Time for the longest fault to end, and for all processes to recover. */
+/** The time allowed after fault injection stops, for remaining faults to end and all processes to recover. */
 const QUIET_MS = 90_000
 
 /**

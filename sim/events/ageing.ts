@@ -28,7 +28,7 @@ export class AgeingScenario {
   readonly #network: SimNetwork
   readonly #replicationFactor: number
   readonly #keys = new Set<string>()
-  /** Keys stored on a majority, which must be exported. */
+  /** Keys of the events acknowledged at level QUORUM. Retention must export these events before deleting them. */
   readonly #onMajority = new Set<string>()
   readonly #exported = new Set<string>()
   /** The highest retention cutoff seen on each node. */

@@ -128,7 +128,7 @@ export class SimNode {
   #life: Life | undefined
   running: Running | undefined
   conflicts = 0
-  /** The peers that this node's coordinator has been told of since it started. */
+  /** The zone and region of each peer added to this node's event coordinator since the node started, by id. */
   readonly peers = new Map<string, PeerLocation>()
 
   constructor(env: VirtualEnv, index: number, place: Place) {

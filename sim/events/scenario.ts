@@ -13,9 +13,9 @@ export interface ScenarioReport {
   readonly acknowledged: number
   readonly faults: number
   readonly scans: number
-  /** The number of puts whose commit level guaranteed more than one replica in a region. */
+  /** The number of event writes whose consistency level guaranteed more than one replica within a region. */
   readonly promises: number
-  /** The number of events listed as under-replicated while nodes were away or had full disks. */
+  /** The number of events that nodes had recorded as under-replicated during outages and full disks. */
   readonly listed: number
   /** The number of events whose only replica was on the permanently removed node. */
   readonly singleCopiesLost: number

@@ -9,8 +9,8 @@ import type { Ledger } from './ledger.ts'
 import { LEADER, type Machine, NODES, PORT, USERS } from './machine.ts'
 
 /**
- * A simulated Go server of the pivot protocol. It tells the checker which of its writes that
- * protocol may lose.
+ * Simulates a server built on pivot, a Go replication library. The pivot protocol may lose some writes; this class
+ * reports those writes to the simulation's checker.
  */
 export class GoMachine extends GoServer implements Machine {
   readonly host: string

@@ -23,8 +23,8 @@ export interface ClientWrite {
   readonly data: string | null
   readonly atMs: number
   /**
-   * The time at which a write that re-creates an entry took effect. That may be later than the
-   * client made it.
+   * The creation time that a Skerry node stored, if this write created or re-created the entry. It may be later than
+   * `atMs`, the time of the client's request.
    */
   createdMs?: number
   /** True if a Skerry node has acknowledged or stored the write. */
@@ -76,7 +76,7 @@ export class Ledger {
     if (write !== undefined) write.mustSurvive = false
   }
 
-  /** Records that the Go leader has stopped. Writes that no Go follower has may then be lost. */
+  /** Records that the Go leader has stopped. From then on, a write held by none of `goNodes` may be lost. */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {

@@ -5,7 +5,7 @@ import { TOPOLOGIES } from '../layout.ts'
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** The shortest allowed tombstone lifetime, so that an absence can exceed it. */
+/** The shortest allowed tombstone lifetime, so that a simulated node can stay offline for longer than that. */
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
 /**

@@ -28,8 +28,8 @@ export const drift: Scene = {
 }
 
 /**
- * Maps a number from -1 to 1 to a clock offset between the allowed drift and an hour. Small offsets
- * are likelier, since the run must wait them out.
+ * Converts `share` (-1 to 1) to a clock offset of the same sign. The offset's size lies between the allowed drift and
+ * an hour. Small offsets are likelier, since the simulation must wait for that much time to pass.
  */
 function beyondDrift(share: number): number {
   const most = HOUR_MS / DEFAULT_MAX_CLOCK_DRIFT_MS

@@ -32,10 +32,7 @@ export const rights: Scene = {
   begin: (cluster) => ({ check: () => checkReports(cluster) }),
 }
 
-/**
- * Checks that each node has status reports from its direct peers, and has accepted none that a peer
- * relayed for others.
- */
+/** Checks that each node holds the status reports of its direct peers, and no relayed reports of other nodes. */
 async function checkReports({ world, nodes, edges }: Cluster): Promise<void> {
   for (const node of nodes) {
     const linked = edges.filter(({ a, b }) => a === node || b === node)

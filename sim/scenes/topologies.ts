@@ -16,8 +16,8 @@ const WORK_MS = 1000
 const UNDER_WAY_MS = 5000
 
 /**
- * The most times that one change may be sent over one link. In a mesh, two nodes may send it to
- * each other at once.
+ * Limit on how often one change may cross one link, by topology. In a mesh, both ends of a link may send the same
+ * change simultaneously.
  */
 const MOST_CROSSINGS: Readonly<Record<Topology, number>> = {
   star: 1,

@@ -79,7 +79,7 @@ class Page {
     void this.#connect()
   }
 
-  /** Writes a sale. Resolves once it is delivered, queued, or kept as refused. */
+  /** Writes a sale. Resolves once the node has accepted or rejected the sale, or the till has queued it. */
   async sell(drafts: readonly Draft[]): Promise<void> {
     const { outbox } = await this.#opening
     await outbox.write(drafts).catch((error: unknown) => {

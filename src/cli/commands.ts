@@ -81,8 +81,8 @@ export const commandFiles: readonly CommandFile[] = [
 const VERSION_FLAGS = ['-v', '--version']
 
 /**
- * Loads only the file of the command `name`: loading all takes longer than most commands run. Loads all for an
- * unknown name, as for help or a typo.
+ * Registers the CLI command `name`. Imports only its module, since importing all modules takes longer than most
+ * commands run. If `name` is unknown (help or a typo), registers all commands.
  * @param main the entry file of the CLI
  */
 export async function addCommands(

@@ -65,10 +65,10 @@ export class Remote {
   readonly token: string | undefined
   readonly #timeoutMs: number
   readonly #feature: RemoteFeature | undefined
-  /** True if the server sends no node header: a node before 0.2.0, or a program with only one feature's routes. */
+  /** True if responses lack `x-skerry-node`: the server predates 0.2.0, or serves only one feature's routes. */
   #lacksNodeHeader = false
 
-  /** @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate */
+  /** Creates a client for one node. @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate */
   constructor(flags: RemoteFlags, feature?: RemoteFeature) {
     const url = HOST_AND_PORT.test(flags.url) ? `http://${flags.url}` : flags.url
     if (!URL.canParse('/', url) || !/^https?:/.test(url)) {

@@ -15,7 +15,7 @@ export type Flags = Readonly<Record<string, unknown>>
 
 interface Source {
   readonly values: Flags
-  /** Spells an option's name as this source does, for error messages. */
+  /** Formats an option's name for error messages: as a flag, an environment variable or a config file field. */
   readonly label: (name: string) => string
 }
 
@@ -50,7 +50,7 @@ export function resolveSettings({ config, ...given }: Flags, env: NodeJS.Process
   return nestOptions(writable, settings, flagOf)
 }
 
-/** Validates the options of a source. An invalid path is reported as an invalid option. */
+/** Validates the options from one origin, such as a config file. A bad path throws SKERRY_OPTION_INVALID. */
 function checked({ values, label }: Source): Flags {
   let current = ''
   try {

@@ -42,7 +42,7 @@ export async function* utf8Of(pieces: AsyncIterable<Uint8Array>): AsyncGenerator
   if (decoder !== undefined) yield Buffer.from(decode(decoder, rest, lines))
 }
 
-/** Like {@link utf8Of}, but yields text. */
+/** Decodes a stream of bytes to strings, detecting the encoding as {@link utf8Of} does. */
 export async function* decoded(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   for await (const bytes of utf8Of(pieces)) yield Buffer.from(bytes).toString()
 }

@@ -17,7 +17,7 @@ export interface ClientTls {
   readonly ca?: readonly string[]
 }
 
-/** Adds the TLS flags. They share the variables of `serve`, so a node's certificate also serves as client certificate. */
+/** Adds the TLS flags, with the environment variables of `serve`: a node's certificate doubles as a client's. */
 export function addTlsFlags(command: Command): Command {
   const cert = new Option('--tls-cert <file>', 'certificate to show to the node, in PEM')
   const key = new Option('--tls-key <file>', 'its private key')
@@ -49,7 +49,7 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
   }
 }
 
-/** Node's default authorities and those of NODE_EXTRA_CA_CERTS, all of which the `ca` option would replace. */
+/** Returns the CAs that Node.js trusts, including NODE_EXTRA_CA_CERTS. The TLS option `ca` would replace them. */
 function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
   // Node has already warned if the file is missing.

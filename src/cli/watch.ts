@@ -98,7 +98,7 @@ async function socketsOver(
   }
 }
 
-/** Makes a listener that prints the changes between successive values. Unchanged entries keep their object identity. */
+/** Makes a watch listener that prints each changed or removed entry. Entries are compared by object identity. */
 function changePrinter(watched: string, line: typeof plainLine): (value: Seen) => void {
   let previous = new Map<string, Entry>()
   return (value) => {

@@ -103,7 +103,7 @@ export class Client {
   }
 
   /**
-   * Counts the entries of a glob; on request by group, and with the sum of a member.
+   * Counts the entries that match a glob. Options can group the entries by a field, and sum a numeric field.
    * @throws ClientError
    * @example
    * const { count, groups } = await client.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
@@ -116,7 +116,8 @@ export class Client {
 
   /**
    * Creates or overwrites the entry at a path.
-   * @throws ClientError; with SKERRY_COMMIT_UNREACHED it is written, and `refusal` says which nodes have it
+   * @throws ClientError; after SKERRY_COMMIT_UNREACHED the entry is written, and `error.refusal` names the nodes with
+   * it
    * @example
    * await client.set('users/ada', { name: 'Ada' }, { commit: 'QUORUM' })
    */
@@ -271,7 +272,7 @@ export class Client {
     return this.#offline?.close(erase)
   }
 
-  /** True while writes may be pending and the node may be reachable. */
+  /** True if the client may still have writes to send, and is connected or making its first connection attempt. */
   #isDelivering(): boolean {
     const { ready, pending } = this.sync.state
     return this.#hasTriedConnecting
@@ -296,8 +297,9 @@ export class Client {
   }
 
   /**
-   * Answers a read from the device's cache while there is no connection; undefined if the node must be asked.
-   * @param find runs the read; `whole` is the unfiltered list, if a watch has received it
+   * Answers a read from the offline cache while the client is disconnected. Undefined means that the server must be
+   * asked.
+   * @param find reads from the cache; its argument `whole` is the glob's unfiltered list, if an open watch has it
    */
   #readLocally<T>(
     target: string,

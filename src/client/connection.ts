@@ -17,7 +17,7 @@ const CONNECT_TIMEOUT_MS = 10_000
 /** Timeout of the token callback, after which offline mode starts without a token. */
 const TOKEN_WAIT_MS = 2000
 
-/** The silence after which the client pings the node, and the time that it then waits for the answer. */
+/** The time without any message from the node after which the client sends a ping. */
 const IDLE_MS = 25_000
 const PING_TIMEOUT_MS = 8000
 
@@ -37,7 +37,7 @@ export interface Hello {
   readonly joins?: boolean
   /** True if the node supports batch writes and counter increments (`add`). */
   readonly batches?: boolean
-  /** The token's rights and the node's replication state; omitted by earlier nodes. */
+  /** The access rights of the client's token; omitted by nodes of older releases. */
   readonly rights?: Rights
   readonly leader?: LeaderStanding
   /** True if the node supports conditions, ordering and paging when listing entries. */

@@ -8,7 +8,7 @@ export interface Entry<T = unknown> extends StateEntry<T> {
   readonly refused?: Refusal
 }
 
-/** The later of an entry's two times, which decides between versions of a path. */
+/** Returns the later of an entry's `created` and `updated` times. This timestamp orders a path's versions. */
 export function stampOf({ created, updated }: Entry): bigint {
   return created > updated ? created : updated
 }

@@ -9,7 +9,7 @@ export interface Refusal {
   readonly message: string
   /** The path that was written. Set only for the error SKERRY_COMMIT_UNREACHED, and never for a delete. */
   readonly path?: string
-  /** The ids of the nodes that have the write, with SKERRY_COMMIT_UNREACHED. */
+  /** The ids of the nodes that have stored the write. Set only for the error SKERRY_COMMIT_UNREACHED. */
   readonly committed?: readonly string[]
   /** The nodes that have not acknowledged the write, with SKERRY_COMMIT_UNREACHED. */
   readonly missing?: readonly string[]

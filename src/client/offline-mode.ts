@@ -22,14 +22,14 @@ export interface OfflineMode {
    */
   read(target: string, whole?: Value): Promise<Value | undefined>
   count(target: string, whole?: Value): Promise<Count | undefined>
-  /** Caches the node's answer, and returns it with pending writes applied. */
+  /** Caches a value read from the server, and returns that value with this client's pending writes applied. */
   cacheRead(target: string, value: Value): Promise<Value>
   /** Caches the value that a watch has just received. */
   cacheWatch(shared: SharedWatch): void
   /** Fills a new watch with the locally cached value, then subscribes the watch at the node. */
   openWatch(shared: SharedWatch): Promise<void>
   write(drafts: readonly Draft[], options: WriteOptions): Promise<Written[]>
-  /** Counts undelivered writes in the storage. The sync state's count may be stale at startup, or with several tabs. */
+  /** Counts undelivered writes by reading the storage. A cached count may be stale at startup or with many tabs. */
   unsent(): Promise<number>
   /** Retries or discards the refused writes at a path or glob. */
   decide(what: 'retry' | 'dismiss', pattern: string): Promise<void>

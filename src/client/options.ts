@@ -9,13 +9,14 @@ export interface ClientOptions {
   /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
   readonly WebSocket?: SocketClass
   /**
-   * Caches reads, and queues writes while there is no connection: in IndexedDB under this name, and in Node in a file
-   * of {@link ClientOptions.directory}. `true` takes the node's address as the name. Default false.
+   * Enables offline mode, which caches reads and queues writes while disconnected. A string names the local storage,
+   * and `true` names it after the node's address. Browsers store in IndexedDB, and Node.js in a file in {@link
+   * ClientOptions.directory}. Default false.
    */
   readonly offline?: boolean | string
   /**
-   * With `offline`: the token belongs to the device, not a person. The client then also delivers the writes left by
-   * earlier users, with the device's rights. Default false.
+   * True if the token identifies the device rather than a person. In `offline` mode, the client then also delivers
+   * writes queued by earlier users, with the device's rights. Default false.
    */
   readonly device?: boolean
   /** The directory for `offline` in Node; created if missing. Default `skerry-client`. */

@@ -2,10 +2,13 @@ import { offline } from '../features/offline/client/offline.ts'
 import { clientError } from './error.ts'
 import type { OfflineMode, OfflineUser } from './offline-mode.ts'
 
-/** The features of a client. */
+/** The factories of the optional client features in this build. Offline mode is the only such feature. */
 const plugins: readonly ((user: OfflineUser) => OfflineMode)[] = [offline]
 
-/** @throws SKERRY_CLIENT_OPTION_INVALID in a build without that feature */
+/**
+ * Opens the client's offline mode.
+ * @throws SKERRY_CLIENT_OPTION_INVALID if this build lacks offline support
+ */
 export function openOffline(user: OfflineUser): OfflineMode {
   const [open] = plugins
   if (open === undefined) throw clientError('CLIENT_OPTION_INVALID', 'offline', 'it is not built')

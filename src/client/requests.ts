@@ -21,15 +21,15 @@ export class Requests {
   #waiting = new Map<number, Waiting>()
   readonly #nextId: () => number
 
-  /** @param send returns false if there is no connection */
+  /** @param send sends one message to the node; returns false if there is no connection */
   constructor(send: (text: string) => boolean, nextId: () => number) {
     this.#send = send
     this.#nextId = nextId
   }
 
   /**
-   * Sends a request, or queues it until there is a connection.
-   * @param members JSON members of the request, without its id
+   * Sends a request to the server, or queues the request until there is a connection.
+   * @param members the request's JSON fields as text, without the braces and the `id`
    * @returns the result, as JSON text
    */
   ask(members: string, repeatable: boolean): Promise<string> {

@@ -18,7 +18,7 @@ export class SharedWatch implements Watched<ClientError> {
   readonly pattern: string
   /** For a watched query: all entries of its glob, unfiltered; undefined unless this device has them. */
   whole: Value | undefined
-  /** The number of open watches that share this state. */
+  /** The number of open `watch()` subscriptions that share this object. */
   watches = 0
   failure: ClientError | undefined
   value: Value | undefined
@@ -47,7 +47,7 @@ export class SharedWatch implements Watched<ClientError> {
     return () => this.#listeners.delete(own)
   }
 
-  /** Sets the cached value, unless the node has answered already. */
+  /** Shows a value from the device's cache, unless the node has already sent a value for this watch. */
   setCached(value: Value, version: string | undefined): void {
     if (this.held !== undefined) return
     this.#cached = value
@@ -136,7 +136,7 @@ export class SharedWatch implements Watched<ClientError> {
   }
 }
 
-/** Finds the watch of the unfiltered glob behind a query; undefined for a plain path or glob. */
+/** Finds the open watch on a query's glob without the query's filters. Undefined if `target` is not a query. */
 export function wholeOf(
   watches: ReadonlyMap<string, SharedWatch>,
   target: string,

@@ -26,8 +26,9 @@ export interface SyncState {
   /** False until the outbox is loaded; until then `pending` is 0 and `refused` empty. */
   readonly ready: boolean
   /**
-   * Lifetime of local data: `lasting`; `week`, as Safari evicts it after seven days without a visit; or `memory`,
-   * until the page or process ends. Undefined without offline mode, and at first.
+   * How long offline data survives on this device. `lasting`: indefinitely. `week`: Safari evicts it after seven days
+   * without a visit. `memory`: until the page or process ends. Undefined without offline mode, and until the storage is
+   * open.
    */
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
   /** The number of writes that wait to be delivered; 0 without offline mode. */
@@ -40,7 +41,7 @@ export interface SyncState {
   /** The token's principal and rights, as of the last connection. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
-  /** Shows whether the node has all changes of its leader; undefined without a leader, or from an older node. */
+  /** Shows whether the connected node has caught up with its leader; undefined with no leader or an old release. */
   readonly leader: LeaderStanding | undefined
   /** The latest error, such as a failed connection, a full storage or a refused write; undefined after recovery. */
   readonly lastError: ClientError | undefined
@@ -79,8 +80,8 @@ export class SyncStatus {
   }
 
   /**
-   * Retries refused writes: all, or those at a path or glob. Resolves once they are queued. Refusals by rights,
-   * filters or schemas are also retried automatically, with backoff and on each new connection.
+   * Retries all refused writes, or only those matching `pattern`. Resolves once they are queued. Writes refused by
+   * access rights, filters or schemas are also retried automatically, with backoff and on each new connection.
    */
   retry(pattern = EVERYTHING): Promise<void> {
     return this.#decide('retry', pattern)
@@ -91,7 +92,7 @@ export class SyncStatus {
     return this.#decide('dismiss', pattern)
   }
 
-  /** Updates the state; for the client's own use. */
+  /** Merges `changes` into the sync state and notifies listeners. Internal: applications should not call it. */
   change(changes: Partial<SyncState>): void {
     this.#state = Object.freeze({ ...this.#state, ...changes })
     notify(this.#listeners, this.#state)

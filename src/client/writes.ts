@@ -42,7 +42,7 @@ export interface WriteOptions {
 /** A write that waits to be delivered. */
 export interface PendingWrite {
   readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
-  /** The target; a glob only for `delete`. A batch has the path of its first write. */
+  /** The path to write; only a `delete` may use a glob. For a batch, the path of its first write. */
   readonly path: string
   /**
    * The payload: a value for `set`, increments for `add`, a merge patch (RFC 7396) for `patch`, a list of `{ kind,

@@ -7,7 +7,7 @@ export const MAX_AUTHOR_LENGTH = 256
 export interface Author {
   /** The name of the token's holder; left out for a write without a token. */
   readonly by?: string
-  /** The node that accepted the write of an offline client; omitted if the origin is a node. */
+  /** The node through which an offline client delivered this write. Omitted if a node made the write itself. */
   readonly via?: string
 }
 

@@ -27,7 +27,7 @@ export function pack(value: Packable): Uint8Array {
   return Uint8Array.prototype.slice.call(packed)
 }
 
-/** @throws SKERRY_CODEC_INVALID if the bytes are not one value */
+/** Decodes MessagePack. @throws SKERRY_CODEC_INVALID unless the bytes encode exactly one value */
 export function unpack(bytes: Uint8Array): unknown {
   try {
     return packr.unpack(bytes)
@@ -87,8 +87,8 @@ export function readEntry(value: unknown): Entry {
 }
 
 /**
- * Attaches the encoded per-member merge metadata, if any. It is copied, or the entry would keep a whole message in
- * memory.
+ * Returns the entry with `members`, the encoded metadata for merging its JSON fields, if given. The bytes are copied,
+ * so that the entry does not keep a whole network message in memory.
  */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry

@@ -3,9 +3,9 @@ export type CommitLevel = 'ONE' | 'QUORUM' | 'ALL'
 
 export const COMMIT_LEVELS: readonly CommitLevel[] = ['ONE', 'QUORUM', 'ALL']
 
-/** The client connection of a write. */
+/** The connection over which a client sent a write. */
 export interface Connection {
-  /** Identifies the client for per-client limits. */
+  /** An id of the client on this connection, used as the key for per-client resource limits. */
   readonly caller: string
   /** Callbacks to run when the connection closes. */
   readonly ended: Set<() => void>
@@ -28,7 +28,7 @@ export interface Commitment {
   readonly missing: readonly string[]
 }
 
-/** A slot among the limited number of writes that may wait for other nodes. It is reserved before the write. */
+/** A permit for one write to await acknowledgements from other nodes. Reserve it first: permits are limited. */
 export interface CommitPlace {
   /**
    * Waits until enough nodes have these changes, or time runs out. Never rejects.

@@ -18,8 +18,8 @@ export interface Entry extends Author {
   /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * Marks a write that replaced a future-dated version, which readers don't see until its time comes. The write needs
-   * an even higher timestamp to win, so this flag makes it visible at once.
+   * True if readers see this write at once, although its timestamp is in the future. Normally such a write stays hidden
+   * until its time. The flag is set when a write had to take a future timestamp to overwrite a future-dated version.
    */
   readonly overrules?: true
   /** Per-member merge metadata, set once members were changed separately. Only `core/members` reads it. */
@@ -28,7 +28,7 @@ export interface Entry extends Author {
 
 export type Hash = (text: string) => string
 
-/** The later of an entry's two times. It orders the versions of a path. */
+/** Returns an entry's timestamp: the later of `created` and `updated`. Versions of a path are ordered by it. */
 export function stampOf(entry: Entry): bigint {
   return entry.created > entry.updated ? entry.created : entry.updated
 }
@@ -47,10 +47,9 @@ export function tombstone(path: string, stamp: bigint, origin: string): Entry {
 }
 
 /**
- * Orders two versions of one path: negative if `a` is older, positive if it is newer, 0 if they are
- * the same. Stamp, tombstone, origin and hash of the data decide, in this order; the two times come
- * last, so that the order is total over everything an entry holds. Hence every node
- * picks the same winner, in whatever order the versions arrive.
+ * Orders two versions of one path: negative if `a` is older, positive if `a` is newer, 0 if they are the same.
+ * Compares, in order: timestamp, whether the version is a tombstone, origin, hash of the data, `created` and `updated`.
+ * The order is total, so every node picks the same winner, however the versions arrive.
  */
 export function compareVersions(a: Entry, b: Entry, hash: Hash): number {
   return (

@@ -2,7 +2,7 @@
 export const NODE_HEADER = 'x-skerry-node'
 
 /**
- * A marker chosen by the client; the node repeats it in this header and as the last line of a streamed response. It
- * reveals truncation, which some proxies hide.
+ * HTTP header in which a client sends an end marker of its choice. The node echoes the marker in this header and as the
+ * last line of a streamed response. The client can thus detect truncation, which some proxies hide.
  */
 export const END_HEADER = 'x-skerry-end'

@@ -37,7 +37,7 @@ export class HybridClock {
     return this.#last
   }
 
-  /** Wall time in nanoseconds, corrected if this node's clock is known to be off beyond the limit. */
+  /** Wall time in nanoseconds. Corrected if this node's clock is known to be off by more than the allowed drift. */
   time(): bigint {
     return this.#now() + this.#applied
   }
@@ -56,7 +56,7 @@ export class HybridClock {
     return this.#last
   }
 
-  /** Advances the clock past a stamp that was read or merged, unless that is too far ahead. */
+  /** Advances the clock past a timestamp that was read or replicated. Ignores timestamps beyond the drift limit. */
   observe(stamp: bigint): void {
     if (stamp > this.#last && !this.isAhead(stamp)) this.#last = stamp
   }
@@ -66,12 +66,12 @@ export class HybridClock {
     return stamp > this.horizon()
   }
 
-  /** Returns the highest stamp that is acceptable now: the corrected wall clock plus the drift limit. */
+  /** Returns the highest acceptable timestamp: wall time, plus the offset to the peers' clocks and allowed drift. */
   horizon(): bigint {
     return this.#now() + this.#correction + this.#maxDrift
   }
 
-  /** Sets the clock's offset: the leader's clock, or the median of the peers' clocks, minus this one. */
+  /** Sets the clock correction: the reference time (the leader's, or the peers' median) minus the local time. */
   correct(offset: bigint): void {
     this.#correction = offset
     this.#applied = this.isBeyondDrift(offset) ? offset : 0n

@@ -8,7 +8,7 @@ const MAX_CHARACTERS = 64 * 1024
 /** Matches the header of a multi-text message: the texts' lengths. The bound of 100 prevents a stack overflow. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
-/** Buffers texts and sends them as one message. */
+/** Batches several outgoing text messages into one socket message. */
 export class Joining {
   readonly #send: (message: string) => void
   #texts: string[] = []

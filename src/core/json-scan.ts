@@ -20,7 +20,7 @@ interface JsonCounts {
 }
 
 const NO_BOUNDS: JsonCounts = { members: Infinity, elements: Infinity, depth: Infinity }
-/** The limits of a request: only on depth, with four extra levels for the envelope around an entry's data. */
+/** Limits on a request's JSON. Only depth is limited: that of entry data, plus four levels for the envelope. */
 const REQUEST_BOUNDS: JsonCounts = { ...NO_BOUNDS, depth: MAX_DEPTH + 4 }
 const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, depth: MAX_DEPTH }
 
@@ -33,7 +33,7 @@ export function scanJson(text: string): void {
   new JsonScan(text, NO_BOUNDS).advance()
 }
 
-/** {@link scanJson} in steps. */
+/** Checks JSON syntax like {@link scanJson}, but as a generator that can pause. */
 export function scanningJson(text: string): Steps<void> {
   return new JsonScan(text, NO_BOUNDS).steps()
 }
@@ -205,7 +205,7 @@ class JsonScan {
     this.#at++
   }
 
-  /** Skips a scalar, or enters an object or array and returns true. */
+  /** Scans the next JSON value. Returns true after opening an object or array, false after skipping a scalar. */
   #value(): boolean {
     const char = this.#next()
     if (char === QUOTE) {

@@ -164,7 +164,7 @@ const BRACE = 32
 const OPEN = 91 | BRACE
 const CLOSE = 93 | BRACE
 
-/** True if valid JSON nests objects deeper than `most` levels. The contents of arrays don't count. */
+/** True if objects in the valid JSON `text` nest more than `most` levels deep. Arrays are not searched. */
 export function nestsDeeper(text: string, most: number): boolean {
   let depth = 0
   for (let at = 0; at < text.length;) {
@@ -251,7 +251,7 @@ export function equalJson(a: string, b: string): boolean {
   return atOnce(comparing(a, b))
 }
 
-/** The number of members and elements that are built or compared between two pauses. */
+/** The number of JSON members and elements that are parsed or compared before yielding to other work. */
 const PARTS_IN_STEP = 128
 
 type Container = unknown[] | Record<string, unknown>
@@ -290,7 +290,7 @@ function comparable(json: string): string {
 }
 
 /**
- * Parses valid JSON in steps.
+ * Parses valid JSON incrementally, yielding at intervals so that other work can run.
  * @param scalarOf makes the value of a string, number or literal from its JSON text
  */
 export function* parsing(

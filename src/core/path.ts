@@ -203,8 +203,8 @@ export function covers(outer: string, inner: string): boolean {
 }
 
 /**
- * Computes the keys that two nodes share: the sorted pairwise intersections of their keys, without redundant ones.
- * Both nodes get the same list.
+ * Intersects two nodes' lists of paths and globs, to find what both replicate. The result is sorted, and omits patterns
+ * that another one covers. Both nodes compute the same list.
  */
 export function sharedKeys(mine: readonly string[], theirs: readonly string[]): string[] {
   const both = new Set<string>()

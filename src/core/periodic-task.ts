@@ -13,14 +13,14 @@ export class PeriodicTask {
   #rerun = false
   #stopped = false
 
-  /** @param step must not reject */
+  /** Creates a task that calls `step` every `periodMs`. The promise returned by `step` must not reject. */
   constructor(env: Pick<Env, 'setTimer'>, periodMs: number, step: () => Promise<void>) {
     this.#env = env
     this.#periodMs = periodMs
     this.#step = step
   }
 
-  /** Runs a step now, or after the current one. Resolves when that step is done. */
+  /** Runs the periodic task now, or again after a run in progress. Resolves when the requested run is done. */
   async wake(): Promise<void> {
     if (this.#running) {
       this.#rerun = true

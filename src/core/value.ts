@@ -79,7 +79,10 @@ function isPlain(value: unknown, depth: number): boolean {
   return true
 }
 
-/** @throws TypeError if JSON can't express the value; nested values are not checked */
+/**
+ * Returns `value` after checking that JSON can express it. Nested values are not checked.
+ * @throws TypeError if JSON can't express the value
+ */
 function asserted(value: unknown, name: string): unknown {
   const fault = faultOf(value)
   if (fault !== undefined) throw new TypeError(`${name} ${fault}`)

@@ -27,7 +27,7 @@ import { namesIn, OwnNames } from './trust/names.ts'
 import { ClusterSecrets } from './trust/secrets.ts'
 import { SignatureCheck } from './trust/signature.ts'
 
-/** The parts that watch files, and must be closed. */
+/** The access-control components that watch credential files for changes, and so must be closed. */
 type Watched = [TokenAuthenticator?, Certificates?, ClusterSecrets?]
 
 /** Guards a node's requests: TLS, host names, origins, tokens and limits. */
@@ -128,7 +128,8 @@ export class AccessControl {
 
   /**
    * Checks and authenticates a WebSocket upgrade.
-   * @param from the kind of caller; `nodes` without a token sign every frame with the cluster secret, if there is one
+   * @param from `pages`: clients. `nodes`: peers; without a token, they sign each frame with the cluster secret, if
+   * set.
    * @throws SKERRY_RATE_LIMITED, SKERRY_HOST_REFUSED, SKERRY_ORIGIN_REFUSED, SKERRY_UNAUTHENTICATED
    */
   async admit(request: IncomingMessage, from: 'pages' | 'nodes'): Promise<Principal> {

@@ -5,9 +5,9 @@ import type { Logger } from './log.ts'
 const PHASES = ['stopping', 'drained', 'stopped'] as const
 
 /**
- * - `stopping`: new requests are refused, and all else still works
- * - `drained`: requests in flight are answered; state, subscribers and links still work
- * - `stopped`: the store is closed
+ * The phases of a node's shutdown, in order. `stopping`: new requests are refused, and all else still works. `drained`:
+ * requests in flight have been answered; data access, subscriptions and replication still work. `stopped`: the store is
+ * closed.
  */
 export type ClosePhase = (typeof PHASES)[number]
 

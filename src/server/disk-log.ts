@@ -3,7 +3,7 @@ import type { Trouble } from '../store/engine.ts'
 import type { DamageHealth } from '../store/disk-health.ts'
 import type { Logger } from './log.ts'
 
-/** The most damaged records that the log names at a time. */
+/** Maximum number of damaged records listed by name in one log message. */
 const MAX_NAMED = 5
 
 /** Logs a change in whether the disk accepts writes. */
@@ -20,7 +20,7 @@ export function logDisk(logger: Logger, trouble: Trouble | undefined, medium?: '
 
 /**
  * Logs damaged records and lost writes as they are found.
- * @param part the part of the node that owns the data
+ * @param part the name of the affected database, such as `store`
  */
 export function logDamage(logger: Logger, part: string, damage: DamageHealth): void {
   let logged = 0

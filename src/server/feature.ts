@@ -64,11 +64,11 @@ export interface Feature {
 export interface BuiltInFeature extends Feature {
   /** The getters and methods that this feature adds to the node's public object. */
   readonly members?: Partial<FeatureNode>
-  /** Runs once, before any route exists: takes the inner parts of the node, and adds hooks for all routes. */
+  /** Gives the feature the node's internals. Runs once before routes are added, so its hooks cover all routes. */
   attach?(parts: NodeParts): void
   /** Runs after each HTTP response, with the time since the headers of its request. */
   answered?(request: IncomingMessage, response: ServerResponse, elapsedMs: number): void
-  /** Runs for each error answer; `request` is missing for a message on a socket. */
+  /** Called for each error response to a client. `request` is undefined if the error answers a WebSocket message. */
   refused?(code: string, request?: FastifyRequest): void
   /** Runs for each version that lost to a concurrent write. */
   conflict?(conflict: Conflict): void
@@ -107,11 +107,11 @@ export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 
 /** An additional replication protocol, for peers that don't speak Skerry's own protocol. */
 export interface PeerProtocol {
-  /** Serves the status of the peers at `STATUS_PATH`. */
+  /** A separate state that publishes the status of this protocol's peers to clients, at `STATUS_PATH`. */
   readonly board: State
   /** Adapts the native replication options to this peer protocol. `linked` lists the natively connected peers. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
-  /** Called before each REST read. The read does not wait. */
+  /** Called before each REST read, so that this protocol can start a background pull. The read is not delayed. */
   beforeRead(pattern: string): void
   /** Measures replication lag: counts the changes that this protocol's peers have not received. */
   measureLag(): Promise<unknown>
@@ -135,7 +135,7 @@ export interface NodeContext {
 /** A built-in feature's options and the function that opens it. `assembly/plugins.ts` lists all plugins. */
 export interface Plugin {
   readonly options?: Table
-  /** Adjusts the options only if the node is started by `skerry serve`, and not embedded in a program. */
+  /** Adjusts a node's options when `skerry serve` starts it. Not called for a node embedded in a program. */
   fromCommand?(options: ServerOptions): ServerOptions
   /** Adjusts the node's other options to suit this feature's options, and throws if they conflict. */
   adjust?(options: AllOptions): AllOptions

@@ -255,8 +255,8 @@ export class Server {
   }
 
   /**
-   * Keeps serving for `durationMs` while `/readyz` fails, so that load balancers can move requests elsewhere. Call it
-   * before {@link close}, which ends it.
+   * Keeps serving for `durationMs` while `/readyz` reports failure, so that load balancers can move requests elsewhere.
+   * Call it before {@link close}; closing cuts the wait short.
    */
   async drain(durationMs: number): Promise<void> {
     if (this.#phase !== 'ready') return

@@ -30,7 +30,7 @@ export interface LiveStream {
   end(): void
 }
 
-/** The open streams of a node. They never finish by themselves, so a stop ends them instead of waiting. */
+/** Tracks a node's streaming HTTP responses. They never finish by themselves, so a shutdown ends them. */
 export class Streams {
   readonly #env: Env
   readonly #open = new Set<LiveStream>()

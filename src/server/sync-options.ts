@@ -21,7 +21,7 @@ interface SyncParts {
   readonly about: () => OwnFacts
   /** Notified of each measurement of clock offsets. */
   readonly clock: SteadyClock
-  /** Passes a conflict to the features. */
+  /** Notifies the server's feature modules that a version of an entry has lost to a concurrent write. */
   readonly conflict: (conflict: Conflict) => void
 }
 

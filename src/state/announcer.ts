@@ -7,7 +7,7 @@ import type { Rules } from './rules/rules.ts'
 /** The backlog of changes, in characters, above which `onChange` hooks stop yielding and so block writers. */
 const MAX_WAITING = 32 * 1024 * 1024
 
-/** Makes a listener that calls the `onChange` hooks in order: at once for a small commit, otherwise in time slices. */
+/** Makes a commit listener that runs the `onChange` hooks in order. Large commits yield to the event loop. */
 export function announcer(rules: Rules, env: Env): (changes: readonly Change[]) => void {
   const backlog = new Backlog(env)
   function* announcing(changes: readonly Change[], weight: number): Steps<void> {

@@ -22,8 +22,8 @@ export class Hooks {
   }
 
   /**
-   * Runs a filter's steps on data of the given length: at once for small data, otherwise in time slices. Large values
-   * are filtered one at a time, since a parsed value takes several times the memory of its text.
+   * Runs a user's data filter on a value of size `characters`: at once if the value is small, otherwise in time slices.
+   * Large values are filtered one at a time, since a parsed value takes several times the memory of its text.
    */
   run<T>(characters: number, steps: Steps<T>): T | Promise<T> {
     if (characters < STEP_CHARACTERS) return atOnce(steps)

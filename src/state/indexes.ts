@@ -31,7 +31,7 @@ export interface SecondaryIndexes {
 /** Enforces unique constraints on JSON fields. Every write to the store must go through this interface. */
 export interface Uniqueness extends Pick<EntryStore, 'write' | 'deliver'> {
   /**
-   * Reserves the unique values in the data of a write. Call it inside the write's `decide`.
+   * Reserves the values that `data` has in unique fields for `path`. Call it in the write's `decide` callback.
    * @throws SKERRY_VALUE_TAKEN, SKERRY_INDEX_UNAVAILABLE
    */
   claim(path: string, data: string): void

@@ -17,7 +17,7 @@ export interface StateOptions {
   readonly maxWatchedCharacters?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
-  /** Paths and globs where a patch changes only the members that it names. Default none. */
+  /** Paths and globs whose entries merge field by field, so concurrent patches all survive. Default none. */
   readonly merge?: readonly string[] | undefined
   /** True refuses every read, write and delete unless a filter allows it for that path. Default false. */
   readonly static?: boolean

@@ -42,9 +42,9 @@ export type PatchOptions = WriteOptions & {
 }
 
 /**
- * JSON state by path, with data as JSON text: the very characters that were written. REST and the sockets serve it.
- * Writes and history follow the rules, and throw the errors, of the same methods of {@link ValueState}; data that is
- * no JSON is refused with SKERRY_JSON_INVALID. Every write that resolves is durable on this node.
+ * Reads and writes JSON entries by path. Data is JSON text, kept exactly as written. The REST and WebSocket APIs use
+ * this class. Write and history methods have the same rules and errors as their namesakes in {@link ValueState}.
+ * Invalid JSON is refused with SKERRY_JSON_INVALID. A write is durable on this node once it resolves.
  *
  * @example
  * const { path } = await state.push('users/*', '{"name":"Ada"}')
@@ -58,7 +58,7 @@ export class State extends Queries {
   readonly #planner: Planner
   readonly #writer: Writer
   readonly #rules: Rules
-  /** The target of writes: the store, or the uniqueness check in front of it. */
+  /** The receiver of all writes: the store itself, or a wrapper that enforces unique fields. */
   readonly #writable: Pick<EntryStore, 'write' | 'deliver'>
   readonly #evictors: readonly Evictor[]
   #unfollow: () => void = () => undefined
@@ -249,10 +249,10 @@ export class State extends Queries {
   }
 
   /**
-   * Watches a path or glob: a snapshot first, then a frame for every change, as subscribers over WebSocket get them.
-   * Each frame has a version in hex digits, and versions only grow.
+   * Subscribes to a path or glob. The subscriber gets a snapshot and then a message (frame) for every change, as over
+   * WebSocket. Each frame has an increasing hexadecimal version.
    * @param version the last version of an earlier subscription; no snapshot is sent if it is still the newest
-   * @param range a part of a glob's list, as for {@link State.list}
+   * @param range selects some of the glob's entries, as for {@link State.list}
    * @throws SKERRY_PATH_INVALID
    * @example state.watch('users/*', { frame: ({ text }) => console.log(text), bufferedBytes: 0, ended() {} })
    */

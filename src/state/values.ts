@@ -162,8 +162,8 @@ export class ValueState {
   }
 
   /**
-   * Creates an entry under a fresh id in place of the glob's `*`. The id, `index` in the entry, has letters and digits,
-   * sorts by time of creation, and is unique across nodes.
+   * Creates an entry at a new path, made by replacing the glob's `*` with a generated id. The id is alphanumeric, sorts
+   * by creation time, and is unique across nodes. The returned entry has the id in `index`.
    * @returns the entry as written
    * @throws what {@link ValueState.set} throws
    * @example
@@ -259,7 +259,8 @@ export class ValueState {
   }
 
   /**
-   * Writes the data of an earlier version again, as a new write: filters, schema, conditions and commit levels apply.
+   * Restores an earlier version of an entry by writing its data again. As for any write, filters, schema, conditions
+   * and commit levels apply.
    * @returns the entry as written
    * @throws SKERRY_VERSION_UNKNOWN if the version is not kept, or hidden; SKERRY_VERSION_DELETED if it is a delete
    * @throws what {@link ValueState.history} and {@link ValueState.set} throw

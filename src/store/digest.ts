@@ -17,12 +17,12 @@ export function pathHash(path: string, hash: Hash): string {
 export type DigestScope = 'all' | 'live'
 
 /**
- * A hash tree over the newest version, tombstones included, of every path that a key covers. Two
- * stores with equal roots hold the same; where they differ, the way down costs in proportion to the
- * differences, not to the collection.
+ * A hash tree over the newest version of every path under one replicated path or glob, tombstones included. Stores with
+ * equal root hashes hold the same data. Finding differences takes time in proportion to their number, not to the amount
+ * of data.
  *
- * A node's digest is the sum of its entries' fingerprints (two lanes of 32 bits, each wrapping), so
- * one change costs one subtraction and one addition a level, in whatever order changes come.
+ * A tree node's hash is the sum of its entries' fingerprints, kept as two wrapping 32-bit integers. So a change costs
+ * one subtraction and one addition per level, and the order of changes does not matter.
  *
  * After: Merkle trees as Riak uses them for anti-entropy, made additive.
  */

@@ -31,7 +31,7 @@ export interface DiskHealth {
   readonly space?: Space | undefined
   /** The reason why writes are currently rejected, if any. The store recovers automatically. */
   readonly trouble: Trouble | undefined
-  /** Set while the database is reopened; resolves at the end. */
+  /** A promise that resolves once the database has been reopened; undefined unless a reopen is in progress. */
   readonly reopening: Promise<void> | undefined
   readonly damage: DamageHealth
   /** Calls `listener` whenever the disk starts or stops rejecting writes, or the reason changes. */

@@ -34,9 +34,9 @@ export type TroubleListener = (trouble: Trouble | undefined) => void
 /** A callback that receives the key of each record found with a wrong checksum. */
 export type DamageListener = (key: string) => void
 
-/** Acknowledged writes that were missing when an engine was opened. */
+/** A loss of acknowledged writes, detected when a storage engine was opened. */
 export interface Loss {
-  /** A description of the loss, in words. */
+  /** A human-readable explanation of why acknowledged writes are missing. */
   readonly why: string
   /** True if records of any age may be lost, including metadata; false if only the latest writes were lost. */
   readonly isOfAnyAge: boolean
@@ -72,7 +72,7 @@ export interface Engine {
   readonly trouble?: Trouble | undefined
   /** Calls `listener` at each change of {@link Engine.trouble}. */
   watchTrouble?(listener: TroubleListener): void
-  /** Set while the database is being reopened after a failure, and can't be read. Resolves once that is over. */
+  /** Set while the database is unreadable because it is reopening after a failure. Resolves when reopening ends. */
   readonly reopening?: Promise<void> | undefined
   /** Closes the engine. Idempotent. */
   close(): Promise<void>

@@ -46,13 +46,13 @@ export interface Write {
    * is identical on all nodes and loses to any newer write. Paths with a future-dated version are skipped.
    */
   readonly inferred?: true
-  /** Writes the same data under a new stamp, so that peers prefer it. History gets no new version. */
+  /** True to rewrite unchanged data with a new timestamp, so that it wins on peers. Adds no history version. */
   readonly restated?: true
 }
 
 /** The result of a write. */
 export interface Written {
-  /** The newest version of the path, tombstones included; undefined if it never held anything. */
+  /** The newest version at the written path, possibly a tombstone; undefined if the path never had an entry. */
   readonly entry: Entry | undefined
   /** False if nothing was written. */
   readonly changed: boolean
@@ -71,13 +71,13 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   readonly lost?: Decide
   /** For a counter increment: the client's earlier increments, as last confirmed by a node. */
   readonly receipts?: Receipts | undefined
-  /** The write's position in the client's outbox, stable across changes of client id. Older clients omit it. */
+  /** The write's position in the offline client's queue. Survives a change of client id. Older clients omit it. */
   readonly place?: OutboxPlace | undefined
 }
 
 /** The position of a write or batch in an offline client's queue of writes, used to detect duplicates. */
 export interface OutboxPlace {
-  /** The client id under which the write was first sent. */
+  /** The id that the offline client had when it first sent the write. The client's id may have changed since. */
   readonly outbox: string
   /** The write's timestamp range: from the client's previous unconfirmed write (or 0) to its own last stamp. */
   readonly span: readonly [after: bigint, last: bigint]
@@ -87,10 +87,11 @@ export interface OutboxPlace {
 export interface Delivered {
   readonly path: string
   /**
+   * The result of an offline client's write:
    * - `written`: the write was applied.
    * - `overruled`: a newer version exists.
    * - `known`: the write is a duplicate.
-   * - `left`: `decide` chose to change nothing.
+   * - `left`: the write's `decide` callback changed nothing.
    * - `ahead`: not applied, because the timestamp is too far in the future.
    * - `passed`: never applied, and the same client has since delivered later writes.
    */
@@ -116,7 +117,7 @@ export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
-  /** Set if the store missed intermediate versions, so `before` may be wrong in these changes. */
+  /** Set if the store missed intermediate versions. A change's previous entry (`before`) may then be wrong. */
   readonly summarized?: true
   /** Globs whose entries were all deleted before this commit's `changes`. The tombstones follow in later commits. */
   readonly deleted?: readonly string[]
@@ -124,13 +125,13 @@ export interface Commit {
   readonly bulk?: Bulk
   /** Set if these changes are one part of a large commit, which `bulk` announced earlier and readers already see. */
   readonly late?: true
-  /** Set if the store lost unknown changes. Listeners must reload any cached entries. */
+  /** Set if the store has lost data and can't tell which entries changed. Listeners must reload cached entries. */
   readonly rewound?: true
 }
 
 /** A summary of the changes of a bulk commit. */
 export interface Bulk {
-  /** Paths and globs that cover all changed paths. */
+  /** Paths and globs that together match every path changed by the bulk commit. */
   readonly patterns: readonly string[]
   /** The entries that the commit wrote. All its other changes are deletes. */
   readonly written: readonly Entry[]
@@ -149,7 +150,7 @@ export interface FeedPage {
   readonly upTo: number
 }
 
-/** The part of a store for users of the data, who read, write and follow entries. */
+/** The application-facing methods of a store: reading entries, writing them, and subscribing to changes. */
 export interface EntryStore {
   readonly nodeId: string
   /** A random id that changes whenever the store may have lost or rolled back changes. */
@@ -166,7 +167,7 @@ export interface EntryStore {
   readonly available?: boolean
   /** Disk health; absent if the store does not track it. */
   readonly disk?: DiskHealth
-  /** The index by creation time; absent if the store must scan and sort instead. */
+  /** An index of entries by creation time. If it is absent, queries in that order must scan and sort. */
   readonly creations?: CreationIndex
   /** The entry that readers see at the path. */
   read(path: string): Promise<Entry | undefined>

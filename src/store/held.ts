@@ -5,7 +5,7 @@ import type { Entry } from '../core/entry.ts'
  * version's new timestamp must stay above these. Otherwise an older version could win on a peer.
  */
 export interface Replaced {
-  /** The highest timestamp of an overwritten version that peers are known to have; 0 if none. */
+  /** The highest timestamp among the path's overwritten versions that reached a peer; 0 if there are none. */
   readonly known: bigint
   /**
    * Describes the local writes that were overwritten before any peer acknowledged them: their lowest sequence number
@@ -24,7 +24,7 @@ export interface Held {
   readonly seq: number
   /** The version's source: a peer's id, empty for a local write, or {@link JOINED} if merged on this node. */
   readonly from: string
-  /** The entry shown while the newest version is hidden for its future timestamp; null if there is none. */
+  /** The entry that readers see while a future-dated version is hidden. Null if they see no entry. */
   readonly visibleEntry?: Entry | null
   readonly replaced?: Replaced | undefined
 }

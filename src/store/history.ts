@@ -21,11 +21,11 @@ export interface HistoryRange {
 
 /** A page of a path's history. */
 export interface HistoryPage {
-  /** The entry that readers see at the path, else the tombstone. */
+  /** The path's current visible entry, or its tombstone if the entry was deleted. */
   readonly current: Entry | undefined
   /** Earlier versions, most recently recorded first. */
   readonly versions: readonly KeptVersion[]
-  /** The start of the next page, if there is one. */
+  /** The value to pass as `before` to read the next page of the history; absent on the last page. */
   readonly next?: number
 }
 

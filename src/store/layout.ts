@@ -21,11 +21,11 @@ import type { Held, Replaced } from './held.ts'
 export const KIND = {
   /** Prefix of keys `<stamp><path>`, which hold future-dated versions overwritten before they became visible. */
   overruled: 'o',
-  /** `<peer> <key>`: how far the peer's change feed is merged here. */
+  /** Prefix of keys `<peer> <path or glob>`, which record how far this node has merged the peer's change feed. */
   checkpoint: 'c',
-  /** `<peer> <key>`: how far the peer has merged this node's change feed. */
+  /** Key prefix for how far a peer has merged this node's change feed. The peer id and a path pattern follow it. */
   acknowledgement: 'k',
-  /** `<name>`: a small metadata record of another component. */
+  /** Key prefix for small metadata records that other components keep in the store. The record's name follows it. */
   note: 'n',
   /** Key prefix for the progress of tombstone garbage collection. A replicated path or glob follows it. */
   horizon: 'z',
@@ -39,7 +39,7 @@ export const KIND = {
   history: 'u',
   /** `<path> <position>`: one version in a path's history. */
   earlierVersion: 'v',
-  /** `<stamp><path>`: an index, by time of deletion, of the deleted paths of which only the history remains. */
+  /** Key prefix, followed by `<stamp><path>`, of an index of deleted paths that have only their history left. */
   gonePath: 'y',
 } as const
 
@@ -120,7 +120,7 @@ export function nameInKey(key: string): string {
   return unescapePath(key.slice(1))
 }
 
-/** Splits the key of a checkpoint or acknowledgement. */
+/** Splits the storage key of a replication checkpoint or acknowledgement into peer id and path pattern. */
 export function peerAndKey(key: string): [peer: string, key: string] {
   const space = key.indexOf(' ')
   return [key.slice(1, space), unescapePath(key.slice(space + 1))]

@@ -20,7 +20,7 @@ export interface LocalStoreOptions extends StoreNode {
   readonly deletesPerStep?: number
 }
 
-/** Opens a store other than a directory or memory. */
+/** A factory for a store with a custom backend, used instead of a data directory or memory. */
 export interface StoreOpener {
   /** Opens or creates the store. The caller must close it. */
   open(env: Env, node: StoreNode): Promise<Store>

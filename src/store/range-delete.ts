@@ -20,7 +20,7 @@ export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDel
   return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))
 }
 
-/** The range delete that hides the record's visible entry, if any. */
+/** Finds the pending glob delete that covers a stored entry. Ignores entries that readers can't see anyway. */
 export function deletedBy(
   held: Held | undefined,
   deletes: readonly RangeDelete[],

@@ -1,7 +1,7 @@
 import type { EntryStore, FeedPage } from './entry-store.ts'
 import type { Store } from './store.ts'
 
-/** Yields the feed after the sequence number `after` in pages, at least up to the store's head at the first read. */
+/** Yields pages of the change feed, from the sequence number `after` to at least the feed's end at the start. */
 export async function* feedPages(
   store: Pick<EntryStore, 'seq' | 'changesAfter'>,
   after: number,

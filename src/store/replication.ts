@@ -2,7 +2,7 @@ import type { Entry } from '../core/entry.ts'
 import type { Digest } from './digest.ts'
 import type { Change, Writer } from './entry-store.ts'
 
-/** A point in a store's history. */
+/** A position in a store's change feed: the feed's id (`epoch`), a startup's id (`run`) and a sequence number. */
 export interface Position {
   readonly epoch: string
   readonly run: string
@@ -10,8 +10,8 @@ export interface Position {
 }
 
 /**
- * Reserved checkpoint key for the furthest feed position ever seen from a peer, used to detect that the peer was
- * rolled back. This checkpoint survives a change of the local epoch.
+ * A reserved key for the checkpoint that records the furthest position ever seen in a peer's change feed. That position
+ * reveals a rollback of the peer, so it is kept even when the local feed starts a new epoch.
  */
 export const HIGH_WATERMARK = ''
 
@@ -28,7 +28,7 @@ export interface Checkpoint {
   readonly ownEpoch: string
 }
 
-/** The position up to which a peer has acknowledged this store's change feed, per replicated key and peer epoch. */
+/** A peer's acknowledged position in this store's change feed. Kept per replicated glob and peer feed identity. */
 export interface Acknowledgement {
   readonly peer: string
   readonly key: string
@@ -40,7 +40,7 @@ export interface Acknowledgement {
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number
-  /** This store's epoch when the acknowledgement arrived. Local data loss invalidates the acknowledgement. */
+  /** This store's epoch id when the peer's acknowledgement arrived. Data loss changes the id, voiding the record. */
   readonly ownEpoch: string
 }
 
@@ -80,7 +80,7 @@ export interface MergeSource {
 export interface StoredConflict {
   readonly winner: Entry
   readonly loser: Entry
-  /** The JSON fields whose values lost; absent if the whole version lost. */
+  /** The JSON fields in which the losing version was overwritten; absent if it lost the conflict as a whole. */
   readonly members?: readonly string[]
   /** Set if per-field metadata proves that the two writes were concurrent, whatever the peer has acknowledged. */
   readonly isCertain?: true
@@ -92,7 +92,7 @@ export interface StoredConflict {
 export interface Merged {
   /** The number of incoming versions that changed the store. */
   readonly changed: number
-  /** Paths of incoming versions that stay hidden, because they are future-dated or may undo a delete. */
+  /** Paths of received versions hidden from readers, because they are future-dated or may resurrect deleted data. */
   readonly aside: readonly string[]
   readonly contests: readonly StoredConflict[]
   readonly beaten: readonly Beaten[]
@@ -107,7 +107,7 @@ export interface Beaten {
 /** The garbage-collection horizon: how far tombstones have been removed under a replicated path or glob. */
 export interface Horizon {
   readonly key: string
-  /** The highest timestamp of a tombstone collected by this node, or by a peer that repaired this node. */
+  /** The timestamp of the newest tombstone purged by this node, or by a peer that it has resynchronised from. */
   readonly stamp: bigint
   /**
    * The highest sequence number of a garbage-collected tombstone. A peer that has not replicated this far may have
@@ -131,7 +131,7 @@ export interface HashedEntry extends SequencedEntry {
 /** A page of entries in order of path hash. */
 export interface HashedPage {
   readonly entries: readonly HashedEntry[]
-  /** The path hash at which the next page starts. */
+  /** The cursor for the next page of entries: the hash of a path, since entries are listed in hash order. */
   readonly upTo: string
 }
 
@@ -146,22 +146,22 @@ export interface OrderedReads {
 /** A page of entries in storage order. */
 export interface OrderedPage {
   readonly placed: readonly SequencedEntry[]
-  /** The start of the next page; empty after the last one. */
+  /** The cursor for reading the next page; empty if this is the last page. */
   readonly mark: string
 }
 
-/** Maximum number of overwritten future-dated versions that a store lists. The oldest are dropped. */
+/** Limit on a store's list of future-dated versions that were overwritten while hidden. The oldest are dropped. */
 export const MAX_OVERRULED = 1000
 
 /** The part of a store that replication needs: epochs, digests, checkpoints and tombstone collection. */
 export interface ReplicationStore {
   /** The earlier epochs (identities) of the store's change feed that ended without data loss, newest first. */
   readonly formerly: readonly string[]
-  /** Reads in storage order; absent if the store has no cheap scan order. */
+  /** Paged reads of entries in their order on disk. Absent if the store can't scan cheaply in any order. */
   readonly pages?: OrderedReads
   /** The newest version at the path, tombstones and deferred versions included. */
   newest(path: string): Promise<Entry | undefined>
-  /** The newest version with its sequence number and source. */
+  /** Reads the newest version at a path, with its local sequence number and the peer that sent it, if any. */
   placed(path: string): Promise<SequencedEntry | undefined>
   /** Merges versions from a peer, last write wins. */
   merge(entries: readonly Entry[], source: MergeSource): Promise<Merged>
@@ -175,7 +175,7 @@ export interface ReplicationStore {
   saveCheckpoints(checkpoints: readonly Checkpoint[]): Promise<void>
   /** Returns how far the peer has acknowledged this store's changes under the replicated path or glob `key`. */
   acknowledged(peer: string, key: string): Acknowledgement | undefined
-  /** True if any peer, in any epoch, has acknowledged the path's change with sequence number `seq`. */
+  /** True if any peer has ever acknowledged the change to `path` with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean
   /** Records a peer's acknowledgement in memory, so that `wasAcknowledged` reflects it before it reaches disk. */
   hear(heard: AckRange): void
@@ -195,7 +195,7 @@ export interface ReplicationStore {
   collect(rule: CollectionRule): Promise<number>
   /** The garbage-collection horizons: how far tombstones have been removed, per replicated key. */
   horizons(): readonly Horizon[]
-  /** Adopts a peer's garbage-collection horizons after a repair. A timestamp of 0 only starts tracking the key. */
+  /** Adopts a peer's tombstone purge timestamps after anti-entropy. A timestamp of 0 only starts tracking `key`. */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
    * Lists the versions withheld for an operator's decision, in path order.
@@ -205,13 +205,13 @@ export interface ReplicationStore {
   /** The number of versions withheld because they may undo a delete. */
   readonly withheldCount: number
   /**
-   * Resolves withheld versions, and returns their count. `release` accepts them; `drop` deletes them on all nodes,
-   * with tombstones that reuse their timestamps.
+   * Decides on versions that were withheld because they may undo a delete, and returns how many it decided. `release`
+   * accepts them. `drop` deletes them on all nodes, by tombstones with the same timestamps.
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
   /** Sets the clock offset: the leader's time minus this node's. It is applied only if it exceeds the allowed drift. */
   correctClock(offsetNs: bigint): void
-  /** Corrects the timestamps of unacknowledged local writes made under a wrong clock, preserving their order. */
+  /** Corrects the timestamps of local writes made under a wrong clock, in order. Skips those a peer acknowledged. */
   restamp(): Promise<number>
   /** Versions hidden because their timestamps are in the future, soonest due first. */
   aside(limit: number): Promise<Entry[]>
@@ -232,9 +232,9 @@ export interface CollectionRule {
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
   readonly expired: bigint
-  /** True if a connected peer has yet to receive this delete. The tombstone is then kept even after it expires. */
+  /** Returns true if a connected peer still awaits the tombstone at `path`. It is then kept even after expiry. */
   readonly isOwed?: (path: string, seq: number) => boolean
-  /** True if deletes at the path must reach another node. A local tombstone is kept until a peer acknowledges it. */
+  /** True if deletes at the path must reach another node, so local tombstones stay until a peer acknowledges. */
   readonly isAwaited?: (path: string) => boolean
   /** True to keep a path's tombstone even after it expires, since a send-only peer would resurrect the entry. */
   readonly stays?: (path: string) => Promise<boolean>

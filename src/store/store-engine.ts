@@ -45,7 +45,7 @@ export interface StoreEngine extends Engine {
   held(path: string): Held | undefined
   /** Returns a generator that builds the index by path hash, if that is missing. No write may run meanwhile. */
   indexingByHash?(hash: Hash): Steps<void> | undefined
-  /** Reads records in chunks, from a snapshot taken at the call. */
+  /** Streams the records of paths in chunks, from a snapshot taken when this method is called. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
   /** @param turns splits a long write into time slices; readers see no change until `shown` is called */
   write(steps: readonly StoreStep[], shown?: () => void, turns?: Turns): Promise<void>

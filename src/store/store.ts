@@ -12,7 +12,7 @@ export * from './replication.ts'
 export interface Note {
   /** The record's name, never sent to peers: 1 to 2,048 printable ASCII characters, with no space at either end. */
   readonly name: string
-  /** Omit the value to delete the record. */
+  /** The record's content. Omit it when saving to delete the record. */
   readonly value?: Uint8Array
 }
 
@@ -25,7 +25,7 @@ export interface LeaderRequest {
   readonly forget: string
 }
 
-/** Carries requests from any server of a shared store to the one that leads. */
+/** Forwards requests to the leader among several servers that share one store. */
 export interface LeaderRelay {
   /** Handles requests from the servers that share this store. Set only while this server is their leader. */
   handler: ((request: LeaderRequest) => Promise<void>) | undefined
@@ -47,7 +47,7 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
    * tombstone collection. Calls `listener` at once and on each change. Returns a function that unsubscribes.
    */
   lead?(listener: (leads: boolean) => void): () => void
-  /** Forwards requests to the leading server; absent unless several servers share the store. */
+  /** Forwards requests to the leader among the servers that share this store. Absent if the store is not shared. */
   readonly relay?: LeaderRelay
   /** The metadata records (notes) whose names begin with `prefix`, sorted by name. */
   notes(prefix: string): Promise<Required<Note>[]>

@@ -6,7 +6,7 @@ export type SyncEvent =
       /** The link has opened, and changes flow in both directions. */
       readonly type: 'linked'
       readonly peer: string
-      /** The address, if this node opened the link. */
+      /** The peer's URL if this node opened the connection; undefined if the peer did. */
       readonly url: string | undefined
       readonly keys: readonly string[]
       /** The peer's clock minus this node's, in milliseconds. */
@@ -50,7 +50,7 @@ export type SyncEvent =
       /** `relocation`: the leader announced its new address. `relocation-known`: a follower replied to the leader. */
       readonly type: 'relocation' | 'relocation-known'
       readonly peer: string
-      /** The new address; undefined if the announcement was withdrawn. */
+      /** The leader's new address; undefined if the leader has withdrawn its announcement of an address change. */
       readonly url: string | undefined
       /** The follower's reason for not using the new address, if it refuses. */
       readonly refusal: string | undefined

@@ -44,8 +44,8 @@ export interface SyncOptions {
   /** Secrets that encrypt and authenticate links. Default: links are not sealed. */
   readonly secrets?: Secrets
   /**
-   * Further hosts that may get this node's token if the leader moves there; `*.example.com` matches subdomains.
-   * Default: this node sends no token.
+   * Hosts allowed to receive this node's token if the leader changes address, besides the configured leader hosts.
+   * `*.example.com` matches subdomains. Default: this node sends no token.
    */
   readonly tokenHosts?: readonly string[]
   /** Interval between repairs of all keys, with ±50% jitter. Default 600,000 ms. */
@@ -69,8 +69,8 @@ export interface SyncOptions {
   readonly zlib?: Zlib
   readonly compress?: CompressMode
   /**
-   * True if the link with the leader is paid by the byte. On a node without a leader, it marks all links. Default
-   * false.
+   * True if the connection to the leader is billed by the byte. On a node without a leader, the option applies to all
+   * replication connections. Default false.
    */
   readonly metered?: boolean
   /** Paths and globs to replicate first, highest priority first. Default: none. */
@@ -79,12 +79,13 @@ export interface SyncOptions {
   readonly unlinkedPeers?: UnlinkedPeers
   /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
-  /** Called when one of two concurrent versions overrules the other, once that is durable. */
+  /** Called for each conflict between two concurrent versions of an entry, once the outcome is durable. */
   readonly onConflict?: (conflict: Conflict) => void
   /** Supplies this node's health report for gossip. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
   /**
-   * Called on each measurement of a peer's clock; returns the local clock's jump since the last call, in nanoseconds.
+   * Called whenever a peer's clock is measured. Must return how far the local clock has jumped since the previous call,
+   * in nanoseconds.
    */
   readonly onClockMeasured?: () => bigint
   readonly onEvent?: (event: SyncEvent) => void

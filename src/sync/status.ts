@@ -55,9 +55,9 @@ export interface LinkStatus {
    * number and the first paths.
    */
   readonly unaccepted: WithheldFromPeer
-  /** Entries held back as too large for the peer's release. */
+  /** Entries not sent to the peer because they exceed the size limit of its software version. */
   readonly oversized: { readonly count: number; readonly named: readonly OversizedEntry[] }
-  /** Paths held back because the peer's release accepts only ASCII letters, digits, `_`, `.` and `-`. */
+  /** Paths not sent because the peer's older release allows only ASCII letters, digits, `_`, `.` and `-` in them. */
   readonly unsupportedPaths: { readonly count: number; readonly named: readonly string[] }
 }
 
@@ -85,13 +85,13 @@ export interface PeerStatus {
   /** The end of the last link, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined
   readonly keys: readonly string[]
-  /** The last measured lag by key; empty if the peer was declared gone, or is an unlinked in-memory node. */
+  /** The peer's last measured lag per path or glob. Empty if it is declared gone, or diskless and disconnected. */
   readonly lag: readonly KeyLag[]
-  /** Number of the peer's versions that wait here for an operator's decision, since they may undo a delete. */
+  /** Number of the peer's writes quarantined here for an operator's review, as they may revive deleted entries. */
   readonly withheld: number
   /** Number of lost links with the peer in the last 15 minutes; at most 100. */
   readonly recentLosses: number
-  /** Duration for which the linked peer's lag has exceeded 30 s. */
+  /** How long the connected peer has been more than 30 s behind in replication, in milliseconds. */
   readonly lateMs: number
 }
 
@@ -111,7 +111,7 @@ export interface SyncStatus {
   readonly relocation: RelocationStatus | undefined
   /** Tombstones collected since startup, and the error of the last round, if any. */
   readonly collection: { readonly collected: number; readonly lastError: string | undefined }
-  /** Number of versions that wait for an operator's decision, since they may undo a delete. */
+  /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */
   readonly clones: readonly CloneStatus[]

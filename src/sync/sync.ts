@@ -42,7 +42,7 @@ import { SealedChannel } from './trust/channel.ts'
 export interface SyncExtension {
   /** Called when the handshake of a link is complete. */
   opened(link: Link): Promise<void>
-  /** Handles a message that is not part of replication. The peer's later messages wait for the result. */
+  /** Handles a peer's non-replication message. That peer's later messages wait until the promise settles. */
   receive(link: Link, message: ReceiptList): Promise<void>
 }
 
@@ -233,8 +233,9 @@ export class Sync {
   }
 
   /**
-   * Reserves a slot for a write that waits for acknowledgements. The quorum counts this node and the peers that store
-   * the path on disk, reachable or not, and addresses never reached. Pivot peers and nodes declared gone don't count.
+   * Reserves capacity for a write that waits for replicas to acknowledge it. The replicas are this node and all peers
+   * that store the path on disk, even unreachable ones. Each configured address that has never answered also counts as
+   * one. Peers on the pivot HTTP protocol and nodes removed by an operator don't count.
    * @throws SKERRY_COMMITS_TOO_MANY if too many writes wait
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
@@ -335,8 +336,8 @@ export class Sync {
   }
 
   /**
-   * Corrects the local clock after a peer's clock was measured, and then the timestamps of writes made while it was
-   * ahead.
+   * Corrects the local clock after a measurement of a peer's clock. Then fixes the timestamps of any writes made while
+   * the local clock was ahead.
    */
   #correctClock(link: Link): void {
     if (this.#admitted.get(link.peer?.nodeId ?? '') !== link) return

@@ -22,7 +22,7 @@ import {
   type Version,
 } from './version.ts'
 
-/** The members named by a write, each with the amount to add, or undefined for an assignment. */
+/** The JSON fields that a write changes. A field maps to its increment, or to undefined if it is overwritten. */
 export type Edit = ReadonlyMap<string, bigint | undefined>
 
 /** Changes by member: the amount to add, the JSON text to assign, or undefined for a removal. */
@@ -36,7 +36,7 @@ export interface Editor extends Stamped {
   readonly steps: (name: string) => number
 }
 
-/** An offline client's own increments of an entry's counters, by member name, as last confirmed by a node. */
+/** The increments that a node has confirmed to an offline client, for each counter field of one entry. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
 /** The CRDT counter slot of offline clients. It is fixed, so all nodes add a client's increments to one sum. */
@@ -45,7 +45,7 @@ export const CLIENT_SLOT = 0
 /** A counter keeps a subtotal (tally) per writer. Above this many subtotals, the old ones are compacted. */
 const MAX_UNSETTLED_TALLIES = 64
 
-/** The minimum age of additions that are compacted: 90 days. */
+/** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
 /** Finds the JSON fields that a write changed. Compares the data, as filters may change fields beyond `edit`. */
@@ -83,7 +83,7 @@ export function floorFor(
   return own === undefined ? (member.assignment ?? whole).stamp : lastStamp(own)
 }
 
-/** Applies member changes by merging them into the stored version, so late changes follow the usual merge rules. */
+/** Applies edits of JSON fields by merging them into the stored version, so late edits obey the merge rules. */
 export function edited(held: Version, changes: Changes, editor: Editor): Version {
   const members = new Map<string, Member>()
   for (const [name, change] of changes) {
@@ -130,7 +130,7 @@ function settlement(version: Version, name: string): Assignment | undefined {
   return { stamp, author: { origin: '' }, text: sumUpTo(version, name, stamp), knew: stamp }
 }
 
-/** True for an assignment that was made by compacting old additions, and so has no author. */
+/** True if a counter's assigned value is the compacted sum of old increments. Such a value has no author. */
 export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
@@ -161,7 +161,7 @@ export function clientTally({ members }: Version, name: string, origin: string):
   return members.get(name)?.tallies.get(tallyKey({ author: { origin }, slot: CLIENT_SLOT }))
 }
 
-/** True if the version already includes this write of a client. */
+/** True if an entry's version already includes the write that the client `origin` made at timestamp `stamp`. */
 export function hasChange(version: Version, origin: string, stamp: bigint): boolean {
   return [...version.members].some(([name, { assignment }]) => {
     if (assignment?.stamp === stamp && assignment.author.origin === origin) return true

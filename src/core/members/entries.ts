@@ -20,7 +20,7 @@ const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
 const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 
-/** Limits on the cache {@link unpacked}, in entries and in characters. */
+/** Limits on the cache of decoded merge metadata: its number of entries, and its size in characters. */
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
@@ -81,12 +81,12 @@ export function mergedEntry(path: string, version: Version, stamp: bigint): Entr
   return withAuthor(entry, lastWrite(version).author)
 }
 
-/** True if the origin marks the result of a member-wise merge, with or without its merge metadata. */
+/** True if `origin` (a version's writer id) marks the version as the result of a field-by-field merge. */
 export function isMergedOrigin(origin: string): boolean {
   return MERGED_ORIGIN.test(origin)
 }
 
-/** Merges two versions. Returns the one that includes the other (`held` if they are equal), or else a new entry. */
+/** Merges two versions of an entry field by field. Returns an input (`held` on a tie) if it has all changes. */
 export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
   const isNewer = compareVersions(offered, held, hash) > 0
   const newer = isNewer ? offered : held
@@ -125,7 +125,7 @@ export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }
 
-/** The node or client that last wrote the entry as a whole. */
+/** Returns the id of the node or client that last overwrote the whole entry, ignoring later field-level merges. */
 export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }

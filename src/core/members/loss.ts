@@ -4,15 +4,15 @@ import { isMergedOrigin, versionIn } from './entries.ts'
 import type { Signature } from './tally.ts'
 import { compareWholes, lastWrite, type Member, valuesOf, type Version } from './version.ts'
 
-/** The part of a version that was overwritten in a merge. */
+/** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
   /** The JSON fields whose values were overwritten in the merge; omitted if the whole version was overwritten. */
   readonly members?: readonly string[]
 }
 
 /**
- * Finds the part of `entry` that was overwritten in the merge `result`. Undefined if there is none, or if the later
- * writer knew the overwritten values.
+ * Finds the part of the version `entry` that a merge overwrote; `result` is the merged version. Returns undefined if
+ * nothing was overwritten, or if the later writer had seen the overwritten values.
  */
 export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   if (entry === result) return undefined

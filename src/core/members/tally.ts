@@ -17,7 +17,7 @@ export interface Tally {
   readonly slot: number
   /** Version of one writer's counter: the latest increment's original timestamp plus the number of increments. */
   readonly serial: bigint
-  /** The additions, oldest first. Their stamps decide which ones apply on top of a concurrent assignment. */
+  /** One writer's counter increments, oldest first. Their timestamps decide which survive a concurrent overwrite. */
   readonly steps: readonly Step[]
 }
 
@@ -30,7 +30,10 @@ export const STEPS_CUT_OFF = 128
 /** Maximum unconfirmed increments of an offline client that keep separate timestamps, to detect duplicates. */
 export const STEPS_UNCONFIRMED = 1024
 
-/** Divides time into periods of 2^52 ns (52 days). A counter's increments are compacted only within one period. */
+/**
+ * Log2 of the length of a compaction period: 2^52 ns, or 52 days. Counter increments from different periods are never
+ * summed into one.
+ */
 const PERIOD_BITS = 52n
 
 export function periodStart(stamp: bigint): bigint {
@@ -56,7 +59,10 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
   return steps.length === 0 ? undefined : { ...tally, steps }
 }
 
-/** True if `a` supersedes `b`: it has more increments, or as many with timestamps lowered by a clock correction. */
+/**
+ * True if `a` is a newer copy of one writer's counter increments than `b`. The copy with more increments is newer. On a
+ * tie, the copy with the lower last timestamp is newer, since a clock correction has lowered it.
+ */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }

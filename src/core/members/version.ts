@@ -26,7 +26,7 @@ export interface Assignment extends Stamped {
 
 export interface Member {
   readonly assignment?: Assignment | undefined
-  /** The additions to this number, one tally for each writer, by `tallyKey`. */
+  /** The counter increments to this JSON field, grouped by writer. The map's keys come from `tallyKey`. */
   readonly tallies: ReadonlyMap<string, Tally>
 }
 
@@ -104,7 +104,7 @@ export function isCounted({ members }: Version): boolean {
   return [...members.values()].some(({ tallies }) => tallies.size > 0)
 }
 
-/** The newest assignment or addition of a member. */
+/** Returns the timestamp and author of the latest write to a JSON field, whether an assignment or an increment. */
 export function lastChange({ assignment, tallies }: Member): Stamped | undefined {
   const added = Array.from(tallies.values(), (tally) => {
     return { stamp: lastStamp(tally), author: tally.author }

@@ -7,7 +7,7 @@ export type Key = undefined | null | boolean | number | bigint | string | typeof
 /** The prefix length by which strings are compared. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
-/** The member name that refers to an entry's path. */
+/** The pseudo field name by which a query filters or sorts on an entry's path. */
 export const PATH = '$path'
 
 /** Matches a member name: up to eight parts, separated by dots, without the operator characters of URL conditions. */

@@ -6,7 +6,7 @@ import type { Place, QueryOptions, Refuse } from './query.ts'
 /** The most characters of a query's options as JSON. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The deepest nesting of a query's options; the values of an `in` condition are at this level. */
+/** The maximum nesting depth of a query's JSON options. It just fits the values of an `in` condition. */
 const MAX_DEPTH = 4
 
 const NAMES = [

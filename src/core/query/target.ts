@@ -16,7 +16,7 @@ export function patternOf(target: string): string {
   return target.split('\n{', 1)[0]!
 }
 
-/** Reduces the entry in the option `after` to a cursor: its path, time of creation and sort value. */
+/** Returns the options with the entry in `after` reduced to a paging cursor: path, creation time and sort key. */
 export function withPlace(options: ListOptions): ListOptions {
   const { after, orderBy } = options
   if (!after) return options

@@ -27,7 +27,7 @@ export interface AppStatus {
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** Present only with the option `app`. */
+    /** The status of the web app that this node serves. Present only if the option `app` is set. */
     readonly app?: AppStatus
   }
 }

@@ -48,9 +48,7 @@ export const backup: Plugin = {
   },
 }
 
-/**
- * Checks that the data directory named by the caller is this node's, so that nobody gets the backup of another node.
- */
+/** Throws if a backup request names another data directory than this node's, so no wrong node is backed up. */
 async function assertSameData(named: string | undefined, data: string | undefined): Promise<void> {
   if (named === undefined) return
   const [theirs, ours] = await Promise.all([named, data ?? ''].map(realPath))

@@ -26,8 +26,8 @@ export interface ClusterParts {
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
   /**
-   * Creates the error thrown by calls made before the registry is connected. If set, `worker()` may
-   * be called before then.
+   * Creates the error that cluster methods throw until the registry is connected. If this is set, `worker()` may be
+   * called before the registry is connected.
    */
   readonly waiting?: (() => Error) | undefined
 }

@@ -6,7 +6,7 @@ import { skerryError } from '../../core/errors.ts'
 
 /** Restricts the addresses that may be called. */
 export interface Reach {
-  /** @throws for a forbidden IP address; host names are checked by `lookup` */
+  /** @throws if `hostname` is a forbidden IP address. DNS names are checked later, by `lookup`. */
   assertAllowed(hostname: string): void
   readonly lookup: LookupFunction
 }

@@ -90,7 +90,7 @@ export function isReady(member: Member): boolean {
   return member.status !== 'dead' && member.ready && !member.draining
 }
 
-/** Read-only fields. `join` ignores them, so that a listed member can be passed back. */
+/** A member's read-only fields. `join` ignores them, so that it accepts objects from the member list as input. */
 const READ_ONLY_FIELDS = [
   ...['status', 'ready', 'draining', 'failures', 'incarnation', 'restartGraceMs', 'hasWorker'],
   ...['stopped', 'awaySinceMs', 'slots'],

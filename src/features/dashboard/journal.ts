@@ -8,8 +8,9 @@ export const SAMPLES_KEPT_MS = 3 * 86_400_000
 /** An outage, restart or disk problem of a node. */
 export interface Incident {
   /**
-   * The type of incident. `stopped`, `crashed`: the recording node was down, with or without a clean shutdown.
-   * `restarted`: another node started. `left`: a node was removed from the fleet. The last two have no duration.
+   * The type of incident. `away`: a peer was unreachable. `stopped`, `crashed`: this node was down, after a clean or an
+   * unclean shutdown. `restarted`: another node restarted. `left`: a node was removed from the fleet. `restarted` and
+   * `left` have no duration.
    */
   readonly kind: 'away' | 'stopped' | 'crashed' | 'restarted' | 'left' | 'disk-full' | 'disk-failed'
   readonly node: string
@@ -19,8 +20,8 @@ export interface Incident {
 }
 
 /**
- * The metrics of a node over ten minutes: the number of its writes, and the worst value of each other
- * metric. Null means unknown.
+ * The metrics of one node over ten minutes. `writes` is a count; the other metrics are the worst values seen in that
+ * period. Null means unknown.
  */
 export type Figures = readonly [
   node: string,

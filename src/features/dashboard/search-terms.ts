@@ -9,7 +9,7 @@ export interface SearchTerms {
   readonly conditions: readonly { readonly member: string; readonly text: string }[]
 }
 
-/** Matches a member, an operator and a value. The colon of `https://` is no operator. */
+/** Matches a search condition such as `price<5` or `name:ada`, but not a URL such as `https://host`. */
 const CONDITION = /([\p{L}_][\p{L}\p{N}_.-]*)(?: ?[<>=]=? ?(?!=)|:(?!\/))(?:"[^"]*"|[^\s"])+/u
 
 const TERM = new RegExp(String.raw`${CONDITION.source}|"([^"]*)"?|\S+`, 'gu')

@@ -6,7 +6,7 @@ import type { RepairCounts } from './repair/anti-entropy.ts'
 import type { RetentionStatus } from './retention/retention.ts'
 
 export interface CoordinatorEvents {
-  /** Asks the listener to send a replica to a peer. The listener calls back or returns a promise. */
+  /** Emitted to have a listener send an event to a peer. The listener calls `callback` or returns a promise. */
   _put: [peer: Peer, key: string, event: unknown, callback: Answer]
   /** Emitted when an event is found to have too few replicas. */
   underReplicated: [event: UnderReplicated]

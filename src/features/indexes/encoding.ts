@@ -36,7 +36,7 @@ const SIGN_BIT = 1 << 31
 /** A scratch buffer for converting a float or a 64-bit integer to and from two 32-bit words. */
 const pair = new DataView(new ArrayBuffer(8))
 
-/** Encodes one index record at a time into a reused buffer, so that comparing the words gives the order of the keys. */
+/** Encodes an index record as 32-bit words in a reused buffer. The encoding preserves the sort order of keys. */
 export class RecordWriter {
   words = new Int32Array(64)
   length = 0
@@ -48,7 +48,7 @@ export class RecordWriter {
     return this
   }
 
-  /** Marks the end of the record's key; later parts are its value. */
+  /** Ends the key of the index record being encoded. Anything appended afterwards forms the record's value. */
   endKey(): this {
     this.keyLength = this.length
     return this

@@ -64,7 +64,7 @@ export class Index {
   rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean
-  /** The rows that a running scan builds. They replace `rows` when the scan ends. */
+  /** The index rows built by the running scan of the store. Queries switch to them when the scan ends. */
   #scanned!: Rows
   #epoch: string
   #error = ''

@@ -18,15 +18,15 @@ const READS_AT_ONCE = 32
 export interface IndexOptions extends IndexContext {
   /** The members to index, by glob. Default none. */
   readonly index?: Readonly<Record<string, readonly string[]>>
-  /** The members that must be unique, by glob. Each gets an index. Default none. */
+  /** Unique constraints: maps a glob to the JSON fields that must be unique. Each gets an index. Default none. */
   readonly unique?: Readonly<Record<string, readonly string[]>>
   /** The memory limit of all indexes together, by estimate. Default: no limit. */
   readonly maxBytes?: number
 }
 
 /**
- * The secondary indexes of a store: one for each glob of the options `index` and `unique`. Create them before the
- * state, so that they get each commit before its live views, whose listeners may run queries.
+ * The secondary indexes of a store: one for each glob in the options `index` and `unique`. Construct this object before
+ * the `State`, so that each commit updates the indexes first. Subscribers notified of the commit may query them.
  */
 export class Indexes implements SecondaryIndexes {
   readonly uniqueness: UniqueMembers | undefined
@@ -57,7 +57,7 @@ export class Indexes implements SecondaryIndexes {
       .catch(snapshots.failed)
   }
 
-  /** Saves the last snapshots before a stop. The indexes keep following the store. */
+  /** Saves a final snapshot of each index before shutdown. Later commits still update the indexes in memory. */
   async save(): Promise<void> {
     for (const { snapshot } of this.#all) snapshot?.close()
     for (const { snapshot } of this.#all) await snapshot?.finish()

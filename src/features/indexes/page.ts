@@ -1,10 +1,10 @@
 import { RecordReader, type RecordWriter } from './encoding.ts'
 
-/** The layout of a record's 32-bit slot, from the high bits: end offset of the record, key length, the flag `FRESH`. */
+/** Bit position of a record's end offset in its 32-bit descriptor. Below it are the key length, then `FRESH`. */
 const END_SHIFT = 12
 const KEY_MASK = 0x7ff
 
-/** Flags a record whose key is in no older run. Deleting such a record needs no tombstone. */
+/** Flags an index record whose key is in no older run of the LSM tree. Deleting the record needs no tombstone. */
 export const FRESH = 1
 
 /** A page of index records in one typed array. A record that consists of its key only is a tombstone. */
@@ -66,7 +66,7 @@ export class Page {
     return this.#append(other.words, start, other.start(at + 1) - start, flags)
   }
 
-  /** Writes the records and slots without the free room between them. */
+  /** Copies this page's records and their offset table into `target`, leaving out the page's free space. */
   packInto(target: Int32Array, offset: number): void {
     const { words, count } = this
     target.set(words.subarray(0, this.start(count)), offset)

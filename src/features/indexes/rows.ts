@@ -18,14 +18,14 @@ const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 /** A condition that matches more rows than this is not selective. */
 const MANY = 1000
 
-/** Looking a row up by its path takes as long as walking through this many rows. */
+/** The cost of looking up one index row by its path, relative to reading one row in a range scan. */
 const LOOKUP_COST = 10
 
 const writer = new RecordWriter()
 
 /** An entry as an index stores it: path, time of creation and the indexed values. */
 export interface Row extends Place {
-  /** The values of the indexed members, by position. A range scan may omit members that its query does not name. */
+  /** The entry's values for the indexed fields, in index order. A range scan may omit fields not in its query. */
   readonly keys: readonly Key[]
 }
 
@@ -41,7 +41,7 @@ export interface Update {
 /** A range of keys, with inclusive bounds. */
 type Span = readonly [low: Key, high: Key]
 
-/** A range scan of the tree that is sorted by one member. */
+/** The parameters of a range scan over a secondary index, in the order of one indexed JSON field. */
 interface Walk {
   readonly member: string
   readonly spans: readonly Span[]
@@ -64,7 +64,7 @@ export class Rows {
   /** The index's trees. The first is sorted by path and has all values; each other is sorted by one field. */
   readonly trees: readonly RecordTree[]
   size = 0
-  /** For each unique member, the values that several entries have. */
+  /** The values that violate uniqueness, by the name of each JSON field declared unique. */
   readonly duplicates: ReadonlyMap<string, Set<Key>>
   readonly #members: readonly string[]
   readonly #names: readonly (readonly string[])[]
@@ -171,7 +171,7 @@ export class Rows {
     })
   }
 
-  /** Replaces a path's row in all trees. `changed` collects the old and new values of unique members. */
+  /** Replaces a path's row in the index. Adds the old and new values of changed unique fields to `changed`. */
   #write(path: string, old: Row | undefined, row: Row | undefined, changed: [string, Key][]): void {
     if (old === row) return
     this.size += Number(row !== undefined) - Number(old !== undefined)

@@ -1,7 +1,7 @@
 import type { RecordWriter } from './encoding.ts'
 import { FRESH, Page } from './page.ts'
 
-/** The size of a page, unless one record needs more. */
+/** The size of an index page, in 32-bit words. A page is larger only if a single record needs more room. */
 const PAGE_WORDS = 8192
 
 /** A run of the LSM tree: a sorted, immutable sequence of records with distinct keys. */
@@ -10,7 +10,7 @@ export class Run {
   readonly count: number = 0
   readonly words: number = 0
   readonly tombstones: number
-  /** The number of records before each page. */
+  /** For each page of this sorted run, the total number of records in all earlier pages. */
   readonly #offsets: number[] = []
 
   constructor(pages: readonly Page[], tombstones = 0) {
@@ -155,7 +155,7 @@ export class Merge {
   }
 }
 
-/** Fills the pages of a new run. */
+/** Builds a run (a sorted, immutable sequence of LSM tree records) page by page. */
 class RunBuilder {
   readonly #pages: Page[] = []
   #page: Page | undefined

@@ -13,17 +13,17 @@ import { RecordTree } from './tree.ts'
 /** The version of the snapshot format, hashed into the file name. Raise it when records, pages or chunks change. */
 const FORMAT = 2
 
-/** The fewest changes in the store for which a new snapshot of an index is saved. */
+/** Minimum number of store changes since an index's last snapshot before a new snapshot is saved. */
 const MIN_CHANGES = 1000
 
 /** The ratio of unsaved changes to index rows at which a running node saves a new snapshot of the index. */
 export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
-/** A snapshot is ignored once later changes exceed this share of its rows, since a scan is then faster. */
+/** The ratio of later changes to rows above which an index snapshot is ignored, since a full scan is faster. */
 const LAG_USELESS = 1 / 4
 
-/** The pause between snapshots, per row of the index. It keeps saving at about 1 % of the time under any load. */
+/** The pause between snapshots of an index, per row. It limits saving to about 1 % of the time under any load. */
 const PAUSE_MS_PER_ROW = 0.03
 const MIN_PAUSE_MS = 1000
 
@@ -68,13 +68,13 @@ interface Header {
   readonly size: number
   /** The total size of all pages in 32-bit words, to detect a truncated file. */
   readonly words: number
-  /** The paths with a deferred (future-stamped) version, which becomes visible without a new change in the feed. */
+  /** The paths that have a future-dated version. Such a version appears later without a change-feed record. */
   readonly deferred: readonly string[]
 }
 
 /**
- * Saves an index to a file periodically, and restores it at a start. A restored index has every entry, but may include
- * deleted ones, since the change feed lacks tombstones that were garbage-collected.
+ * Saves an index to a file periodically, and restores the index at startup. A restored index misses no entry. It may
+ * still list deleted entries, if their tombstones were purged from the change feed after the save.
  */
 export class IndexSnapshot {
   readonly name: string

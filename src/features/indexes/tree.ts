@@ -12,7 +12,7 @@ const BUFFER_WORDS = 8192
  */
 const SIZE_RATIO = 3
 
-/** A tombstone counts as this many records towards a full compaction, since reads must skip it until then. */
+/** The weight of a tombstone, in records, when deciding on a full compaction. Tombstones slow down reads. */
 const TOMBSTONE_WEIGHT = 8
 
 /** Records that a compaction merges for each record flushed. A full write buffer thus costs about 1 ms. */

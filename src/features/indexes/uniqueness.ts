@@ -17,9 +17,9 @@ import type {
 import type { Index } from './index.ts'
 import { isClaimable } from './rows.ts'
 
-/** A unique value reserved by a pending write. The index shows it only after the commit. */
+/** A value of a unique field, reserved by an uncommitted write. The unique index has it only after the commit. */
 interface Claim {
-  /** Identifies the value: glob, member and value in one text. */
+  /** The id of the reserved unique value: the index's glob, the field name and the value, joined by newlines. */
   readonly name: string
   readonly path: string
 }
@@ -30,7 +30,7 @@ interface Claim {
  */
 type Call = Map<string, readonly Claim[]>
 
-/** The write whose `decide` callback is running, with the entry that it replaces. */
+/** The state of the write being checked for uniqueness. `held` is the entry that the write replaces. */
 interface Decision {
   readonly call: Call
   held?: Entry | undefined
@@ -39,14 +39,15 @@ interface Decision {
 }
 
 /**
- * Enforces unique members. Writes pass through this class to the store, and reserve their values while the store
- * decides them. A value that a write gives up becomes free only after the commit, since the commit may fail.
+ * Enforces unique constraints on JSON fields. Each write passes through this class to the store, and reserves its
+ * unique values until it commits. An overwritten or deleted value becomes free only after the commit, since the commit
+ * may fail.
  */
 export class UniqueMembers implements Uniqueness {
   readonly #store: EntryStore
   readonly #env: Env
   readonly #unique: readonly Index[]
-  /** The claims of all uncommitted writes, by the name of the claimed value. */
+  /** The reservations that uncommitted writes hold on values of unique fields, grouped by the reserved value. */
   readonly #claims = new Map<string, Set<Claim>>()
   #deciding: Decision | undefined
 

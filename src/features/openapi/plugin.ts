@@ -17,7 +17,7 @@ export const openapi: Plugin = {
 
 declare module '../../server/feature.ts' {
   interface FeatureNode {
-    /** The routes, and their OpenAPI document. */
+    /** The node's HTTP routes, and the OpenAPI document that describes them. */
     readonly routes: Routes
   }
 }

@@ -9,12 +9,12 @@ import { feedPages, readNote } from '../../store/reading.ts'
 const PAGE = 1000
 
 /**
- * Maximum distance into the future of a write's timestamp that is still used as a key's last-change time. Followers
- * poll that time, and a far-future value would make them miss later changes.
+ * Limit on how far a write's timestamp may be in the future and still become the last-change time of a replicated path.
+ * Followers poll the last-change time, so a far-future value would make them miss later changes.
  */
 const MAX_AHEAD_NS = 300_000_000_000n
 
-/** A key's last-change time, as reported to Skerry followers (`all`) and to Go followers (`go`). */
+/** The time of the latest change under a replicated glob. `go` omits entries that Go followers can't accept. */
 export interface Last {
   readonly all: bigint
   readonly go: bigint
@@ -32,7 +32,7 @@ export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
   #last: Last = { all: 0n, go: 0n }
-  /** Sequence number of the last change that is reflected in the last-change time. */
+  /** The change feed's sequence number up to which changes are included in `#last`, the latest change time. */
   #seq = 0
   #saved: Last = { all: 0n, go: 0n }
   #saving = Promise.resolve()

@@ -42,8 +42,8 @@ export interface PivotOptions
    */
   readonly sharedWith?: (peer: string) => readonly string[]
   /**
-   * How long an entry can be restored after it was deleted for being missing from the leader's
-   * list.
+   * How long a removed entry stays restorable, in milliseconds. Applies to entries that a follower deleted because its
+   * leader no longer listed them.
    */
   readonly keepRemovedMs: number
   readonly changed?: () => void
@@ -51,7 +51,7 @@ export interface PivotOptions
 
 export interface PivotStatus {
   readonly nodes: readonly NodeHealth[]
-  /** Number of registered followers beyond the limit. They are not notified of changes. */
+  /** Number of registered followers above the limit of 1,024. The leader does not notify them of changes. */
   readonly ignoredNodes: number
   /**
    * For each key, the number of entries that are not sent to Go followers because they can't parse
@@ -195,8 +195,8 @@ export class Pivot {
   }
 
   /**
-   * Replicates a commit. Call it for each commit of a store that is not attached with {@link
-   * attach}.
+   * Passes a store's committed changes to replication. Call it after each commit, unless the store was registered with
+   * {@link attach}.
    */
   syncCallback(store: Store, { changes }: Commit): void {
     for (const [key, activity] of this.#activities) {

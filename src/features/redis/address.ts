@@ -4,7 +4,7 @@ const SEVERAL = /^(rediss?)\+(sentinel|cluster):\/\/([^/?]*@)?([^/?]+)(.*)$/
 const SENTINEL_REST = /^\/([\w.-]+)(\/\d+)?(\?sentinel-auth)?$/
 
 interface SeveralNodes {
-  /** The URL of the first node, with scheme, credentials and database. */
+  /** The URL of the first Redis server listed in a Sentinel or Cluster address, with credentials and database. */
   readonly url: string
   readonly cluster?: readonly string[]
   readonly sentinel?: { name: string; nodes: readonly string[]; password?: string }

@@ -5,7 +5,7 @@ import type { Link } from '../../sync/link/link.ts'
 /** Time without traffic after which a peer is pinged. Only metered links, which ping rarely, get that quiet. */
 const QUIET_MS = 20_000
 
-/** Timeout of a ping. It slightly exceeds the time after which a silent peer is shown as away. */
+/** Timeout of a ping. It is slightly longer than the status waits before showing a silent peer as unreachable. */
 const PROBE_MS = UNANSWERED_MS + 100
 
 /**
@@ -16,8 +16,8 @@ const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000
 
 /**
- * Pings quiet links before a rollout is shown, since a metered link may have been dead for minutes. A token bucket
- * limits the cost of a dashboard that stays open.
+ * Pings quiet peers before a setting's rollout status is shown, since a metered connection may have been dead for
+ * minutes. A token bucket limits the pings caused by an open dashboard.
  */
 export class Probes {
   readonly #env: Env
@@ -29,15 +29,15 @@ export class Probes {
   }
 
   /**
-   * Pings a quiet peer, and waits for its answer or the timeout.
-   * @param isUrgent true to ping even if the peer's budget of pings is used up
+   * Pings a peer that has sent nothing recently, and waits for the answer or a timeout.
+   * @param isUrgent true to ping even if the rate limit on pings to this peer has been reached
    */
   async probe(link: Link, isUrgent: boolean): Promise<void> {
     if (link.wire.silentMs < QUIET_MS || link.wire.unansweredMs >= UNANSWERED_MS) return
     if (isUrgent || this.#spend(link.peer!.nodeId)) await link.wire.probe(PROBE_MS)
   }
 
-  /** Takes one probe from a peer's budget; false if the budget is used up. */
+  /** Takes a token from the peer's token bucket for pings. Returns false if the bucket is empty. */
   #spend(peer: string): boolean {
     const nowMs = this.#env.monotonicMs()
     for (const [id, atMs] of this.#refilledMs) if (atMs <= nowMs) this.#refilledMs.delete(id)

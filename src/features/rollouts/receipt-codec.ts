@@ -2,7 +2,7 @@ import { type Packable, readCount, readText, readTuple } from '../../core/codec.
 import { skerryError } from '../../core/errors.ts'
 import { pathFault } from '../../core/path.ts'
 
-/** Limit on the settings that one node reports on. */
+/** Maximum number of settings for which one node can report its applied or refused version. */
 export const MAX_RECEIPTS = 100
 
 export const MAX_VERSION_CHARACTERS = 64
@@ -25,7 +25,7 @@ export interface Receipt {
   readonly refused?: { readonly id: string; readonly error: string } | undefined
 }
 
-/** Truncates a program's text and removes control characters, so that it is safe to print. */
+/** Truncates an application-supplied text and replaces control characters with spaces, for safe printing. */
 export function oneLine(text: string, characters: number): string {
   return text.slice(0, characters).replaceAll(/\p{Cc}+/gu, ' ')
 }
@@ -38,7 +38,10 @@ export function receiptTuples(receipts: readonly Receipt[]): Packable {
   ])
 }
 
-/** @throws SKERRY_CODEC_INVALID */
+/**
+ * Decodes a node's reports on which versions of settings it has applied or refused.
+ * @throws SKERRY_CODEC_INVALID
+ */
 export function readReceipts(value: unknown): Receipt[] {
   return readTuple(value, 'receipts').slice(0, MAX_RECEIPTS).map(readReceipt)
 }

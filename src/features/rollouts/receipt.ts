@@ -33,7 +33,8 @@ export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): Se
 }
 
 /**
- * Validates a report, and refuses unknown members: a misspelt `error` must not pass for a success.
+ * Validates a program's report that it has applied or refused a setting. Unknown fields are rejected, so that a
+ * misspelt `error` field does not pass for a success.
  * @throws SKERRY_REQUEST_INVALID
  */
 export function assertApplied(given: unknown): asserts given is Applied {

@@ -28,8 +28,8 @@ import { Trials } from './trials.ts'
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
- * Tracks which node has applied which version of a setting. Each node reports its own state to its leader and other
- * peers, but not to its followers, and relays no reports.
+ * Tracks which version of a setting each node has applied. A node reports its own versions to all peers except its
+ * followers. Reports are not forwarded.
  */
 export class Rollouts implements SyncExtension {
   readonly #context: SyncContext
@@ -79,8 +79,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Sends all of this node's receipts on a new link. An empty list is sent too, since it clears the receipts that the
-   * peer kept from before this node lost its disk.
+   * Tells a newly connected peer which versions of settings this node has applied or refused. The list is sent even if
+   * empty, to clear the peer's outdated copy after this node has lost its disk.
    */
   async opened(link: Link): Promise<void> {
     await this.#load()
@@ -116,7 +116,7 @@ export class Rollouts implements SyncExtension {
     return this.#enqueue(() => this.#trials.takeBack(path, 'it was cancelled'))
   }
 
-  /** The rollouts of the settings that nodes report on. Quiet peers are pinged first, which takes up to 4 s. */
+  /** Lists the rollout progress of every reported setting. First pings quiet peers, which takes up to 4 s. */
   async all(): Promise<Rollout[]> {
     await this.#load()
     await this.#probe(this.#reportedPaths)
@@ -124,8 +124,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Lists all rollouts at once, without pinging quiet peers. A peer on a metered link may be shown as linked for
-   * minutes after it left.
+   * Lists the rollout state of all settings from stored reports, without pinging peers first. A disconnected peer may
+   * still appear connected for minutes if its connection was metered.
    */
   async lastKnown(): Promise<Rollout[]> {
     await this.#load()
@@ -133,7 +133,7 @@ export class Rollouts implements SyncExtension {
     return all.filter(({ path, version }) => version !== undefined || path === APP_PATH)
   }
 
-  /** The rollout of one setting. Quiet peers are pinged first, which takes up to 4 s. */
+  /** Reports which nodes have applied the setting at `path`. Pings silent peers first, which takes up to 4 s. */
   async of(path: string): Promise<Rollout> {
     await this.#load()
     await this.#probe([path])

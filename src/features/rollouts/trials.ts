@@ -58,7 +58,7 @@ export class Trials {
     if (this.of(path)?.state === 'running') await this.#end(path, { state: 'taken back', reason })
   }
 
-  /** Ends each running trial that has passed or failed, according to the receipts. */
+  /** Ends each running canary release that has passed or failed, according to the canary nodes' reports. */
   async judge(): Promise<void> {
     for (const [path, plan] of this.#plans) {
       if (plan.trial.state === 'running') await this.#judge(path, plan)

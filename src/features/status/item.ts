@@ -34,7 +34,7 @@ export interface Item {
   readonly urgency: Urgency
   /** The affected node; undefined for the whole fleet. */
   readonly node: string | undefined
-  /** The problem as a sentence. If `node` is set, the text continues the node's name, as in `has a disk that fails`. */
+  /** The problem as a sentence. If `node` is set, the subject is left out, as in `has a disk that fails`. */
   readonly says: string
   /** The label of the remedy's button; it ends in `…` if a confirmation follows. */
   readonly action: string

@@ -214,7 +214,7 @@ function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
 interface Route {
   readonly id: string
   readonly state: NodeState
-  /** The neighbour whose report names this node; undefined for the queried node. */
+  /** The id of the previous hop on the route to node `id`; undefined for the queried node, where routes start. */
   readonly by: string | undefined
   readonly peer: PeerReport | undefined
   /** The node's clock minus that of the queried node. */
@@ -333,7 +333,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** Blank lag and clock values for a node whose reports are outdated, since their relay node is unreachable. */
+/** Blank lag and clock values, shown for a node whose status is stale because the relaying node is unreachable. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {

@@ -248,7 +248,7 @@ function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
   return items
 }
 
-/** Reports versions that await an operator's decision because they may undo deletes, for each peer. */
+/** Lists status warnings, per peer, about versions held back for an operator because they may undo deletes. */
 function withheldItems({ sync }: FleetStatus): Item[] {
   const byPeer = sync.peers.filter(({ withheld = 0 }) => withheld > 0)
   const rest = byPeer.reduce((sum, { withheld }) => sum - withheld!, sync.withheld)

@@ -26,9 +26,9 @@ export interface Verdict {
 }
 
 /**
- * Finds the problems of a fleet.
- * @param nowMs the time, used if the status has no report
- * @param moment formats a time: `13:52` of today, else `3 Dec`
+ * Finds the problems of all nodes in a fleet, and summarises them.
+ * @param nowMs the current time, used if `status` contains no health report
+ * @param moment formats a time for display: like `13:52` if it is today, otherwise like `3 Dec`
  */
 export function verdictOf(
   status: FleetStatus,

@@ -1,11 +1,11 @@
-/** An upper bound on the entries of an export: tombstones are counted but not sent. */
+/** HTTP header with an upper bound on an export's entry count. It includes tombstones, which are not exported. */
 export const TOTAL_HEADER = 'x-skerry-total'
 
 /** The number of entries missing from an export because they are damaged on disk. */
 export const DAMAGED_HEADER = 'x-skerry-damaged'
 
 /**
- * Orders the concurrent requests of an import: the import's name and the request's number, from 0. A node that
- * supports it echoes the header.
+ * The HTTP header that orders the concurrent requests of an import. Its value is the import's id and the request's
+ * number, counted from 0. A node echoes the header to show that it supports ordering.
  */
 export const PLACE_HEADER = 'x-skerry-import'

@@ -63,7 +63,7 @@ export interface Authenticator {
   principalOf(asked: Asked): Principal | Promise<Principal>
 }
 
-/** An open socket, link or response of a principal. */
+/** An open WebSocket, replication link or HTTP response, with its authenticated caller and a way to end it. */
 export interface Open {
   principal: Principal
   readonly end: (reason: string) => void
@@ -135,7 +135,7 @@ export function authenticate(app: FastifyInstance, authenticator: Authenticator)
   })
 }
 
-/** Maps Node's request to Fastify's, which has the principal. */
+/** Maps each raw Node.js request to its Fastify request, which holds the authenticated principal. */
 const asking = new WeakMap<IncomingMessage, FastifyRequest>()
 
 /** The principal of a raw request; undefined before authentication. */

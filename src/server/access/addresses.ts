@@ -29,7 +29,7 @@ export function addressList(networks: readonly string[]): AddressList {
 
 const REFUSED = "the address is outside 'allowedPeerNetworks'"
 
-/** Decides which addresses may be called. */
+/** An allowlist check for the IP addresses that this node may connect to. */
 export type Reach = NonNullable<ReturnType<typeof reachOf>>
 
 /** Restricts outgoing calls to CIDR blocks; an empty list allows all. */

@@ -25,7 +25,7 @@ const PATCH_COST = 4
 /** The size of a write or batch, in characters. */
 export interface Load {
   readonly weight: number
-  /** The patched path, if the write is a single patch; otherwise undefined. */
+  /** The path of the entry to patch, if the request is a single patch; undefined for other writes and batches. */
   readonly patched?: string | undefined
 }
 
@@ -36,13 +36,13 @@ type Perform<T> = (turns?: Turns) => Promise<T>
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
-/** The fraction of the heap for a single socket message. */
+/** Size limit of one WebSocket message in characters, as a fraction of the heap size in bytes. */
 const ONE_MESSAGE = 1 / 12
 
-/** A body is in memory three times: as bytes, as text, and encoded for the store. */
+/** The number of copies of a request body in memory: as bytes, as text, and encoded for the store. */
 const COPIES = 3
 
-/** Limits on the responses of unknown size, such as lists, that are built at once, in total and per caller. */
+/** Concurrency limits for building responses of unknown size, such as lists: in total, and per caller. */
 const LISTS = { total: 16, each: 4 }
 
 /** The idle timeout for a client that stops reading a large response. */
@@ -64,7 +64,7 @@ export class Capacity {
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
   readonly #writes = new Shares({ total: 1, each: 1 })
-  /** The most characters of a list that is sent in one message. */
+  /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
   /** For each caller that has just read a large entry: a promise that delays its next read by one event-loop turn. */
@@ -100,7 +100,7 @@ export class Capacity {
     })
   }
 
-  /** Reserves memory for a large response until it is sent. */
+  /** Reserves memory for a large HTTP response of size `characters`. Frees the memory once the response is sent. */
   async hold({ request, raw }: FastifyReply, characters: number): Promise<void> {
     if (characters < SMALL_BYTES || this.#holding.has(raw)) return
     this.#holding.add(raw)
@@ -149,7 +149,7 @@ export class Capacity {
     return load.weight < SMALL_BYTES && this.#unslicedBytes + costOf(load) <= MAX_UNSLICED_BYTES
   }
 
-  /** Runs a small write at the end of this event-loop turn. A large one reserves memory and runs in time slices. */
+  /** Runs a write: if small, at the end of this event-loop turn; if large, in time slices with reserved memory. */
   write<T>(client: () => string, load: Load, perform: Perform<T>): Promise<T> {
     if (!this.isLight(load)) return this.#writeInTurns(client(), load, perform)
     const done = turnEnd().then(perform as () => Promise<T>)
@@ -179,7 +179,7 @@ export class Capacity {
     }
   }
 
-  /** Parses a long socket message in time slices, after reserving memory for it. */
+  /** Reserves memory for a large WebSocket message, then runs the parsing `steps` in time slices. */
   async read(client: string, bytes: number, steps: Steps<void>): Promise<void> {
     const release = await this.requests.take(client, COPIES * bytes)
     try {
@@ -189,12 +189,12 @@ export class Capacity {
     }
   }
 
-  /** Runs stepwise work on an input of `bytes`: at once if that is small, otherwise in time slices. */
+  /** Runs `steps` at once if the input size `bytes` is small, else in time slices that free the event loop. */
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
     return bytes < SMALL_BYTES ? atOnce(steps) : (await this.#ownTurns()).run(steps)
   }
 
-  /** Starts time-sliced work. All such work shares one queue, so each event-loop turn runs at most one slice. */
+  /** Creates a time slicer for a long task. All slicers share a queue, so one slice runs per event-loop turn. */
   async #ownTurns(): Promise<Turns> {
     const turns = new Turns({
       monotonicMs: () => performance.now(),

@@ -25,7 +25,7 @@ export class Limits {
     this.#options = options
   }
 
-  /** Counts every request to the application, whoever sends it. */
+  /** Installs the connection limit and the request rate limit on `app`. The limits apply to all callers. */
   guard(app: FastifyInstance): void {
     this.#boundConnections(app.server)
     const { maxRequestsPerMinute: max } = this.#options

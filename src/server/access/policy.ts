@@ -63,7 +63,7 @@ function assertAll(principal: Principal, demands: readonly Demand[]): void {
 /** Replaces a node's id or address for callers without the right `monitor`. */
 const UNNAMED = 'a node'
 
-/** Hides the names of the nodes that have or lack a write in its result, unless the caller has the right `monitor`. */
+/** Anonymises the node names in a write's commit result, unless the caller has the `monitor` permission. */
 export function redactedCommitment<T extends Pick<Commitment, 'committed' | 'missing'>>(
   principal: Principal,
   commitment: T,

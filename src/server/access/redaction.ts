@@ -7,7 +7,7 @@ import type { WriteRequest } from '../../state/writes/writing.ts'
 /** Replaces a path that the caller may not read. */
 const HIDDEN = '(hidden)'
 
-/** Members of the status that list paths. */
+/** Names of the JSON fields in a node's status that hold arrays of paths. */
 const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 
 /** Fields of a status object that are redacted if the caller may not read the object's `path`. */

@@ -10,7 +10,7 @@ interface Waiting {
 
 export interface SharesOptions {
   readonly total: number
-  /** The quota of one caller. */
+  /** The largest amount of the shared resource that one caller may hold at once. */
   readonly each: number
 }
 
@@ -66,7 +66,7 @@ export class Shares {
     }
   }
 
-  /** Grants waiting requests round-robin while they fit. */
+  /** Grants the waiting requests for the shared resource, round-robin by caller, while enough of it is free. */
   #share(): void {
     const { total, each } = this.#options
     while (this.#waiting > 0) {

@@ -56,8 +56,8 @@ export interface NodeStatus {
 const MAX_DAMAGED = 20
 
 /**
- * Returns the store's fields of the node status.
- * @param besides damage in the other parts of the data directory
+ * Returns the part of a node's status that describes its store.
+ * @param besides the damage found in the data directory's other databases
  */
 export function storeStatus(
   { epoch, run, seq, durable, disk }: Store,
@@ -79,7 +79,7 @@ export function storeStatus(
 
 interface HealthSource {
   readonly status: (caller?: Principal) => NodeStatus
-  /** Waits briefly for up-to-date figures of replication lag. */
+  /** Waits briefly for the measurements of replication lag to be refreshed. */
   readonly fresh: () => Promise<void>
   /** False while a node with `waitForSync` has not finished its first sync. */
   readonly isFilled: () => Promise<boolean>

@@ -71,7 +71,7 @@ async function spaceOf(dir: string): Promise<Space | undefined> {
   return used + bavail === 0 ? undefined : { usedBytes: used * bsize, freeBytes: bavail * bsize }
 }
 
-/** Computes the used share in whole percent, so that the node rarely has to send a new report to its peers. */
+/** Returns the used fraction of the disk, rounded to 0.01 so that small changes trigger no report to peers. */
 function usedShare({ usedBytes, freeBytes }: Space): number {
   return Math.round((100 * usedBytes) / (usedBytes + freeBytes)) / 100
 }

@@ -6,8 +6,8 @@ import { END_HEADER, NODE_HEADER } from '../../core/headers.ts'
 const WORD = /^[\w-]{1,64}$/
 
 /**
- * Streams a response. If the request's header specifies an end marker, appends that marker to the body, so that the
- * client can detect truncation.
+ * Streams a response. A client can pass an end marker in the request header `x-skerry-end`. The marker is then appended
+ * to the body, so that the client can detect truncation.
  * @throws SKERRY_REQUEST_INVALID if the marker is malformed
  */
 export function sendAll(

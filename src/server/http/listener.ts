@@ -5,7 +5,7 @@ import type { TlsOptions } from 'node:tls'
 
 export interface ListenerOptions {
   readonly http: ServerOptions
-  /** Undefined for plain HTTP. */
+  /** The server's TLS settings; undefined for plain HTTP. */
   readonly tls: TlsOptions | undefined
   /** Called if a connection can't be accepted, for instance with too many open files. */
   readonly failed: (error: Error) => void

@@ -19,7 +19,7 @@ export class Links {
   #sync: Sync
   #running = false
   #stopped = false
-  /** Resolves once the previous links have stopped. */
+  /** Resolves once the latest shutdown of this server's replication connections has finished. */
   #ending: Promise<void> = Promise.resolve()
   #unwatch: () => void = () => undefined
   #deferred = 0
@@ -36,7 +36,7 @@ export class Links {
     return this.#running
   }
 
-  /** The current replication, for reading its status. It is replaced whenever the links stop. */
+  /** The replication engine, for reading its status. A new instance replaces it whenever replication stops. */
   get sync(): Sync {
     return this.#sync
   }
@@ -84,8 +84,8 @@ export class Links {
   }
 
   /**
-   * The part that manages the leader's addresses, and announces a new address of this node.
-   * @throws SKERRY_LEASE_LOST if another server runs the links
+   * The component that tracks the addresses of this node's leader, and announces this node's own address changes.
+   * @throws SKERRY_LEASE_LOST if another server on the same store holds the replication lease
    */
   get leadership(): Leadership {
     if (!this.#running) throw skerryError('LEASE_LOST')

@@ -6,7 +6,7 @@ import type { Logger } from '../log.ts'
 /** Logs link events and the progress of long repairs, such as a first sync. */
 export class LinkLog {
   readonly #logger: Logger
-  /** The last logged repair of each peer; a link runs one at a time. */
+  /** The last logged progress of anti-entropy repair, by peer. Each peer has at most one repair running. */
   #repairs: ReadonlyMap<string, RepairProgress> = new Map()
 
   constructor(logger: Logger) {

@@ -2,7 +2,7 @@ import type { SyncStatus } from '../../sync/status.ts'
 
 /** A node's sync state with its leader, as reported to clients. */
 export interface LeaderStanding {
-  /** The leader's id, or its address before the first link. */
+  /** The leader's node id, or the leader's address if this node has never connected to it. */
   readonly id: string
   /** True while this node is connected to its leader and has finished the initial sync of all replicated paths. */
   readonly inStep: boolean

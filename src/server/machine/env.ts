@@ -88,8 +88,8 @@ export interface MachineClocks {
 }
 
 /**
- * Measures the total time that the machine was suspended. It reads the costly uptime only after the wall clock has
- * jumped against the monotonic one.
+ * Returns a function that measures the machine's total suspended time. Reading the uptime is slow, so it is read only
+ * after the wall clock has jumped relative to the monotonic clock.
  */
 export function sleepMeter({ monotonicMs, wallMs, uptimeMs }: MachineClocks): () => number {
   const offsetMs = uptimeMs() - monotonicMs()

@@ -1,6 +1,6 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
-/** Maximum time for which a jump of the wall clock is ignored. The offset to peers' clocks is measured every 10 s. */
+/** Maximum time to ignore a wall-clock jump while waiting for a comparison with peers' clocks (due every 10 s). */
 const MEASURED_MS = 30_000
 
 interface Moment {
@@ -10,8 +10,8 @@ interface Moment {
 }
 
 /**
- * A wall clock that ignores jumps until its offset to peers' clocks is next measured, and follows the monotonic clock
- * meanwhile. Otherwise a write after a jump could get a future timestamp, and stay hidden on other nodes.
+ * A wall clock that hides jumps of the system clock. After a jump, it follows the monotonic clock until peers' clocks
+ * are measured again. Otherwise a write could get a future timestamp, and stay hidden on other nodes.
  */
 export class SteadyClock {
   readonly env: Env
@@ -27,8 +27,8 @@ export class SteadyClock {
   }
 
   /**
-   * Records that clock offsets were just measured.
-   * @returns the jump of the wall clock since the previous measurement, in nanoseconds
+   * Saves the current clock readings as the baseline for detecting jumps. Call it after measuring peers' clock offsets.
+   * @returns the jump of the wall clock since the previous baseline, in nanoseconds
    */
   measured(): bigint {
     const jumpNs = this.#jumpNs()
@@ -40,7 +40,7 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /** The jump of the wall clock since the last measurement; 0 if it is below the limit. */
+  /** Returns how far the wall clock has jumped since peers' clocks were last measured; 0 if within `#limitNs`. */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured

@@ -1,12 +1,12 @@
-/** The calls of `process.nextTick` after which V8 optimises it; they take a few milliseconds. */
+/** The number of warm-up calls after which V8 optimises `process.nextTick`; they take a few milliseconds. */
 const TICKS = 20_000
 
 let warmed: Promise<void> | undefined
 
 /**
- * Calls `process.nextTick` many times at startup, so that V8 optimises it before Node's async id counter. In the
- * opposite order, the id's number representation changes and V8 permanently deoptimises `nextTick`. Each request calls
- * it about six times, so in Node 20 that would cost a sixth of the time of a REST read.
+ * Calls `process.nextTick` many times at startup, so that V8 optimises `nextTick` before Node's async id counter.
+ * Otherwise the id's number representation changes, and V8 deoptimises `nextTick` for good. In Node 20 that would cost
+ * a sixth of a REST read's time, since each request calls `nextTick` about six times.
  */
 export function warmUp(): Promise<void> {
   warmed ??= ticks()

@@ -32,7 +32,7 @@ export interface KeyOptions {
 
 export interface ResolvedKey {
   readonly path: string
-  /** The key's own store; undefined for the node's store. */
+  /** A separate store for the entries under this path or glob; undefined if they are in the node's main store. */
   readonly store: Store | undefined
   /** The base URL of the key's leader; undefined if this node leads. */
   readonly leader: string | undefined
@@ -50,8 +50,8 @@ const members = {
 export const key = orText(object<KeyOptions>(members, ['path']), 'path', pattern)
 
 /**
- * Resolves the leader of each key.
- * @throws SKERRY_OPTION_INVALID if keys contradict each other
+ * Determines the leader of each path or glob in the option `keys`.
+ * @throws SKERRY_OPTION_INVALID if the settings of those paths and globs contradict each other
  */
 export function resolveKeys(
   keys: readonly KeyOptions[],
@@ -101,7 +101,7 @@ function assertOverlapsAgree(keys: readonly ResolvedKey[]): void {
   }
 }
 
-/** Lists the paths and globs that replicate over WebSocket links: those kept in the node's main store. */
+/** Lists the paths and globs kept in the node's main store. Only these replicate over WebSocket links. */
 export function nativeKeys(keys: readonly ResolvedKey[]): string[] {
   return keys.filter(({ store }) => store === undefined).map(({ path }) => path)
 }

@@ -158,7 +158,7 @@ function assertPath(name: string, path: string): void {
 const member = text('<member>', 'a member of the data, such as price or address.city', MEMBER)
 const members = list(member)
 
-/** The type of an option that maps globs to JSON field names: one name or a list, comma-separated in a flag. */
+/** Parser and schema for options that map a glob to JSON field names. A CLI flag separates the names by commas. */
 export const membersByGlob = byPath<string | readonly string[], readonly string[]>(
   '<glob=member>',
   {

@@ -17,7 +17,7 @@ export interface Option {
    * accept both names. False if the option has no flag.
    */
   readonly flag?: string | false
-  /** The field of an object-valued option that this option sets, such as `tls.cert`. */
+  /** The nested config field that receives this option's value, as a dotted path such as `tls.cert`. */
   readonly into?: string
   /** Options that must be given with this one. */
   readonly needs?: readonly string[]
@@ -83,8 +83,8 @@ export function checkOptions(table: Table, given: object, label = (name: string)
 }
 
 /**
- * Moves options into the objects that they are members of, such as `tlsCert` into `tls`.
- * @throws SKERRY_OPTION_INVALID if an option lacks another one that it needs
+ * Turns flat options into nested objects; for example, `tlsCert` moves into the object `tls`.
+ * @throws SKERRY_OPTION_INVALID if an option is given without another option that it requires
  */
 export function nestOptions(table: Table, checked: Values, label = (name: string) => name): Values {
   const placeOf = (name: string) => (table[name]!.into ?? name).split('.')

@@ -30,7 +30,7 @@ export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'lead
 /** The options of a node as users give them, each under its own name or the name of its command-line flag. */
 export interface ServerConfig extends Given<OptionTable> {}
 
-/** All options with their defaults, each validated on its own. */
+/** All options of a node, with defaults filled in. Each is validated alone, not yet against the others. */
 export interface AllOptions extends Completed<OptionTable> {
   readonly keys: readonly KeyOptions[]
   /** The addresses that this node advertises to other nodes. */
@@ -93,7 +93,7 @@ export function combineOptions(options: AllOptions): ResolvedOptions {
   })
 }
 
-/** Collects the shared keys from all options that name keys. Without any, everything is shared. */
+/** Collects the paths and globs to replicate from the options. If no option names any, all paths replicate. */
 function keysOf(options: Completed<OptionTable>): readonly KeyOptions[] {
   const { keys, localKey, keyLeader, pullKey, pushKey } = options
   if (!keys && !localKey && !keyLeader && !pullKey && !pushKey) return [{ path: EVERYTHING }]

@@ -14,8 +14,8 @@ export interface Answer {
 }
 
 /**
- * Caches the responses for recently read entries. Serialising is half of a read's own cost, and most entries are read
- * repeatedly.
+ * Caches the serialised responses for recently read entries. Serialising takes half the time of a read, and most
+ * entries are read repeatedly.
  */
 export class Answers {
   readonly state: State
@@ -25,7 +25,7 @@ export class Answers {
     this.state = state
   }
 
-  /** Returns the cached response for this exact version, or builds it. */
+  /** Returns the response body and ETag for an entry, from the cache if the entry has not changed. */
   of(entry: Entry): Answer {
     const kept = this.#cache.get(entry.path)
     if (kept?.entry === entry) return kept

@@ -20,8 +20,9 @@ export function commitAskedBy(request: FastifyRequest): CommitOptions {
 }
 
 /**
- * Reads `commit` and `timeoutMs`, and ignores other parameters. The write validates the values.
- * @throws SKERRY_COMMIT_INVALID if one is given twice or misspelt
+ * Reads a write's `commit` and `timeoutMs` from a URL query, and ignores other parameters. Their values are validated
+ * later, when the write runs.
+ * @throws SKERRY_COMMIT_INVALID if either parameter is given twice or misspelt
  */
 function commitOf(query: URLSearchParams): CommitOptions {
   for (const name of query.keys()) {
@@ -58,8 +59,8 @@ function single(query: URLSearchParams, name: string): string | undefined {
 }
 
 /**
- * Waits for the requested commit level. If it is missed, sets status 202 and returns the nodes that have and lack the
- * write, redacted by the caller's rights.
+ * Waits until enough nodes have stored a write for its commit level. If too few do, sets HTTP status 202 and returns
+ * which nodes have and lack the write. That result is redacted according to the caller's rights.
  */
 export async function commitShortfall(
   reply: FastifyReply,

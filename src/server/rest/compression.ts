@@ -24,7 +24,7 @@ const STREAM_PACKERS: Readonly<Record<string, () => Transform>> = {
   gzip: () => createGzip(),
 }
 
-/** Chooses the encoding; the first one wins among those of equal quality value. */
+/** Chooses a response's encoding from `Accept-Encoding`. On a tie it prefers Brotli, then gzip, then none. */
 const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'identity'] })
 
 /**

@@ -1,11 +1,11 @@
 import { type Entry, entryJson, sizeOf } from '../../core/entry.ts'
 import { turnEnd } from '../http/turn.ts'
 
-/** The most entries and characters serialised in one turn of the event loop. */
+/** Maximum number of list entries serialised in one turn of the event loop. */
 const TURN_ENTRIES = 500
 const TURN_CHARACTERS = 256 * 1024
 
-/** Entries of a list, at once or in pieces. */
+/** The entries of a list response: either one array, or an async stream of arrays. */
 export type Listed = readonly Entry[] | AsyncIterable<readonly Entry[]>
 
 /** Returns the approximate total size of the entries, in characters. */

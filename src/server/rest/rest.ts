@@ -26,13 +26,13 @@ import { countOf, rangeOf } from './query.ts'
 /** The HTTP methods allowed on the URL of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 
-/** The longest list that is encoded and sent in one turn of the event loop. */
+/** The size limit, in characters, of a list response that is encoded and sent in one turn of the event loop. */
 const WHOLE_CHARACTERS = 4 * 1024 * 1024
 
 export interface RestParts {
   /** The state that serves {@link STATUS_PATH}. */
   readonly status: State
-  /** Called before a path or glob is read; the read does not wait. */
+  /** Called with the path or glob of each GET request, before the read. The read does not wait for this hook. */
   readonly beforeRead: (pattern: string) => void
 }
 

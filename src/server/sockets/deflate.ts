@@ -43,7 +43,7 @@ export function isWorthDeflating(frame: Frame): boolean {
   return frame.text.length >= MIN_CHARACTERS && frame.text.length <= MAX_CHARACTERS
 }
 
-/** The place of a frame in its message. */
+/** Describes one fragment of a WebSocket message: its type, and whether it is the first or last. */
 export interface Fragment {
   /** Text to send uncompressed before the compressed payload, such as a request id. */
   readonly prefix: string

@@ -37,7 +37,7 @@ const MAX_SUBSCRIPTIONS = 1000
 const MAX_IN_FLIGHT = 256
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
-/** Operations that count against the rate limit; a delivery or batch counts once. */
+/** The WebSocket operations that count against the write rate limit. A request with many writes counts once. */
 const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
   'set',
   'push',
@@ -63,7 +63,7 @@ export interface LiveContext {
   readonly countRefusal: (code: string) => void
   readonly options: { readonly maxClockDriftMs: number; readonly bodyLimitBytes: number }
   readonly refused: RefusedWrites
-  /** Finds the handler of an operation that a feature serves. */
+  /** Returns the handler that an optional feature has registered for the WebSocket request type `op`, if any. */
   readonly operation: (op: string) => SocketOperation | undefined
   readonly leader: () => LeaderStanding | undefined
   /** Counts a request against the rate limit; rejects if the limit is exceeded. Undefined if no limit is set. */
@@ -230,7 +230,7 @@ class LiveSocket {
     this.#peer.socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error)))
   }
 
-  /** Starts queued requests in order, as long as the client keeps up. */
+  /** Starts queued requests in order, until too many are in flight or too many response bytes are unsent. */
   #begin(): void {
     while (this.#waiting.length > 0 && !this.#isFull) {
       this.#inFlight++

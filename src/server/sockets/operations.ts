@@ -38,7 +38,7 @@ export const OPERATIONS = [
 
 /** A client's request on the live socket. */
 export interface LiveRequest {
-  /** Chosen by the client, and repeated in the response. */
+  /** The request's id. The client chooses it, and the server repeats it in the response. */
   readonly id: number
   readonly op: (typeof OPERATIONS)[number]
   readonly path: string
@@ -133,7 +133,7 @@ function requestIn(text: string): LiveRequest {
   }
 }
 
-/** Reads the commit options; the write validates their values. */
+/** Extracts a request's commit level and timeout. Their values are validated later, when the write runs. */
 function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   const [level, timeoutMs] = [members.get('commit'), members.get('timeoutMs')]
   return {
@@ -225,7 +225,7 @@ async function write(
   return written(done.commitment === undefined ? done.result : await reached(done))
 }
 
-/** Builds a list as one message, yielding to other work and within the memory budget. */
+/** Lists the entries of `target` as one JSON message. Yields to other tasks, and keeps to the memory budget. */
 async function list(target: string, performer: Performer): Promise<string> {
   const path = patternOf(target)
   assertMay(performer.principal, 'read', path)

@@ -48,7 +48,7 @@ export class Outbox {
     this.#write(() => this.#put(frame, true), frame)
   }
 
-  /** Sends a response, joined with the others of this turn if the client supports that. */
+  /** Sends a response. Responses of one event-loop turn share a message if the client supports batching. */
   answer(id: number, result: string): void {
     const text = `${id}\n${result}`
     if (!this.joins) return this.#write(() => this.#putText(text), { text })
@@ -128,7 +128,7 @@ export class Outbox {
     waiting.push(this)
   }
 
-  /** Sends everything buffered in this turn. */
+  /** Writes to the socket all messages that were buffered during this event-loop turn. */
   flush(): void {
     this.#answers.flush()
     this.#corked = false

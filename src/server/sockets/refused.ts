@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 /** Maximum number of clients' reports of refused writes listed in the node status. The count includes all. */
 const MAX_NAMED = 20
 
-/** The longest path or code in a report, in characters. */
+/** The maximum length of a path or error code in a client's report of its refused writes, in characters. */
 const MAX_TEXT = 1024
 
 /** Size limit of a client's report of refused writes, in characters. A fully escaped path and error code fit. */

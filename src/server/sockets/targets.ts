@@ -93,7 +93,7 @@ export class SocketTargets {
   }
 }
 
-/** The rights and node ids of a token; undefined without one. */
+/** Returns the replication rights and permitted node ids of a caller; undefined if it is not authenticated. */
 function holderOf(principal: Principal): TokenHolder | undefined {
   if (!principal.authenticated) return undefined
   return { rights: peerRights(principal), nodes: principal.nodes }

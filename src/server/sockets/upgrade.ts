@@ -19,7 +19,7 @@ import { assertWatchable } from '../../state/live/live.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { rangeOf } from '../rest/query.ts'
 
-/** The message limit for plain subscribers, which send only token renewals. */
+/** Size limit of an incoming message on a subscription-only WebSocket, whose client sends only token renewals. */
 const MAX_CLIENT_MESSAGE_BYTES = 16 * 1024
 
 /** Size limit of a message on a client's request WebSocket (the live socket), which carries the data of writes. */
@@ -42,7 +42,7 @@ interface Upgrade {
   readonly head: Buffer
 }
 
-/** An authenticated upgrade. */
+/** A WebSocket upgrade request, with its authenticated caller. */
 interface Admitted extends Upgrade {
   readonly principal: Principal
 }
@@ -209,7 +209,7 @@ function webSockets(maxPayload: number): WebSocketServer {
   return server
 }
 
-/** Selects `bearer` if offered, so that the token after it is never echoed. */
+/** Picks the WebSocket subprotocol. Prefers `bearer`, so that a token offered as a subprotocol is never echoed. */
 function chooseProtocol(offered: ReadonlySet<string>): string | false {
   const [first] = offered
   return offered.has(BEARER_PROTOCOL) ? BEARER_PROTOCOL : (first ?? false)

@@ -13,7 +13,7 @@ export interface Signed {
 /** The scheme in the header `Authorization`. */
 export const SIGNATURE_SCHEME = 'Skerry-HMAC'
 
-/** The validity of a signature before and after its timestamp, and so the allowed clock skew. */
+/** Maximum difference between a signed request's timestamp and this node's clock, in either direction. */
 export const SIGNATURE_WINDOW_MS = 60_000
 
 /** Limit on the remembered nonces; beyond it, signed requests are refused for a while. */
@@ -39,14 +39,14 @@ export function signature(secret: Secret, signed: Signed, nowMs: number): string
   return `${SIGNATURE_SCHEME} ${secret.id}.${nowMs}.${nonce}.${digest}.${mac}`
 }
 
-/** Carries the signed destination address of a request. */
+/** The name of the HTTP header that carries a request's destination address, with a signature of that address. */
 export const CALLED_HEADER = 'x-skerry-called'
 
 const CALLED_FORM = /^(\S{1,300}) ([0-9a-f]{64})$/
 
 /**
- * The value of {@link CALLED_HEADER}, which keeps the receiver from replaying the request to another node. It is a
- * separate header so that older nodes can ignore it.
+ * Signs a request's destination address, so that the receiver can't replay the request to another node. The result goes
+ * in its own header, {@link CALLED_HEADER}, which older nodes can ignore.
  */
 export function calledSignature(secret: Secret, authorization: string, address: string): string {
   return `${address} ${macOf(secret, ['called', authorization, address])}`

@@ -14,7 +14,7 @@ export class ClusterPrincipal implements Principal {
   /** The signed digest of the request's body. */
   readonly bodyDigest: string
 
-  /** The reason to suspect that the request was meant for another node, if any. */
+  /** The reason why this signed request may have been meant for another node; undefined if there is no doubt. */
   readonly #destinationFault: string | undefined
 
   constructor(bodyDigest: string, destinationFault?: string) {
@@ -34,8 +34,8 @@ export class ClusterPrincipal implements Principal {
 }
 
 /**
- * Rejects a signed request if its body does not match the signed digest. The check ends before a route gets the whole
- * body.
+ * Installs a hook that rejects a signed request if its body does not match the signed digest. The rejection happens
+ * before the route handler has received the complete body.
  */
 export function checkSignedBodies(app: FastifyInstance): void {
   app.addHook('preParsing', (request, _reply, payload, done) => {
@@ -77,7 +77,7 @@ export class SignedAuthenticator implements Authenticator {
   readonly #names: Pick<OwnNames, 'has'>
   readonly #allowUnbound: boolean
 
-  /** @param allowUnbound accepts signatures without a destination address, as older nodes send them */
+  /** @param allowUnbound true to accept request signatures that omit the destination address, as older nodes do */
   constructor(
     signatures: SignatureCheck,
     others: Authenticator,

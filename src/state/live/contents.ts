@@ -17,7 +17,7 @@ export type Changes = ReadonlyMap<string, Entry | undefined>
 export class ReloadNeeded extends Error {}
 
 export interface Contents {
-  /** The approximate length of the snapshot. */
+  /** The approximate length of the watched data as JSON text, in characters. */
   readonly characters: number
   /**
    * Applies a non-empty set of changes to the watched data.

@@ -47,7 +47,7 @@ function commonLength(a: string, b: string, most: number, fromEnd = false): numb
   return length
 }
 
-/** Finds the offset of a JSON object's last member that starts before offset `shared`; undefined if there is none. */
+/** Returns the offset of the last member that starts before offset `shared` in a JSON object's text, if any. */
 function memberAt(text: string, shared: number): number | undefined {
   let found: number | undefined
   let at = firstMember(text)

@@ -29,7 +29,7 @@ const MAX_LINGERING = 64
 /** The minimum number of entries that a live query holds beyond its `limit`, to replace removed results. */
 const RESERVE = 32
 
-/** The highest `limit` of a watched query, since its visible entries are sorted without a pause. */
+/** The highest `limit` allowed for a live query, since sorting its results blocks the event loop. */
 const MAX_LIMIT = 10_000
 
 /** Limit on the watched globs that are matched synchronously in each commit. The others are matched afterwards. */
@@ -59,7 +59,7 @@ export class Live {
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
   readonly #versionSuffix: string
-  /** True while commits are skipped, because all query views will be reloaded. */
+  /** True while the commit backlog has overflowed. Live queries then skip commits, and are all reloaded later. */
   #isOverrun = false
   #lastVersion = 0n
 
@@ -168,7 +168,7 @@ export class Live {
     return loaded
   }
 
-  /** Loads the first entries of a query. The read is no snapshot, so the view applies all concurrent changes. */
+  /** Loads a live query's first entries into `view`. The read is not atomic, so concurrent changes are replayed. */
   async #loadWindow(view: View, query: Query): Promise<void> {
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const capacity = query.limit + reserve
@@ -343,7 +343,7 @@ function note(touched: Touched, view: View, path: string, after: Entry | undefin
   touched.set(view, (touched.get(view) ?? new Map<string, Entry | undefined>()).set(path, after))
 }
 
-/** @throws SKERRY_RANGE_INVALID for options on a single path, or a limit too high for a live view */
+/** Validates a watch query. @throws SKERRY_RANGE_INVALID if `pattern` is not a glob, or the limit is too high */
 export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {
   if (!isGlob(pattern)) invalidRange('glob', pattern, 'a path takes no options')
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)

@@ -35,7 +35,7 @@ export function entryPatch(pointer: string, before: Entry, after: Entry): string
   return operations
 }
 
-/** The operations that turn one JSON text into another: the shorter of a replacement and the differences. */
+/** Returns JSON Patch operations from `before` to `after`: a diff or a single `replace`, whichever is shorter. */
 export function dataPatch(pointer: string, before: string, after: string): string[] {
   const whole = operation('replace', pointer, after)
   if (after.length < SMALL_DATA) return [whole]

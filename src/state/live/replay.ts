@@ -3,7 +3,7 @@ import type { Frame } from './subscription.ts'
 /** The most patches that a view keeps for reconnecting subscribers. */
 const MAX_PATCHES = 1000
 
-/** The most characters of all kept patches together. */
+/** Limit on the total length of the patches buffered for reconnecting subscribers. */
 const MAX_CHARACTERS = 1024 * 1024
 
 /** The latest consecutive patches of a view, for replay to subscribers that reconnect. */
@@ -32,7 +32,7 @@ export class ReplayBuffer {
   }
 
   /**
-   * The patches that lead from `version` to now.
+   * Returns the patches that bring a subscriber's copy from `version` up to date.
    * @returns undefined if the version is unknown or too old, or if the patches are longer than a snapshot
    */
   since(version: string, snapshotCharacters: number): Frame[] | undefined {

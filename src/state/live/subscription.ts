@@ -53,8 +53,8 @@ export class Subscription {
   }
 
   /**
-   * Sends a patch, or a snapshot if there is none. If the buffer is over its limit, drops the patch and sends a
-   * snapshot later.
+   * Sends the subscriber a patch, or a full snapshot if `patch` is undefined. If the subscriber's send buffer is over
+   * its limit, sends nothing now and a snapshot later.
    */
   deliver(patch: Frame | undefined): void {
     if (this.#awaitsSnapshot || this.#closed) return

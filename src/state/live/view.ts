@@ -37,7 +37,7 @@ export class View {
   #seq = 0
   #version = ''
   #snapshot: Frame | undefined
-  /** Subscriptions that wait while a long snapshot is built. */
+  /** Subscriptions that are waiting for a large snapshot of this live view to be built. */
   readonly #waiting = new Set<Subscription>()
   #isBuilding = false
   /** Patches made while a large snapshot is built; undefined once a new snapshot would be smaller than they are. */
@@ -95,8 +95,8 @@ export class View {
   }
 
   /**
-   * Removes the entries of a deleted glob.
-   * @throws ReloadNeeded under a `readList` filter, which must see the remaining entries again
+   * Removes the entries that match a deleted glob from this view.
+   * @throws ReloadNeeded if a `readList` filter applies, since that filter must run again on the remaining entries
    */
   delete(glob: string): void {
     if (this.#load !== 'done') this.invalidate()
@@ -121,8 +121,8 @@ export class View {
   }
 
   /**
-   * Adds a subscriber and brings it up to date: by the missed patches if they are kept and shorter than a snapshot,
-   * otherwise by a snapshot.
+   * Adds a subscriber and brings it up to date. Replays its missed patches if they are still buffered and smaller than
+   * a snapshot. Otherwise sends a snapshot.
    * @param version the subscriber's version from an earlier subscription; if it is current, nothing is sent
    */
   join(subscription: Subscription, version: string | undefined): void {
@@ -177,7 +177,10 @@ export class View {
     }
   }
 
-  /** Sends a new version to all subscribers: as a patch if operations are given and shorter, else as a snapshot. */
+  /**
+   * Notifies all subscribers of a change. Sends `operations` as a JSON Patch, or a snapshot if `operations` is
+   * undefined or longer than the snapshot.
+   */
   #publish(operations: string | undefined): void {
     const previous = this.#version
     this.#version = this.#nextVersion()
@@ -199,7 +202,7 @@ export class View {
   }
 }
 
-/** Wraps the parts of a snapshot's data in the JSON of a frame. */
+/** Builds a snapshot message: adds the JSON envelope to the first and last of the data's text chunks. */
 function framed(version: string, parts: readonly string[]): string[] {
   const head = `{"snapshot":true,"version":"${version}","data":`
   return parts.map(

@@ -5,15 +5,15 @@ import { Timeline } from '../reads/timeline.ts'
 import { type Changes, ListContents, ReloadNeeded } from './contents.ts'
 
 /**
- * The result of a watched query. A reserve of entries beyond the limit replaces entries that leave the list. Once the
- * reserve is used up, changes throw {@link ReloadNeeded} and leave the visible list unchanged.
+ * Holds the result of a watched query, plus spare entries beyond the query's limit to refill the result. If the spares
+ * run out, applying a change throws {@link ReloadNeeded} and leaves the visible result unchanged.
  */
 export class Window extends ListContents {
   readonly #query: Query
   /** The query's results, plus spare entries beyond its limit to refill the list. At most `#capacity` in all. */
   readonly #held: Timeline
   readonly #capacity: number
-  /** The sort position up to which all matching entries are held; undefined if the whole result is held. */
+  /** The sort position up to which every entry matching the query is in memory; undefined if all matches are. */
   #last: Place | undefined
 
   /** @param held the entries that match the query, in its order, with sort keys added by {@link admitted} */

@@ -31,9 +31,9 @@ export interface PathVersion {
   readonly entry: Entry
   /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
   readonly writer: string
-  /** The time at which the version entered this node's history, in nanoseconds since the epoch; undefined while current. */
+  /** The time when this node added the version to its history, in Unix nanoseconds; undefined if still current. */
   readonly keptAt: bigint | undefined
-  /** The members that were patched or added to since the last write of the whole entry; absent if there are none. */
+  /** The JSON fields changed by patches or increments since the entry was last written whole; absent if none. */
   readonly members?: readonly MemberChange[]
 }
 
@@ -41,7 +41,7 @@ export interface PathVersion {
 export interface MemberChange extends Author {
   readonly name: string
   readonly change: 'set' | 'added' | 'removed'
-  /** Nanoseconds since the epoch. */
+  /** The time at which this JSON member last changed, in nanoseconds since the Unix epoch. */
   readonly updated: bigint
   /** The node or offline client that made the change, in the form of {@link PathVersion.writer}. */
   readonly origin: string
@@ -156,7 +156,7 @@ export class HistoryReader {
     return members.length === 0 ? version : { ...version, members }
   }
 
-  /** Lists the changes of members, leaving out members that a read filter hides. */
+  /** Lists the latest change to each JSON field of a version. Omits the fields that a read filter hides. */
   #members(stored: Entry, shown: Entry): MemberChange[] {
     const values = valuesOf(shown.data)
     const isFiltered = this.#rules.reader(stored.path) !== undefined

@@ -1,6 +1,6 @@
 /** The options of a list of paths. */
 export interface KeyRange {
-  /** Only paths that sort after this one. */
+  /** Restricts the list to paths that sort after the given path. */
   readonly after?: string
   /** The most paths to return, from the start of the order. Default: all. */
   readonly limit?: number

@@ -33,7 +33,7 @@ export interface LongPage {
   readonly source: Source
 }
 
-/** The reads of a state: entries, lists and counts, as the filters show them. */
+/** The read methods of the database: gets entries, lists and counts, with the configured read filters applied. */
 export class Queries {
   readonly #store: EntryStore
   readonly #rules: Rules
@@ -160,7 +160,7 @@ export class Queries {
     return this.#withExactCursor(glob, query)
   }
 
-  /** Restores a cursor's sort value if `JSON.parse` has rounded a big integer. Pages would skip or repeat entries. */
+  /** Restores a cursor's big-integer sort value if `JSON.parse` rounded it, so no page skips or repeats entries. */
   async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query

@@ -5,7 +5,7 @@ import type { ListOptions } from '../../core/query/options.ts'
 import { type Place, Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
 
-/** The options of a list: conditions, order and paging. */
+/** The options for listing entries: filter conditions, sort order and paging. */
 export interface Range extends Omit<ListOptions, 'after'> {
   /** Returns only entries that sort after this one, usually the last entry of the previous page. */
   readonly after?: (Place & { readonly data?: unknown }) | undefined

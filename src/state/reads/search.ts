@@ -13,10 +13,10 @@ import type { Rules } from '../rules/rules.ts'
 import type { Selection } from './selection.ts'
 import { newestFirst } from './timeline.ts'
 
-/** The largest page that is read through the index by creation time; for a larger one, a full scan is faster. */
+/** The largest query page to read through the creation-time index. For larger pages, a full scan is faster. */
 const MAX_ONE_BY_ONE = 10_000
 
-/** The highest time that the store's index by creation accepts. */
+/** The highest timestamp that the store's index of creation times accepts. */
 const LAST_TIME = 2n ** 63n - 1n
 
 /** The longest wait for the commits of other servers that share the store. */

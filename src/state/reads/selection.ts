@@ -5,7 +5,7 @@ import { BTree } from '../../core/tree.ts'
 /** The largest list kept in memory, in characters of paths and data. */
 export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 
-/** The memory of an entry besides its path and data, in characters. */
+/** The estimated memory overhead of one entry, in characters, on top of the length of its path and data. */
 const ENTRY_OVERHEAD = 200
 
 /**
@@ -13,12 +13,12 @@ const ENTRY_OVERHEAD = 200
  * Beyond a size limit only paths and sort keys are kept, and the caller reads the entries again.
  */
 export class Selection {
-  /** True if entries were left out for the limit. */
+  /** True if more entries were offered than this selection's `limit` allows, so some were left out. */
   hasMore = false
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The entries by sort key. Kept apart from the tree of keys, so that iterating over keys pins no entry data. */
+  /** The selected entries by sort key. Kept outside `#tree`, so that iterating the tree retains no entry data. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 

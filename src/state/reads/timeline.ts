@@ -30,7 +30,7 @@ export class Timeline {
     this.#byPath = new Map(entries.map((entry) => [entry.path, entry]))
   }
 
-  /** Builds a timeline by a merge sort that yields to the event loop, for long lists. */
+  /** Builds a sorted list of many entries, using a merge sort that yields to the event loop. */
   static async inTurns(
     entries: readonly Entry[],
     turns: Turns,
@@ -84,7 +84,7 @@ export class Timeline {
     return this.#entries.length - 1 - this.#search(entry)
   }
 
-  /** Replaces an entry with a new version. The sort position must be unchanged. */
+  /** Replaces the listed version of an entry with `entry`. Both versions must sort to the same position. */
   replace(entry: Entry): void {
     this.#entries[this.#search(entry)] = entry
     this.#byPath.set(entry.path, entry)

@@ -11,8 +11,8 @@ import {
 import type { Limit } from './limit.ts'
 
 /**
- * Tracks the entries of a count limit in creation order. It scans the store once and then follows changes, so an
- * eviction needs no scan. It keeps the path and time of each entry in memory.
+ * Orders entries by creation time, to evict the oldest when a glob exceeds its entry limit. Scans the store once and
+ * then follows changes, so evictions need no scan. Keeps each entry's path and creation time in memory.
  */
 export class CreationQueue implements ExpiryQueue {
   readonly #visit: Visit

@@ -5,7 +5,7 @@ import type { Limit } from './limit.ts'
 /** The most entries that one commit evicts. */
 export const MAX_EVICTIONS = 500
 
-/** Either the `limit` or the `ttlMs` of a filter. */
+/** A retention rule for a path or glob: either a maximum number of entries, or a time to live. */
 export interface Retention {
   readonly limit?: Limit
   readonly ttlMs?: number
@@ -23,9 +23,9 @@ export interface Eviction {
 
 /** Finds the entries that exceed a filter's limit or TTL. Times are nanoseconds since the epoch. */
 export interface ExpiryQueue {
-  /** The number of entries; 0 if they are not counted. */
+  /** The number of entries tracked for expiry; always 0 in an implementation that scans the store instead. */
   readonly size: number
-  /** The time of the next expiry, as of the last {@link ExpiryQueue.due}. */
+  /** The time at which the next entry expires, as computed by the last call of {@link ExpiryQueue.due}. */
   readonly soonest: bigint | undefined
   changed(path: string, after: Entry | undefined): void
   evicted?(eviction: Eviction): void

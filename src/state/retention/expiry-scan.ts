@@ -18,7 +18,7 @@ export class ExpiryScan implements ExpiryQueue {
   readonly #visit: Visit
   readonly #retention: Retention
   #collected: Eviction[] = []
-  /** True if the last scan found more expired entries than it collected. */
+  /** True if the last scan for expired entries hit its size limit, so that more expired entries remain. */
   #isCutOff = false
 
   constructor(visit: Visit, retention: Retention) {

@@ -103,7 +103,7 @@ export class Evictor {
     this.#cancelTimer = env.setTimer(Math.min(waitMs, MAX_TIMER_MS), () => void this.#sweep())
   }
 
-  /** Starts a sweep, or queues another after the running one. */
+  /** Evicts the entries that exceed a TTL or count limit. If a pass is already running, queues one more. */
   async #sweep(): Promise<void> {
     this.#sweepRequested = true
     if (this.#isSweeping) return

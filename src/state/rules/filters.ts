@@ -19,8 +19,8 @@ export interface WriteContext {
 }
 
 /**
- * The rules and hooks for a path or glob. All functions but `beforeRead` and `afterWrite` answer at
- * once, without a promise. One that throws refuses the one request (SKERRY_FILTER_REFUSED), and is logged.
+ * The rules and hooks for a path or glob. All functions except `beforeRead` and `afterWrite` must be synchronous. If a
+ * function throws, the error is logged and only that request is refused (SKERRY_FILTER_REFUSED).
  *
  * @example
  * const filters = {
@@ -60,7 +60,7 @@ export interface Filter<T = any> {
   readonly ttlMs?: number
   /** A hook awaited before each read, and before the initial data of a subscription is loaded. */
   readonly beforeRead?: (path: string) => unknown
-  /** Called for each visible change, local or replicated, in order. After a large write the call may come late. */
+  /** Called in order for each local or replicated change that readers can see. May lag after a large write. */
   readonly onChange?: (change: StateChange<T>) => unknown
   /** Called when a subscription to a path or glob starts. */
   readonly onSubscribe?: (path: string) => unknown
@@ -71,7 +71,7 @@ export interface Filter<T = any> {
 /** Filters by path or glob, `**` for everything. */
 export type Filters = Readonly<Record<string, Filter>>
 
-/** The entry with its data as a plain value. */
+/** Converts a stored entry to the form that applications see, with parsed data instead of JSON text. */
 export function valueOf(entry: Entry, data: unknown = JSON.parse(entry.data!)): StateEntry {
   const { path, created, updated } = entry
   return { path, index: lastSegment(path), created, updated, data }

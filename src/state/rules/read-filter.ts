@@ -76,7 +76,7 @@ export class ReadFilter {
   }
 
   /**
-   * Applies `read` and `readList`, keeping the order.
+   * Passes entries through the user's `read` and `readList` filters, and returns the visible ones in order.
    * @throws SKERRY_FILTER_REFUSED
    */
   *showingAll(entries: readonly Entry[]): Steps<Entry[]> {

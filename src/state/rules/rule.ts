@@ -3,10 +3,10 @@ import { assertKey, EVERYTHING, isGlob, matches } from '../../core/path.ts'
 import type { Filter, Filters } from './filters.ts'
 import type { Limit } from '../retention/limit.ts'
 
-/** The most paths and globs with a filter. */
+/** The maximum number of filters, each configured for one path or glob. */
 const MAX_FILTERS = 1024
 
-/** A filter with its pattern. */
+/** A filter (validation rules and hooks), paired with the path or glob that it applies to. */
 export interface Rule {
   readonly pattern: string
   readonly filter: Filter

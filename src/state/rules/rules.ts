@@ -39,7 +39,7 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** The result of the `write` filter and the schema for the data of a write. */
+/** The outcome of checking one write's data with the user's `write` filter and with the path's schema. */
 export interface Verdict {
   readonly data: string
   readonly schema: Schema | undefined
@@ -238,7 +238,7 @@ export class Rules {
     return this.#of('onChange').all.length > 0
   }
 
-  /** Calls the `onChange` hook of a change, after parsing its entries in steps. */
+  /** Calls the user's `onChange` hook for a change. Parses the old and new entry first, yielding as it goes. */
   *announcing(change: Change): Steps<void> {
     const { path } = change.entry
     const onChange = this.#of('onChange').of(path)?.filter.onChange

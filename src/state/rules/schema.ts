@@ -29,7 +29,7 @@ const UNIQUE_ITEMS: FuncKeywordDefinition = {
 
 const testAtOnce: UniqueTest = (items) => atOnce(areUnique(items))
 
-/** The number of elements that `uniqueItems` compares between two pauses. */
+/** The number of array elements that the JSON Schema check `uniqueItems` compares before it yields. */
 const ITEMS_IN_STEP = 256
 
 /** Compares elements deeply, ignoring the order of members. */
@@ -63,9 +63,9 @@ export class Schema {
   readonly #validate: ValidateFunction
 
   /**
-   * @param name what the schema is for, in messages
-   * @param schema 2020-12, unless its `$schema` says draft-07
-   * @throws SKERRY_OPTION_INVALID if it is not a schema
+   * @param name the label of this schema in error messages
+   * @param schema a JSON Schema; read as draft 2020-12, unless its `$schema` names draft-07
+   * @throws SKERRY_OPTION_INVALID if `schema` is not a valid JSON Schema
    */
   constructor(name: string, schema: Readonly<Record<string, unknown>>) {
     if (validators === undefined) throw new TypeError('loadValidators() comes first')

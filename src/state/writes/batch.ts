@@ -23,7 +23,7 @@ export function ofItem(item: number, error: unknown): unknown {
 /** The `decide` callback of an unconditional delete. It never throws, so batches need not wrap it for errors. */
 export const DELETE = (): null => null
 
-/** Wraps a write so that errors of `decide` carry the item's index. */
+/** Wraps a batch's write so that errors from its `decide` callback carry `item`, its index in the batch. */
 export function itemWrite(item: number, write: Write): Write {
   if (write.decide === DELETE) return write
   const decide: Write['decide'] = (...seen) => {

@@ -40,8 +40,8 @@ export interface Performed<T> {
 }
 
 /**
- * The write is durable on this node, but missed its commit level in time. It stays and keeps replicating, so retry
- * only if it is idempotent.
+ * Thrown when a write is durable on this node, but too few nodes acknowledged it before the timeout. The write is not
+ * rolled back and keeps replicating, so retry it only if it is idempotent.
  */
 export class CommitError extends SkerryError {
   /** Nodes that acknowledged the write. */

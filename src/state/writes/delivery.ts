@@ -170,7 +170,7 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
   }
 }
 
-/** Plans a client's write. An error refuses only this write, and not the rest of the delivery. */
+/** Validates one write from an offline client and plans its store operations. An error fails only this write. */
 async function prepare(
   planner: Planner,
   write: ClientWrite,

@@ -65,7 +65,7 @@ export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   return editSetting([...membersIn(patch, MAX_TOP_MEMBERS + 1).keys()])
 }
 
-/** Lists the top-level members that a valid JSON Patch sets; undefined if it replaces the entry. */
+/** Lists the top-level fields that a valid JSON Patch sets; undefined if the patch replaces the whole entry. */
 export function operationsEdit(patch: string): Edit | undefined {
   const operations = JSON.parse(patch) as readonly { op: string; path: string }[]
   const pointers = operations.filter(({ op }) => op !== 'test').map(({ path }) => path)
@@ -79,8 +79,8 @@ function editSetting(names: readonly string[]): Edit {
 }
 
 /**
- * Checks a field-by-field patch against the limits on an entry's merge metadata. An entry with counters refuses the
- * patch rather than drop that metadata, which would lose the increments of disconnected nodes.
+ * Checks that a patch keeps an entry's per-field merge metadata within its size limits. If the entry has counters, an
+ * excessive patch is refused: dropping the metadata would lose the increments of disconnected nodes.
  * @returns the cost of the patch, in fields
  * @throws SKERRY_DATA_TOO_COMPLEX
  */

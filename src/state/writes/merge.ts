@@ -115,7 +115,7 @@ const ADDED_IN_STEP = 1024
 interface Place {
   readonly pointer: string
   readonly merge: Merge
-  /** True drops the nulls of new members, as RFC 7396 does. */
+  /** True to strip null fields from the values that a patch adds, as JSON Merge Patch (RFC 7396) does. */
   readonly dropsNulls?: boolean
 }
 
@@ -189,7 +189,7 @@ function* mergeElements(
 
 const INDEX = /^(0|[1-9]\d{0,8})$/
 
-/** Builds a comma-separated list from slices of the data and new text. */
+/** Builds the comma-separated items of a JSON array or object, from slices of the original JSON and new text. */
 class ListBuilder {
   readonly #data: string
   #text = ''

@@ -23,7 +23,7 @@ const MAX_OPERATIONS = 1000
 /** The most segments of a pointer. */
 const MAX_POINTER_DEPTH = 64
 
-/** The work budget of a patch, in passes over data of the maximum size. */
+/** Limit on the work of one JSON Patch, as a multiple of the cost of reading an entry of the maximum size. */
 const MAX_PASSES = 4
 
 /** The cost of comparing JSON by value, relative to reading it. */
@@ -35,10 +35,10 @@ const ELEMENTS_MOVED = 8
 /** A partly parsed JSON value: raw JSON text, or an array or object of such values. */
 type Tree = string | Tree[] | Members
 
-/** A partly parsed JSON object: only the fields that the patch refers to are split out. */
+/** A lazily parsed JSON object. Only the fields named by a JSON Patch are parsed; the rest stays raw text. */
 interface Members {
   [name: string]: Tree
-  /** The object's parts in their original order: names of the parsed fields, and the unparsed text between them. */
+  /** The JSON object's contents in source order: names of parsed fields, and the unparsed text between them. */
   [ORDER]?: readonly Part[]
 }
 
@@ -236,8 +236,8 @@ function readString(members: ReadonlyMap<string, string>, name: string, at: numb
 }
 
 /**
- * The names in a JSON Pointer (RFC 6901).
- * @throws SKERRY_PATCH_INVALID if it is malformed, too deep, or reaches for a prototype
+ * Splits a JSON Pointer (RFC 6901) into its unescaped segments.
+ * @throws SKERRY_PATCH_INVALID if the pointer is malformed, too deep, or could cause prototype pollution
  */
 function namesIn(pointer: string, at: number): string[] {
   if (pointer === '') return []

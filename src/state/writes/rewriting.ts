@@ -15,7 +15,7 @@ const MAX_MERGES_OF_PATH = 200
  * not changed since.
  */
 export class Rewriting {
-  /** The number of entries that the batch's glob deletes have matched so far; `Planner` enforces the limit. */
+  /** The number of entries matched so far by glob deletes in this batch of writes. `Planner` limits this number. */
   listedDeletes = 0
   readonly #limit: number
   /** The JSON data that each path is expected to hold after the batch's writes so far. */
@@ -23,7 +23,7 @@ export class Rewriting {
   #expected = 0
   #written = 0
   #mergedMembers = 0
-  /** The number of the batch's patches that merge field by field, by path. */
+  /** For each path, the number of patches in this write batch that use field-by-field merging. */
   readonly #merges = new Map<string, number>()
 
   /** Sets a batch's limit on rewritten data from `maxDataCharacters`, the size limit of one entry. */
@@ -31,7 +31,7 @@ export class Rewriting {
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
 
-  /** Records the data that a write of the batch leaves at its path. */
+  /** Remembers the JSON text that a write in a batch sets at `path`, as the base for the batch's later patches. */
   sets(path: string, text: string): void {
     this.#texts.set(path, text)
   }

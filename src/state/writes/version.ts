@@ -14,7 +14,7 @@ const MAX_ORIGINS = 1024
  * `*` matches any.
  */
 export interface Condition {
-  /** The entry must exist, and have one of these versions. */
+  /** Allows the write only if the entry exists and has one of the given version ids. */
   readonly ifMatch?: string | readonly string[]
   /** The entry must have none of these versions; with `*`, it must not exist. */
   readonly ifNoneMatch?: string | readonly string[]

@@ -113,8 +113,8 @@ export class Writer {
 }
 
 /**
- * Waits for the commit level, if any.
- * @throws CommitError if it is not reached in time
+ * Waits until a write has reached its requested commit level (such as QUORUM), if any, and returns its result.
+ * @throws CommitError if the level is not reached in time
  */
 export async function reached<T extends WriteResult | WriteResult[]>({
   result,

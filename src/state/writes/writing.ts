@@ -30,12 +30,15 @@ import {
  */
 export type PatchForm = 'merge' | 'merge-patch' | 'json-patch' | 'add'
 
-/** The principal of a write, on a node with authentication. */
+/** The part of a write request that identifies its author. `by` is unset if authentication is off. */
 interface Authored {
   readonly by?: Writer | undefined
 }
 
-/** Limit on glob deletes that run entry by entry: those in a batch, from an offline client, or with a commit level. */
+/**
+ * Limit on the entries that glob deletes remove one by one. A glob delete works that way if it is in a batch, comes
+ * from an offline client, or waits for replicas.
+ */
 const MAX_LISTED_DELETES = 100_000
 
 /** The estimated cost of a glob delete, in characters. High, so that only one such delete runs at a time. */
@@ -65,17 +68,17 @@ export interface Plan {
   result(written: readonly Written[]): WriteResult
 }
 
-/** A write with data. */
+/** Any write request other than a delete. */
 type DataRequest = Exclude<WriteRequest, { op: 'delete' }>
 
-/** The result of a patch for one version of the data, or its error. */
+/** The outcome of applying a patch to the JSON text `base`: the patched text, or an error. */
 interface Patched {
   readonly base: string
   readonly text?: string
   readonly error?: unknown
 }
 
-/** Work that was done before the commit. The commit repeats it only if the data has changed meanwhile. */
+/** A write's patch and validation results, computed before its commit and reused unless the data has changed. */
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
@@ -119,14 +122,14 @@ export class Planner {
     return data.length + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
-  /** Estimates a write's cost, in characters, including the read of the old entry or a field-by-field merge. */
+  /** Estimates the characters that a write processes, including the stored entry and any field-by-field merge. */
   workOf(request: WriteRequest): number {
     const held = this.#heldAt(request.path)
     if (request.op !== 'patch') return this.weightOf(request) + (held?.data?.length ?? 0)
     return this.#merges(request, held) ? mergingWeight(request.data, held) : this.weightOf(request)
   }
 
-  /** The stored entry, if it can be read synchronously. A read error is left for the write to report. */
+  /** Returns the entry at `path` if it is readable synchronously. Ignores errors; the later write reports them. */
   #heldAt(path: string): Entry | undefined {
     if (pathFault(path) !== undefined || this.#options.store.disk?.reopening !== undefined)
       return undefined
@@ -341,7 +344,7 @@ export class Planner {
     }
   }
 
-  /** Checks the precondition. It can't be evaluated on a damaged entry. */
+  /** Throws if a conditional write's precondition fails, or can't be checked because the entry is damaged. */
   #assertCondition(
     request: Condition & { readonly path: string },
     ...[held, isDamaged]: Parameters<Decide>

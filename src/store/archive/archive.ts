@@ -37,7 +37,7 @@ export class Archive {
   /** False if history is disabled and none is stored, so writes can skip the archive. */
   readonly active: boolean
 
-  /** @param holds true if history is already stored; that history stays readable even if recording is now disabled */
+  /** @param holds true if the store already has old versions; they stay readable even if history is now disabled */
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
     this.#ledger = parts.ledger
@@ -134,7 +134,7 @@ export class Archive {
     if (batch.length > 0) yield batch
   }
 
-  /** The next batch of deleted paths whose history has expired or exceeds the limit, as storage keys. */
+  /** Returns storage keys of the next deleted paths to lose their history, by age or by the limit on such paths. */
   async #due(expired: bigint): Promise<string[]> {
     const oldest: string[] = []
     let count = 0

@@ -23,8 +23,8 @@ export type HistoryChange =
   | { readonly does: 'return'; readonly path: string }
 
 /**
- * The versions that move into the history when `record` replaces `old`, oldest first.
- * @param unseen true if the new version's writer can't have known the old one
+ * Lists the versions that move into a path's history when `record` replaces `old`, oldest first.
+ * @param unseen true if the new version was written without knowledge of the old one
  */
 export function historyChangesOf(old: Held, record: Held, unseen: boolean): HistoryChange[] {
   const { entry: by } = record

@@ -12,16 +12,16 @@ import { escapePath, KIND, stampKey, unescapePath } from '../layout.ts'
 import type { KeptVersion } from '../store.ts'
 import type { Seen } from './seen-writes.ts'
 
-/** The summary of a path's history. */
+/** The stored summary of one path's version history, such as its range of versions and its size. */
 export interface HistoryIndex {
-  /** The position of the oldest version in the path's history. */
+  /** The serial number of the oldest version still kept in a path's version history. */
   readonly first: number
   /** The history position to assign to the next version. */
   readonly next: number
   readonly bytes: number
   /** The timestamp of the path's tombstone, once that has been garbage-collected; otherwise 0. */
   readonly gone: bigint
-  /** Origins and timestamps of known writes to the path, used to skip duplicates. */
+  /** The origin and timestamp of each write known to this path's history, so that duplicates are skipped. */
   readonly seen: readonly Seen[]
 }
 

@@ -8,7 +8,7 @@ import { KIND, recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
 
-/** Maximum timer delay, because the clock may be corrected during the wait. */
+/** The longest timer set for a future-dated version. It is capped because the clock may be corrected meanwhile. */
 const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000

@@ -16,7 +16,7 @@ interface RestampHost {
   readonly feed: Feed
   readonly written: WriteTimes
   readonly knowledge: Knowledge
-  /** Starts a new store epoch as part of the given commit. */
+  /** Gives the store's change feed a new epoch (identity), as part of the group commit `group`. */
   renew(group: Group): void
   readonly submit: Submit
 }
@@ -46,7 +46,7 @@ export async function restamp(host: RestampHost): Promise<number> {
   }
 }
 
-/** Collects the paths with timestamps too far in the future, and the highest timestamp that is not. */
+/** Collects the paths with timestamps too far in the future, and tracks the highest acceptable timestamp. */
 export class DriftSurvey {
   /** Paths that hold, or held, a version stamped too far ahead. */
   readonly ahead = new Set<string>()

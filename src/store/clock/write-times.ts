@@ -4,7 +4,7 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
 import { momentKey } from '../layout.ts'
 
-/** The initial interval between clock samples, and so the precision of corrected timestamps. */
+/** The initial interval between clock samples. Timestamps recomputed after a clock correction are this precise. */
 const STEP_MS = 1000
 
 /** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */
@@ -47,7 +47,7 @@ export class WriteTimes {
     return this.#unsaved.splice(0)
   }
 
-  /** Samples the clocks, if a sample is due, for the writes from sequence number `seq` on. */
+  /** Records uptime and clock time if a sample is due. The sample dates the writes from sequence number `seq` on. */
   note(seq: number): void {
     const monotonicMs = this.#elapsedMs()
     const time = this.#clock.time()
@@ -77,7 +77,7 @@ export class WriteTimes {
     return this.#env.uptime?.()?.ms ?? elapsedMs(this.#env)
   }
 
-  /** True if something was written by a clock that is now known to have been wrong. */
+  /** True if any local write got its timestamp from a clock now known to have been wrong. */
   get anyWrong(): boolean {
     return this.#moments.some((moment) => this.#isWrong(moment))
   }

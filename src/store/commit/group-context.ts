@@ -8,9 +8,9 @@ import type { WithholdingContext } from '../withheld/withholding.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
-  /** Returns this node's replica id for CRDT counters; see `PeerLedger.tallyScope`. */
+  /** Returns the id under which this node records its increments in CRDT counters; see `PeerLedger.tallyScope`. */
   tallyScope(): string
-  /** The highest timestamp that a garbage-collected tombstone of the path may have had. */
+  /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint
   readonly archive?: Archive
   /** The durable record of a path. */

@@ -88,7 +88,7 @@ export class Group extends Staging {
     return range
   }
 
-  /** Applies local writes in order, with a pause before each but the first. */
+  /** Applies local writes in order. Yields between writes, so that other work can run. */
   *writeAll(writes: readonly Write[]): Steps<Written[]> {
     const written: Written[] = []
     for (const write of writes) {
@@ -171,7 +171,7 @@ export class Group extends Staging {
     return { entry, changed: true, seq: this.seq }
   }
 
-  /** Applies a write that a client timestamped. The write takes effect only if it is the newest version. */
+  /** Applies a write timestamped by a client. It takes effect only if it is newer than the path's stored version. */
   *deliver(delivery: Delivery, origin: string): Steps<Delivered['outcome']> {
     this.#assertRoom()
     this.by = delivery.by
@@ -279,8 +279,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Applies an operator's decision to accept or delete a withheld version. The result replicates as a local
-   * change.
+   * Applies an operator's decision on a version that was held back because it may undo a delete. `release` accepts the
+   * version, and `drop` deletes it. The result replicates as a local change.
    */
   resolve(path: string, how: 'release' | 'drop'): boolean {
     const kept = this.#context.withheld(path)

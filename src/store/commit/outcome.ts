@@ -43,7 +43,7 @@ export function versionOf(
   return withAuthor({ path, created: seen?.created ?? stamp, updated, origin, data }, hand)
 }
 
-/** The result of a write that changed nothing. */
+/** Builds the result of a write that left the stored record `held` unchanged. */
 export function left(held: Held | undefined): Written {
   return { entry: held?.entry, changed: false, seq: held?.seq ?? 0 }
 }
@@ -54,7 +54,7 @@ export function restamped(entry: Entry, stamp: bigint): Entry {
   return versionOf(path, overwritten, data, { stamp, origin, by, via })
 }
 
-/** A tombstone with the entry's own timestamp, so that any newer write wins against the delete. */
+/** Creates a tombstone for an entry. It reuses the entry's timestamp, so any newer write wins over the delete. */
 export function tombstoneOf(entry: Entry): Entry {
   return tombstone(entry.path, stampOf(entry), entry.origin)
 }

@@ -24,7 +24,7 @@ export interface CommitTarget {
   begin(): Group
   /** Checks the request that was last added to the group commit. Throwing rejects that request. */
   readonly admit: (group: Group) => void
-  /** Makes the group durable, in one atomic step, and then shows it to readers and listeners. */
+  /** Atomically persists a batch of writes, and then makes them visible to readers and listeners. */
   commit(group: Group, turns: Turns): Promise<void>
 }
 

@@ -4,7 +4,7 @@ import type { Held, Replaced } from '../held.ts'
 
 export interface Knowledge {
   readonly nodeId: string
-  /** True if any peer has acknowledged the path's change with sequence number `seq`. */
+  /** True if any peer has acknowledged receiving the change to `path` that has the local sequence number `seq`. */
   acknowledged(path: string, seq: number): boolean
 }
 
@@ -36,7 +36,7 @@ function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced
   return known > stampOf(entry) ? { known } : undefined
 }
 
-/** The timestamp that the next write to this record must exceed. */
+/** Returns the timestamp that the next write must exceed to supersede the given stored record. */
 export function ceilingOf({ entry, replaced }: Held): bigint {
   return higher(stampOf(entry), replaced?.known ?? 0n)
 }

@@ -6,7 +6,7 @@ import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Withheld, Writer } from '../store.ts'
 
-/** Size multiplier for entries merged member by member. They are slow to build, so fewer fit into one commit. */
+/** Entries merged field by field are slow to build, so their size counts this many times in a commit's limit. */
 const MERGED_WEIGHT = 16
 
 /** The number of changes at which a group commit is full. `FULL_CHARACTERS` limits their paths and data. */
@@ -29,7 +29,7 @@ export class Staging {
   readonly metadata = new Map<string, EngineOp>()
   readonly changes: Change[] = []
   readonly history: HistoryChange[] = []
-  /** Range deletes with tombstones still to write, oldest first, including this commit's. */
+  /** The glob deletes whose tombstones are not all written yet, oldest first. Includes those made by this commit. */
   rangeDeletes: readonly RangeDelete[]
   /** The store's newest sequence number after this commit. */
   seq: number
@@ -121,7 +121,7 @@ export class Staging {
     return this.collected.size > 0 && this.collected.has(path)
   }
 
-  /** Changes one of the staged maps, through the undo log. */
+  /** Sets a key in a map of uncommitted changes (undefined deletes it), and logs the old value for rollback. */
   protected set<Value>(map: Map<string, Value>, key: string, value: Value | undefined): void {
     this.#undoLog.push([map, key, map.get(key)])
     put(map, key, value)

@@ -8,13 +8,16 @@ import { DATABASE } from '../sqlite/schema.ts'
 /** The subdirectory in which a conversion or restore builds its files. */
 export const BUILDING = 'restoring'
 
-/** The file in which earlier releases note lost writes. */
+/** Name of the file in which earlier Skerry releases recorded that the disk had lost writes. */
 export const LOST = 'lost'
 
 /** The subdirectory that preserves the LevelDB files if they were partly unreadable. */
 const DAMAGED = 'data.damaged-leveldb'
 
-/** LevelDB's pointer to its manifest. Overwritten with an upgrade notice, which older releases print as they fail. */
+/**
+ * The file that names LevelDB's manifest. Conversion to SQLite overwrites the file with an upgrade notice. Older Skerry
+ * releases then fail to start, and print that notice.
+ */
 const CURRENT = 'CURRENT'
 const NOTICE = 'a newer version of Skerry wrote this directory: upgrade it\n'
 
@@ -27,7 +30,10 @@ export async function holdsData(dir: string): Promise<boolean> {
   return (await readdir(dir)).some((name) => name === CURRENT || /^data\.|^MANIFEST-/.test(name))
 }
 
-/** @throws SKERRY_DATA_DIR_UNREADABLE if a directory holds data of an earlier release */
+/**
+ * Checks the data format.
+ * @throws SKERRY_DATA_DIR_UNREADABLE if `dir` holds data of an earlier release
+ */
 export async function assertConverted(dir: string): Promise<void> {
   if (!(await readdir(dir)).some(isOldData)) return
   const why =

@@ -15,7 +15,7 @@ import type { OldData } from './old-data.ts'
 const GROWTH = 3
 const MARGIN_BYTES = 16 * 1024 * 1024
 
-/** Gets the number of converted records: at the start, after each chunk, and at the end. */
+/** A progress callback for converting an old LevelDB database. Called at the start, per chunk, and at the end. */
 export type ConversionListener = (records: number, isDone: boolean) => void
 
 /**
@@ -66,7 +66,7 @@ async function assertRoom(dir: string, names: readonly string[]): Promise<void> 
   )
 }
 
-/** Copies all readable records, and closes the engine. @returns their number */
+/** Copies all readable records from `old` to `engine`, and closes `engine`. Returns the number copied. */
 async function copy(
   old: OldData,
   engine: StoreEngine,

@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readMark } from '../sqlite/files.ts'
 
-/** The file where older releases saved the last acknowledged sequence number, since LevelDB ignores a truncated log. */
+/** The file where older releases saved the last acknowledged sequence number, to detect LevelDB log truncation. */
 const MARK = 'acknowledged'
 
 const BLOCK_BYTES = 32 * 1024

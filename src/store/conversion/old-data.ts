@@ -69,7 +69,7 @@ export class OldData {
     return readLoss(this.#dir)
   }
 
-  /** Reads the undamaged records in key order. */
+  /** Yields the old LevelDB database's intact records in key order. Adds the keys of corrupt ones to `damaged`. */
   async *chunks(): AsyncGenerator<readonly EngineItem[], void> {
     for await (const records of this.#records()) {
       yield records.flatMap(([key, record]): EngineItem[] => {

@@ -53,7 +53,7 @@ export class RangeDeletes {
     this.resume()
   }
 
-  /** Resolves once all pending tombstones are written. */
+  /** Resolves once the tombstones of all unfinished range deletes are written. */
   settled(): Promise<void> {
     if (this.#pending.length === 0 || this.#isClosed) return Promise.resolve()
     return new Promise((resolve) => this.#waiters.push(resolve))

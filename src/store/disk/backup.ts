@@ -48,7 +48,7 @@ export async function* backupBytes(
   yield frame(items)
 }
 
-/** Reads the entries, then the metadata. Both scans have begun already, so they show the same snapshot. */
+/** Yields a backup's entries, then its metadata. The caller starts both scans together, to get one snapshot. */
 async function* itemsOf(
   held: AsyncIterable<readonly Held[]> | [],
   records: AsyncIterable<readonly EngineItem[]>,

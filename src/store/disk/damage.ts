@@ -13,7 +13,7 @@ const GATHER_MS = 100
 
 const RETRY_MS = 5000
 
-/** Delay of the scrub after the start, so the first requests go ahead. */
+/** Delay from startup to the background scan for disk corruption, so that early requests are not slowed. */
 const SCRUB_AFTER_MS = 1000
 
 const MAX_REMEMBERED = 10_000
@@ -21,7 +21,7 @@ const MAX_REMEMBERED = 10_000
 export interface DamageParts {
   readonly env: Env
   readonly engine: Engine
-  /** Reads the store's entries; absent for an event log, which has none. */
+  /** Read access to the database's entry records. Absent if the database is an event log, which has no entries. */
   readonly held?: Pick<StoreEngine, 'held' | 'walk'>
   /**
    * Fetches damaged or lost data from peers.
@@ -88,7 +88,7 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Throws if a record is missing because it is damaged.
+   * Throws if the record of `path` could not be read (`held` is undefined) because it is corrupt on disk.
    * @throws SKERRY_ENTRY_DAMAGED
    */
   assertWhole(path: string, held: Held | undefined): void {
@@ -121,7 +121,7 @@ export class Damage implements DamageHealth {
     this.#keys.clear()
   }
 
-  /** Schedules one read of all records, to find damage in unused ones. */
+  /** Schedules a single background scan of all records, to find corruption in those that nobody reads. */
   scrubLater(): void {
     if (this.#parts.engine.watchDamage === undefined || !this.#parts.engine.durable) return
     this.#cancelScrub = this.#parts.env.setTimer(SCRUB_AFTER_MS, () => {

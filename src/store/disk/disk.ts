@@ -23,7 +23,10 @@ export class Disk implements DiskHealth {
   #isAbandoned = false
   #onAbandoned: () => void = () => undefined
 
-  /** @param mend fetches damaged or lost data from peers */
+  /**
+   * Watches a storage engine's health.
+   * @param mend a callback that refetches damaged or lost data from peers
+   */
   constructor(
     env: Env,
     engine: StoreEngine,

@@ -47,7 +47,7 @@ export function renewed(env: Env, identity: Identity, firstSeq: number): Identit
   return startRun(env, { ...newIdentity(env, nodeId), formerly, acknowledgedTo }, firstSeq)
 }
 
-/** Starts a new epoch after data loss. Feed positions from the old epoch become invalid. */
+/** Returns a store identity with a new change-feed epoch, after data loss. Old feed positions become invalid. */
 export function rewound(env: Env, identity: Identity, firstSeq: number): Identity {
   const { nodeId, runs } = identity
   const acknowledgedTo = runs.at(-1)!.firstSeq - 1
@@ -55,8 +55,8 @@ export function rewound(env: Env, identity: Identity, firstSeq: number): Identit
 }
 
 /**
- * True if this store's change feed has reached the position, in the current epoch (up to `seq`) or an earlier one.
- * Peers learn only durable positions, so an unknown position proves that the store was rolled back.
+ * True if `position` exists in the history of this store's change feed, whose latest sequence number is `seq`. Peers
+ * only learn durable positions, so an unknown position from a peer proves that this store was rolled back.
  */
 export function inHistory(identity: Identity, seq: number, position: Position): boolean {
   const { epoch, runs, formerly } = identity

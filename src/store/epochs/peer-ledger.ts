@@ -17,7 +17,7 @@ export class PeerLedger {
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** Acknowledgements since startup, by peer and replicated key. The copy on disk lags by a few seconds. */
   readonly #recentAcks = new Map<string, AckRange>()
-  /** Local changes up to this sequence number are assumed to have reached peers, even without a recorded ack. */
+  /** The sequence number up to which local changes count as replicated, even if no acknowledgement is recorded. */
   #floor: number
   #checkedScope: string | undefined
 
@@ -86,7 +86,7 @@ export class PeerLedger {
     this.#floor = seq
   }
 
-  /** Adds checkpoints to the commit, except checkpoints made in an earlier epoch of this store. */
+  /** Adds replication checkpoints to a group commit. Skips those from an earlier epoch of the local change feed. */
   keepCheckpoints(group: LedgerGroup, checkpoints: readonly Checkpoint[]): void {
     for (const { peer, key, position, ownEpoch } of checkpoints) {
       if (ownEpoch !== group.epoch) continue
@@ -111,7 +111,7 @@ export class PeerLedger {
     return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
   }
 
-  /** The storage keys of the checkpoints that a new epoch of this store invalidates. */
+  /** Lists the storage keys of the replication checkpoints to drop when the local change feed starts a new epoch. */
   checkpointKeys(): string[] {
     return [...this.#checkpoints.keys()].filter(endsWithEpoch)
   }
@@ -122,8 +122,8 @@ export class PeerLedger {
 }
 
 /**
- * True if a replication checkpoint must be dropped when this store starts a new epoch. Only the record of each peer's
- * furthest known position is kept.
+ * True if the replication checkpoint stored under `key` must be dropped when this store gets a new epoch id. Only each
+ * peer's high-water mark (its furthest known position) survives.
  */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK

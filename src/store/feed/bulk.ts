@@ -8,7 +8,7 @@ import { visible } from '../held.ts'
 const MAX_CHANGES = 15_000
 const MAX_CHARACTERS = 32 * 1024 * 1024
 
-/** Limit on the globs that summarise a bulk commit by first path segment. Further paths are grouped by depth only. */
+/** Limit on the globs in a large commit's summary. Beyond it, paths of equal depth share one glob. */
 const MAX_PATTERNS = 64
 
 export function isBulk({ changes, loaded }: Group): boolean {

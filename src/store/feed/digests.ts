@@ -17,7 +17,7 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #hash: Hash
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** Settles when the large commit in flight has ended. */
+  /** Settles when a large commit in progress ends. Building a new hash tree must wait until then. */
   #largeCommit: Promise<void> | undefined
 
   constructor(engine: Pick<StoreEngine, 'walk'>, hash: Hash) {

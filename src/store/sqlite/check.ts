@@ -14,7 +14,7 @@ import type { WriterThread } from './writer.ts'
 /** Pacing of the index check: the delay after startup, rows per batch, and the pause between batches. */
 const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 5 }
 
-/** SQL fragments for the index check, by table. Each looks up the row `v` through one index, and must find it. */
+/** SQL fragments for detecting corrupt indexes, by table. Each must find the table row `v` through one index. */
 const LOOKUPS = {
   versions: [
     'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path',

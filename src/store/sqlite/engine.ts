@@ -84,7 +84,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   }
 }
 
-/** Decodes rows into chunks, without the damaged ones. An undefined row ends a chunk early. */
+/** Decodes rows and yields them in chunks, skipping damaged rows. An `undefined` in `rows` ends the chunk. */
 function* chunksOf<Item>(
   rows: Iterable<Row | undefined>,
   decode: (row: Row) => Item | undefined,

@@ -51,7 +51,7 @@ export class HashIndex {
   }
 }
 
-/** The hash tree leaf for a hash or range bound. A bound may end in a non-hex character, as in `a3g`. */
+/** Returns the hash tree leaf for a hash or a hash range's bound. A bound may end in non-hex, as in `a3g`. */
 function leafOf(bound: string): number {
   const [digits] = /^[0-9a-f]*/.exec(bound.slice(0, DIGEST_LEVELS))!
   return parseInt(digits.padEnd(DIGEST_LEVELS, digits === bound ? '0' : 'f'), 16)

@@ -96,7 +96,7 @@ export class Pages {
     return alias === null ? [id, ...columns] : []
   }
 
-  /** The bytes of a row; the end of a long one lies on pages of its own. */
+  /** Reads the bytes of a row, following SQLite's overflow pages if the row is long. */
   #payload(page: Buffer, at: number, size: number): Buffer {
     if (size <= MOST_LOCAL) return page.subarray(at, at + size)
     const fitting = LEAST_LOCAL + ((size - LEAST_LOCAL) % (PAGE_BYTES - 4))
@@ -113,7 +113,7 @@ export class Pages {
   }
 }
 
-/** Bytes of a file; undefined if they are not there, or the disk can't read them. */
+/** Reads `length` bytes of a file at offset `at`; undefined if the file is too short or the read fails. */
 function read(file: number, at: number, length: number): Buffer | undefined {
   const bytes = Buffer.allocUnsafe(length)
   return attempt(() => readSync(file, bytes, 0, length, at)) === length ? bytes : undefined

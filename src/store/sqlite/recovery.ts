@@ -23,7 +23,7 @@ const SPARE_BYTES = 2 * MEBIBYTE
 
 const FULL = 'no room is left on it'
 
-/** The writing half of the engine: runs writes and upkeep in turn, and recovers from failures of the disk. */
+/** Base class of the SQLite engine: runs writes and maintenance one at a time, and recovers from disk failures. */
 export class RecoveringEngine {
   trouble: Trouble | undefined
   reopening: Promise<void> | undefined
@@ -164,8 +164,8 @@ export class RecoveringEngine {
   }
 
   /**
-   * Grows the reserved disk space along with the write-ahead log, to detect a full disk before a write fails. After a
-   * failure, it also decides whether writes are accepted again.
+   * Reserves more disk space as the write-ahead log grows, to detect a full disk before a write fails. After a disk
+   * failure, checks instead whether writes can be accepted again.
    */
   async #keepRoom(): Promise<void> {
     if (this.#closed !== undefined) return

@@ -11,7 +11,7 @@ export const LOG_BYTES = 16 * 1024 * 1024
 /** SQLite's `application_id` for Skerry databases: `Skry` in ASCII. */
 export const APPLICATION = 0x536b7279
 
-/** The pragmas that are stored in the file, and so are set only when it is created. */
+/** The SQLite pragmas that persist in the database file. They are set only when the file is created. */
 export const FOUNDATION = `
 PRAGMA page_size = ${PAGE_BYTES};
 PRAGMA auto_vacuum = INCREMENTAL;

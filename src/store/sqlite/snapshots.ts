@@ -10,7 +10,7 @@ const MAX_IDLE = 4
 /** The time that all cursors together may read in one turn of the event loop. A single row can exceed it. */
 const TURN_MS = 8
 
-/** Yields chunks, and returns the last chunk. An empty chunk only yields to the event loop. */
+/** A generator of result batches; the last batch is its return value. An empty batch lets the event loop run. */
 export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
 
 /** A pool of read connections. A connection keeps its snapshot for as long as a cursor or a running write pins it. */

@@ -20,7 +20,7 @@ export interface CollectionParts {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly ledger: PeerLedger
   readonly horizons: Horizons
-  /** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
+  /** Queues `run` for the next group commit. `paths` lists the entries that `run` reads. */
   submit<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T>
 }
 
@@ -78,7 +78,7 @@ export class Collection {
     })
   }
 
-  /** True for a local delete that no other node has yet. */
+  /** True if a locally made delete must reach another node, and no peer has acknowledged it yet. */
   #isOnlyHere(held: Held | undefined, { isAwaited }: CollectionRule): boolean {
     if (held?.from !== '') return false
     const { path } = held.entry

@@ -9,7 +9,7 @@ import { DurableMap } from '../protocol/records.ts'
 /** The name of the stored flag that marks the first sync as complete. */
 const SYNCED = 'synced'
 
-/** The stored id of the node found at an address. Older releases stored no id, which is read as ''. */
+/** Codec for the stored id of the node last reached at an address. Older releases stored no id: it reads as ''. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),
@@ -69,7 +69,7 @@ export class Addresses {
     return others.filter(({ url }) => !this.#context.unlinked.sharesAt(url))
   }
 
-  /** The first address of each dialer that has never connected. */
+  /** Lists one address for each configured peer or leader that this node has never reached. */
   get unreached(): string[] {
     return this.#unreached.map(({ urls }) => urls[0]!)
   }
@@ -106,7 +106,7 @@ export class Addresses {
     return new Set(nodes.filter((node) => node !== this.#context.store.nodeId)).size
   }
 
-  /** Records the node at a dialer's address. Returns the id of the node that it replaces, if any. */
+  /** Records that `nodeId` answers at the dialer's URL. Returns the id recorded there before, if different. */
   async note({ url }: Dialer, nodeId: string): Promise<string | undefined> {
     await this.load()
     const before = this.nodeAt(url)
@@ -116,8 +116,8 @@ export class Addresses {
   }
 
   /**
-   * True once the first sync has completed, in this run or an earlier one: with the leader, or else with any peer.
-   * Also true if this node dials no address.
+   * True once this node has ever completed a sync with its leader. A node without a leader may sync with any peer. Also
+   * true if this node is not configured to connect to any peer.
    */
   async hasSynced(): Promise<boolean> {
     const { store, admitted } = this.#context

@@ -10,8 +10,8 @@ export interface DialedNode {
 }
 
 /**
- * Lists the leaders and peers in the options.
- * @param keys this node's shared keys
+ * Lists the leaders and peers that this node is configured to connect to.
+ * @param keys the paths and globs that this node replicates
  */
 export function dialedNodes(options: SyncOptions, keys: readonly string[]): DialedNode[] {
   const { leader, otherLeaders = [], leaderKeys = keys, directions } = options

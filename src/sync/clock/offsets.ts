@@ -22,8 +22,8 @@ export class ClockOffsets {
   }
 
   /**
-   * Computes the correction for the local clock: the leader's offset, or else the median of all offsets. The median
-   * includes 0 for this node, and ignores a single bad clock.
+   * Computes the correction for the local clock: the offset of the leader's clock, if known. Otherwise uses the median
+   * offset of all clocks, counting this node's as 0, so that a single bad clock is ignored.
    */
   correction(): bigint {
     const leader = this.#leader === undefined ? undefined : this.#offsets.get(this.#leader)

@@ -7,7 +7,7 @@ const MAX_UNANSWERED = 16
 
 export interface ClockReader {
   readonly env: Pick<Env, 'now' | 'monotonicMs'>
-  /** True if the peer is the leader. Its time is then measured with its own corrections applied, not as a raw clock. */
+  /** True if the peer is this node's leader. Pings then measure the peer's corrected time, not its raw clock. */
   readonly leads: boolean
   /** This node's time, corrected by its leader or peers. */
   time(): bigint

@@ -11,7 +11,7 @@ export const MAX_WAITING_COMMITS = 10_000
 /** Limit on the waiting writes of one caller, so that it can't starve others. */
 export const MAX_WAITING_OF_CALLER = 2_500
 
-/** The changes of one write that replicate to the same set of nodes. */
+/** A subset of one write's changed paths, grouped because the same nodes replicate them. */
 export interface CommitGroup {
   /** The ids of the nodes that replicate these changes. Only their acknowledgements count towards the quorum. */
   readonly nodes: readonly string[]
@@ -137,8 +137,9 @@ export class Commits {
 }
 
 /**
- * Groups a write's changes by the nodes that count towards its commit level: this one, and the peers that share the path.
- * @param unreached addresses that were never reached; they count for every path
+ * Groups a write's changed paths by replica set, for counting acknowledgements. A path's replicas are this node (if
+ * durable) and the peers that replicate the path.
+ * @param unreached configured addresses that have never answered; each counts as a replica of every path
  */
 export function commitGroups(
   changes: ReadonlyMap<string, number>,

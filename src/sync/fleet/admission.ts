@@ -9,7 +9,8 @@ import type { Hello } from '../protocol/messages.ts'
 const PROBE_MS = 2_000
 
 /**
- * Time for which a refused process with a duplicate node id stays listed. It redials at least every 30 s while it runs.
+ * How long the status lists a process that was refused for using a duplicate node id. While such a process runs, it
+ * reconnects at least every 30 s.
  */
 const REFUSED_FOR_MS = 120_000
 
@@ -63,7 +64,7 @@ export class Admission {
   }
 
   /**
-   * Refuses a second dialed link to a peer with two addresses, while the first is alive.
+   * Rejects a duplicate outgoing link to a peer, dialed at another of its addresses, while the existing link is alive.
    * @throws SKERRY_LINK_REPLACED if the peer has another link already
    */
   assertFirst(link: Link): void {

@@ -15,7 +15,8 @@ import type { Forget } from '../protocol/messages.ts'
 import { ReplicationPositions } from './positions.ts'
 
 /**
- * Interval of saving the traffic counts and the current time. After a crash, links count as ended at the saved time.
+ * Interval for saving the traffic counters and the current time to the store. After a crash, the saved time is reported
+ * as the time when the peers were disconnected.
  */
 const SAVE_INTERVAL_MS = 600_000
 
@@ -89,7 +90,7 @@ export class Fleet {
     for (const link of this.#context.admitted.values()) link.wire.look()
   }
 
-  /** Shows an unresponsive peer as unlinked, long before its link times out. */
+  /** Marks `peer` as disconnected in its report if a ping is overdue, long before the connection times out. */
   #unlinkedIfSilent(peer: PeerReport): PeerReport {
     const sinceMs = this.silentSinceMs(peer.id)
     return sinceMs === undefined ? peer : { ...peer, linked: false, sinceMs }

@@ -6,8 +6,8 @@ import type { Link } from '../link/link.ts'
 const MAX_REPORTS = 1000
 
 /**
- * Number of nodes up to which inbound peers get the reports of all nodes. Beyond it they get only this node's report,
- * so that a leader's traffic grows linearly with its followers.
+ * The largest cluster in which a node relays all nodes' health reports to the peers that connected to it. In a larger
+ * cluster it sends them only its own report, so that a leader's traffic grows linearly with its followers.
  */
 export const MAX_RELAYED_REPORTS = 100
 
@@ -17,10 +17,10 @@ export const BATCH_DELAY_MS = 1000
 /** Interval of refreshing figures such as lag and disk space. */
 export const FIGURES_INTERVAL_MS = 30_000
 
-/** Rate limit of gossip over all links: a larger round is followed by a longer pause. */
+/** Rate limit of gossip to all peers together. The more a gossip round sends, the later the next one starts. */
 const CHARACTERS_PER_SECOND = 50_000
 
-/** Minimum interval between reports on a metered link: `up` from the dialing node, `down` to it. */
+/** Minimum interval between health reports on a link paid by the byte: `up` from the dialer, `down` to it. */
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
 /** Replication lag below this is left out of gossiped reports, so that they rarely change. */

@@ -11,7 +11,7 @@ const MAX_ANNOUNCED = 8
 
 interface AnnouncedAddress {
   readonly url: string
-  /** The node id that the leader has at that address; a link with any other node there is refused. */
+  /** The node id that the leader announced with `url`. A connection to any other node at `url` is refused. */
   readonly node: string
 }
 
@@ -36,8 +36,8 @@ const SAVED = record<SavedAddresses>({
 })
 
 /**
- * The durable list of the leader's addresses. The latest update wins, whether by the leader or an operator. Changed
- * options at a restart reset the list.
+ * A follower's durable list of its leader's addresses. The leader or an operator can update the list, and the latest
+ * update wins. A restart with different configured addresses resets the list.
  */
 export class LeaderAddresses {
   readonly #store: Store
@@ -91,8 +91,8 @@ export class LeaderAddresses {
   }
 
   /**
-   * Applies the leader's announcement of a new address, which is dialed first from now on.
-   * @param linked the leader's current address, which is kept
+   * Saves the new address that the leader has announced. That address is dialed first from now on.
+   * @param linked the address of the current connection to the leader; it stays in the list of addresses
    */
   async take({ stamp, url, node }: Relocation, linked: string): Promise<void> {
     const before = this.#saved.announced.filter((each) => {

@@ -21,17 +21,17 @@ export interface FollowerStatus {
   readonly refusal: string | undefined
 }
 
-/** A leader's announced move, and its followers' responses. */
+/** The new address that a leader has announced, and each follower's response to the announcement. */
 export interface RelocationStatus {
   readonly url: string
-  /** The leader's id at the new address. */
+  /** The node id that followers should expect at the leader's new address, `url`. */
   readonly node: string
   /** Time of the announcement, in Unix milliseconds. */
   readonly sinceMs: number
   readonly nodes: readonly FollowerStatus[]
 }
 
-/** The stored form of an announcement, which equals its wire format. */
+/** The codec for storing a leader's announcement of its new address; the same as on the wire. */
 const MOVE = FORMATS.relocation.body
 const ANSWER = FORMATS['relocation-answer'].body
 
@@ -52,7 +52,7 @@ export class Announcement {
     }
   })
 
-  /** Saves an announcement; an undefined `url` withdraws the move. */
+  /** Saves this leader's announcement of its new address. An undefined `url` withdraws the last announcement. */
   async announce(url: string | undefined, node: string): Promise<Relocation> {
     await this.load()
     const stamp = this.#store.time()

@@ -25,7 +25,7 @@ export class Leadership {
   readonly #context: SyncContext
   readonly #trust: LeaderTrust
   readonly #announcement: Announcement
-  /** The stamp of the last refused announcement. The leader repeats it on every link, but it is reported only once. */
+  /** The timestamp of the last address change refused from the leader, so that its repeats are not reported. */
   #refusedStamp: Relocation['stamp'] | undefined
 
   constructor(context: SyncContext, trust: LeaderTrust) {
@@ -34,7 +34,7 @@ export class Leadership {
     this.#announcement = new Announcement(context.store)
   }
 
-  /** Registers the dialer of this node's leader. Its addresses must still be those from the options. */
+  /** Registers the dialer that connects to this node's leader. `dialer.urls` must be the configured addresses. */
   follow(dialer: Dialer): void {
     this.leader = { dialer, addresses: new LeaderAddresses(this.#context.store, dialer.urls) }
   }

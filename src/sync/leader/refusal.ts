@@ -3,8 +3,8 @@ import { httpUrl } from '../../core/address.ts'
 /** The authentication settings that decide whether a node follows its leader to a new address. */
 export interface LeaderTrust {
   /**
-   * True if links are encrypted with the cluster secret. No token is sent then, and only holders of the secret can
-   * link.
+   * True if replication connections are encrypted with the cluster's shared secret. Only nodes with the secret can then
+   * connect, and no access token is sent.
    */
   readonly sealed: boolean
   /**

@@ -12,7 +12,8 @@ const STEADY_MS = 10_000
 const MAX_ATTEMPT_INTERVAL_MS = 25_000
 
 /**
- * The timeout of a dial. The duration of a failed attempt, up to this limit, counts towards the interval of attempts.
+ * The timeout of a connection attempt. Up to this much of a failed attempt's duration is subtracted from the longest
+ * pause before the next attempt.
  */
 const MAX_ATTEMPT_MS = 10_000
 
@@ -29,8 +30,8 @@ export class Dialer {
   /** True if the dialed node is the leader, whose clock is the reference. */
   readonly leads: boolean
   /**
-   * True if the address led to this node itself, as when all nodes get the same peer list. It is still dialed, since a
-   * load balancer may route it elsewhere next time.
+   * True if dialing reached this node itself, as happens when all nodes get the same peer list. The address is still
+   * redialed, since a load balancer may pick another node next time.
    */
   isOwn = false
   /** The node's addresses, tried in order; a lost link starts again at the first. */

@@ -25,7 +25,7 @@ const HANDSHAKE_LIMIT_MS = 10_000
 /** Limit on the messages queued behind one that is being handled. */
 const MAX_WAITING = 1000
 
-/** The services and callbacks of a node for its links. */
+/** The services and callbacks that a node provides to its replication connections (links). */
 export interface LinkHost extends WireHost, SessionHost {
   readonly traffic: Traffic
   /** True if this node accepts the gossiped health reports of nodes. */
@@ -42,7 +42,7 @@ export interface LinkHost extends WireHost, SessionHost {
   greeted(link: Link): Promise<void>
   /** Called after each measurement of the peer's clock, even before admission. */
   measured(link: Link): void
-  /** Admits the peer or throws; resolves to the stored record from its previous link, if any. */
+  /** Accepts a peer's handshake, or throws. Resolves to the peer's saved record from an earlier link, if any. */
   admit(link: Link, hello: Hello): Promise<KnownPeer | undefined>
   opened(link: Link): void
   /** Handles a message from an admitted peer. Its later messages wait for the result. */
@@ -127,7 +127,7 @@ export class Link {
     return this.session?.open === true
   }
 
-  /** True if the peer has limited rights: it shares only some keys and can't speak for other nodes. */
+  /** True if the peer's token restricts it: the peer replicates only some paths, and can't speak for other nodes. */
   get restricted(): boolean {
     return this.#token.rights !== undefined
   }

@@ -41,7 +41,7 @@ export interface SessionHost extends IntakeHost {
   readonly withheldCounts: WithheldCounts
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
-  /** Called when the store gives its change feed a new epoch (identity), which ends all links. */
+  /** Called when the store's change feed gets a new epoch id. This closes all replication connections. */
   renewed(): void
 }
 
@@ -79,7 +79,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly repairs: Repairs
   /** The versions from this node that the peer quarantines for an operator's review, as they may undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  /** The peer's versions that this node keeps hidden for an operator's decision, as last reported to the peer. */
+  /** The last report sent to the peer about its writes that are quarantined here for an operator's review. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
   /**
@@ -160,7 +160,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
   }
 
-  /** Handles a message; returns a promise if the next one must wait. */
+  /** Handles a replication message from the peer. Returns a promise if the next message must wait for this one. */
   handle(message: Message, bytes: number): Promise<void> | void {
     switch (message.kind) {
       case 'resume':
@@ -213,7 +213,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
   }
 
-  /** Asks the peer to acknowledge this node's changes up to `seq` promptly, for a write that waits for it. */
+  /** Asks the peer to acknowledge this node's changes up to `seq` promptly, because a write awaits replication. */
   ask(seq: number): void {
     this.#outgoing?.ask(seq)
   }
@@ -370,7 +370,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (!this.repairs.open.has(key) || this.#adoptingHorizon.has(key)) await this.#adoptHorizon(key)
   }
 
-  /** Adopts the peer's GC horizon (the stamp of its newest purged tombstone), and confirms that to the peer. */
+  /** Adopts the timestamp of the peer's newest purged tombstone for the path pattern `key`, and tells the peer. */
   async #adoptHorizon(key: string): Promise<void> {
     const { store } = this
     this.#adoptingHorizon.add(key)
@@ -387,7 +387,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#reportWithheld()
   }
 
-  /** Sends a message. If tombstones were purged since the last one, first notifies the peer of that. */
+  /** Sends a message to the peer, preceded by a notice of any tombstone purges since the previous message. */
   send(message: Message): number {
     this.#sendHorizons()
     return this.wire.send(message)

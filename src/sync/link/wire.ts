@@ -20,7 +20,7 @@ const MIN_TICK_DELAY_MS = 100
 /** Silence after which a link is closed. */
 export const SILENCE_LIMIT_MS = 30_000
 
-/** A status request pings peers that have been silent this long. */
+/** When this node's status is requested, it pings each peer that has been silent for this long. */
 export const QUIET_BEFORE_PING_MS = 2000
 
 /** The longest time until a silent link is closed, since silence is checked only at ping intervals. */
@@ -33,7 +33,8 @@ const METERED_PING_MS = 240_000
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
 /**
- * Number of ping intervals between the empty frames that advance the peer's checkpoint on a metered link: 12 minutes.
+ * Interval between progress messages on a link paid by the byte, in ping intervals (12 minutes in total). These empty
+ * messages advance the peer's replication checkpoint.
  */
 const METERED_PROGRESS_TICKS = 72
 
@@ -67,7 +68,7 @@ export interface WireHost {
   readonly env: Env
   /** The partly received large values, shared by all links of the node. */
   readonly partials: Partials
-  /** Data of at least this many characters is sent in parts. */
+  /** The size, in characters, from which an entry's value is split into parts for sending. */
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
   /** True if a link billed by the byte may ping only every few minutes. That requires long-lived tombstones. */
@@ -103,13 +104,13 @@ export class Wire {
   #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
-  /** True if this interval's ping was already sent, together with the answer to the peer's ping. */
+  /** True if a ping was sent early, along with a pong, so the next scheduled ping is skipped. */
   #hasPinged = false
   #closed = false
   /** Time of the oldest unanswered ping, if any. */
   #unansweredSinceMs: number | undefined
   readonly #receiver: PartReceiver
-  /** Bytes that the channel had received at the last check. */
+  /** The channel's count of received bytes at the last liveness check. A change shows that the peer is alive. */
   #channelBytes: number | undefined
 
   constructor(host: WireHost, channel: Channel, peer: WirePeer, listener: WireListener) {
@@ -245,7 +246,7 @@ export class Wire {
     else this.#listener.message(message, bytes)
   }
 
-  /** Sends a pong. The dialing side adds its own ping if one is nearly due, which saves the peer a separate wake-up. */
+  /** Answers a ping. If this node opened the link and will soon ping, it pings now, saving the peer a wake-up. */
   #answerPing(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return

@@ -28,7 +28,7 @@ interface PartialText {
  */
 export class Partials {
   readonly #hash: Hash
-  /** The incomplete values by their hash. An interrupted one moves to the end, so that the oldest are dropped first. */
+  /** Partly received values by hash, in eviction order. An interrupted transfer moves its value to the end. */
   readonly #texts = new Map<string, PartialText>()
 
   constructor(hash: Hash) {

@@ -2,7 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import type { Partials, PartListener } from './partials.ts'
 
-/** Limit on the uploaded values that wait for the frame with their entries. It equals the entries of one frame. */
+/** Limit on large values received ahead of the message that refers to them; one message has as many entries. */
 const MAX_COMPLETE_TEXTS = 1000
 
 /**
@@ -64,7 +64,7 @@ export class PartReceiver implements PartListener {
     return bytes
   }
 
-  /** Detaches from the link. Partial texts are kept for the next link. */
+  /** Detaches from the peer connection. Partly received values are kept, so a later connection can resume them. */
   close(): void {
     this.#partials.leave(this)
     this.#completeTexts.clear()

@@ -37,7 +37,7 @@ const NONE: ReadonlyMap<string, Uploaded> = new Map()
  * already has. An adaptive window leaves bandwidth for other frames.
  */
 export class PartSender {
-  /** Data of at least this many characters is sent in parts. */
+  /** The size threshold, in characters, from which an entry's value is uploaded in chunks. */
   readonly partsFrom: number
   readonly #partBytes: number
   readonly #env: Env
@@ -142,7 +142,8 @@ export class PartSender {
   }
 
   /**
-   * Sends parts until the window is full. The upload is done once its last part is sent, since frames keep their order.
+   * Sends pieces of a large value until the limit on unacknowledged bytes is reached. The upload completes when the
+   * last piece is sent: no acknowledgement is needed, since messages arrive in order.
    */
   #fillWindow(transfer: Transfer): void {
     const { id, bytes } = transfer

@@ -6,13 +6,13 @@ import { DurableMap, readNote } from '../protocol/records.ts'
 /** Storage key for the last time that any peer was connected. After a crash, it serves as the disconnect time. */
 const LINKED_UNTIL = 'linked-until'
 
-/** A node's state at the end of its last link. */
+/** The last known state of a peer, recorded when its connection ended. */
 export interface Departure {
   /** The time at which the last connection to the node ended, in nanoseconds; undefined if unknown. */
   readonly ended?: bigint | undefined
   /** The peer's clock minus this node's, in nanoseconds. */
   readonly clockOffset?: bigint | undefined
-  /** The node's last report, as received. */
+  /** The last health report received from the departed node, as unparsed text. */
   readonly report?: string | undefined
   /** The id of a different node that later answered at the departed node's address. */
   readonly replacedBy?: string | undefined
@@ -38,7 +38,7 @@ export class Departures extends DurableMap<Departure> {
     return this.#store.saveNotes([{ name: LINKED_UNTIL, value: pack([now]) }])
   }
 
-  /** Sets the end time of the links that were still up when this node stopped or crashed. */
+  /** Records an end time for the peer connections that were still open when this node last stopped or crashed. */
   async endAll(peers: readonly { nodeId: string; since: bigint }[]): Promise<void> {
     const note = await readNote(this.#store, LINKED_UNTIL, record({ until: stamp }))
     if (note === undefined) return

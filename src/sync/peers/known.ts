@@ -15,9 +15,9 @@ const PREFIX = 'peer/'
 /** The stored record of a current or past peer, or of a node that another one reported as gone. */
 export interface KnownPeer {
   readonly nodeId: string
-  /** The epoch (identity) of the peer's change feed on its last link. */
+  /** The epoch (identity) that the peer's change feed had during the last connection to the peer. */
   readonly epoch: string
-  /** The keys sent to the peer on its last link. */
+  /** The paths and globs that this node replicated to the peer during their last connection. */
   readonly keys: readonly string[]
   /** The paths and globs that this node receives from the peer but does not send to it. */
   readonly receiveOnlyKeys: readonly string[]
@@ -97,8 +97,8 @@ export class KnownPeers {
   }
 
   /**
-   * A test for tombstones that must never be purged; undefined if there are none. A peer that only sends a path never
-   * receives its delete, and would bring the entry back.
+   * A predicate for the paths whose tombstones must never be purged; undefined if there are none. A peer with send-only
+   * replication never receives deletes, so it would resurrect the entry after a purge.
    */
   get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
@@ -116,8 +116,8 @@ export class KnownPeers {
 
   /**
    * Builds the rule that decides which tombstones may be purged.
-   * @param addresses the number of configured nodes; while fewer are known, tombstones wait for the rest
-   * @param others the peers of other protocols
+   * @param addresses the number of configured peers; tombstones are kept while fewer peers than this are known
+   * @param others the peers that replicate over other protocols
    */
   rule(
     expired: bigint,
@@ -142,7 +142,7 @@ export class KnownPeers {
     }
   }
 
-  /** Records an admitted peer; returns its previous record. */
+  /** Stores a peer's details after a successful handshake. Returns the record previously stored for that peer. */
   async note(hello: Hello, { sent, taken }: Sharing, now: bigint): Promise<KnownPeer | undefined> {
     const { nodeId, epoch, durable } = hello
     const known = this.#peers.get(nodeId)

@@ -50,7 +50,7 @@ interface LagCount {
   readonly epoch: string
   /** The sequence number that the peer had acknowledged when its lag was measured. */
   readonly position: number
-  /** The sequence number up to which the peer lacks nothing. */
+  /** The sequence number up to which the peer has every change. The next scan for missing changes starts here. */
   readonly start: number
   /** The sequence number up to which the change feed was scanned to measure the peer's lag. */
   readonly upTo: number

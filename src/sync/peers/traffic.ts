@@ -8,7 +8,7 @@ import { DurableMap, json } from '../protocol/records.ts'
 const DAY_MS = 86_400_000
 const DAYS_KEPT = 31
 
-/** Limit on the keys counted separately for one peer and day. Further ones count as `**`. */
+/** Limit on the replicated paths with their own traffic counter, per peer and day. The rest count under `**`. */
 const MAX_KEYS = 32
 
 /** The label for bytes that belong to no key: pings, acknowledgements, reports and digests. */
@@ -20,7 +20,7 @@ export type TrafficDirection = 'sent' | 'received'
 /** The bytes exchanged with a peer, after compression and without the overhead of encryption and network headers. */
 export interface PeerTraffic {
   readonly peer: string
-  /** The bytes by key since midnight UTC. */
+  /** The bytes sent and received since midnight UTC, for each replicated path or glob. */
   readonly today: readonly ({ readonly key: string } & Readonly<Record<TrafficDirection, number>>)[]
   /** The bytes sent and received on each of the last 31 days, today first. */
   readonly days: readonly number[]
@@ -35,7 +35,7 @@ interface Account {
   /** Days since 1970. */
   day: number
   today: ({ readonly key: string } & Record<TrafficDirection, number>)[]
-  /** The days before today, yesterday first. */
+  /** The traffic totals of each earlier day, starting with yesterday. */
   past?: readonly DayTotals[]
 }
 
@@ -154,7 +154,7 @@ function divide(
   return shares
 }
 
-/** Picks the key under which a path's traffic is counted. For the key `**`, that is the path's first segment. */
+/** Returns the replicated glob under which a path's traffic is counted. `**` is split by first path segment. */
 function keyOf(path: string, keys: readonly string[]): string {
   const key = keys.find((one) => matches(one, path))
   if (key !== EVERYTHING) return key ?? LINK_ITSELF

@@ -1,8 +1,8 @@
 import type { CollectionRule } from '../../store/replication.ts'
 
-/** Peers that share keys of the store by another protocol, such as pivot's. They send no acknowledgements. */
+/** Peers that replicate with this store over a non-native protocol, such as pivot. They acknowledge no changes. */
 export interface UnlinkedPeers {
-  /** Loads the peers; does nothing after the first success. */
+  /** Loads the stored records of the peers that use other protocols. Does nothing once a load has succeeded. */
   load(): Promise<void>
   /** True if a peer using another protocol was ever recorded. Even a removed peer may still hold deleted entries. */
   readonly any: boolean

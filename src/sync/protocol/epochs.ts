@@ -32,7 +32,7 @@ export function savedAckOf(
   return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
-/** True if the peer has acknowledged the change `seq` under the key, and has not begun a new epoch since. */
+/** True if the peer, in its current epoch, has acknowledged sequence number `seq` for the path or glob `key`. */
 export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: number): boolean {
   const ack = savedAckOf(store, peer, key)
   return ack?.epoch === peer.epoch && ack.seq >= seq

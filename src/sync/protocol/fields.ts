@@ -10,10 +10,10 @@ import {
 } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 
-/** Returns the id of entry data that was uploaded ahead of the frame; undefined to send the data inline. */
+/** Maps entry data to its upload id, if it was sent ahead of the frame. Undefined means send the data inline. */
 export type Refer = (data: string) => string | undefined
 
-/** Returns the uploaded entry data that has the id. */
+/** Looks up, by its id, a large value that was sent ahead of the frame being decoded. */
 export type Resolve = (id: string) => string
 
 /**

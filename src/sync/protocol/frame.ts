@@ -27,8 +27,9 @@ type Body<K extends Kind> = Omit<Extract<Message, { kind: K }>, 'kind'>
 
 interface Format<T> {
   /**
-   * The rights that a peer needs for the message: `none`; `shared`, for the keys of its link; or `all`, for a message
-   * about the whole fleet. A message beyond the peer's rights is ignored.
+   * The access rights that a peer needs to send this message. `none`: no rights. `shared`: rights to the paths
+   * replicated with that peer. `all`: unrestricted rights, for messages about the whole fleet. A message from a peer
+   * without these rights is ignored.
    */
   readonly rights: 'none' | 'shared' | 'all'
   readonly body: Field<T>
@@ -57,7 +58,7 @@ const forgottenNode: Field<Forget['nodes'][number]> = {
   },
 }
 
-/** The encoding of a tuple that is passed on unchanged, for a feature to validate. */
+/** The codec of a message field that is passed through as a raw tuple. The feature that uses it validates it. */
 const opaque: Field<Packable> = {
   write: (value) => value,
   read: (value, name) => readTuple(value, name) as Packable,
@@ -207,8 +208,8 @@ export function openFrame(bytes: Uint8Array): OpenedFrame {
 }
 
 /**
- * Decodes a frame, leaving ids in the place of uploaded data.
- * @throws SKERRY_CODEC_INVALID if it is not a frame of this protocol
+ * Decodes a replication frame. Large values that were sent ahead of the frame appear only as their ids.
+ * @throws SKERRY_CODEC_INVALID if the bytes are not a frame of this protocol
  */
 export function decodeFrame(bytes: Uint8Array): { frame: number; message: Message } {
   const { frame, message } = openFrame(bytes)

@@ -19,7 +19,7 @@ export const OLDEST_PROTOCOL = 1
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 
-/** The protocol extension that a node lists only to its leader, to be told when the leader's address changes. */
+/** The protocol extension by which a follower asks its leader to announce changes of the leader's address. */
 export const FOLLOWS = 'relocation'
 
 /** True if the sender of a hello lists the protocol extension. */
@@ -39,7 +39,7 @@ export interface Hello {
   readonly epoch: string
   readonly run: string
   readonly durable: boolean
-  /** The keys that replicate in both directions, for older nodes that don't read `offer`. */
+  /** The paths and globs that replicate in both directions. Sent for older nodes, which ignore the field `offer`. */
   readonly keys: readonly string[]
   /** The sender's wall time in nanoseconds, corrected for known clock skew. Older nodes depend on this field. */
   readonly clock: bigint
@@ -83,7 +83,8 @@ export interface Stream {
   /** The sender's GC horizon (the stamp of its newest purged tombstone) for each shared key. */
   readonly horizons: readonly bigint[]
   /**
-   * A flag for each shared key: true if the receiver may have missed deletes whose tombstones the sender has purged.
+   * One flag per replicated path or glob. True if the sender has purged tombstones that the receiver may never have
+   * seen.
    */
   readonly doubted: readonly boolean[]
 }
@@ -106,7 +107,7 @@ export interface Changes {
   readonly reached?: number | undefined
 }
 
-/** Acknowledges that the receiver's changes up to `upTo` are durable at the sender. */
+/** A message confirming that its sender has durably stored the other node's changes up to sequence `upTo`. */
 export interface Ack {
   readonly kind: 'ack'
   readonly upTo: number
@@ -162,7 +163,7 @@ export interface Items {
   readonly items: Uint8Array
 }
 
-/** A repair request from an empty node for the next page of a key's entries, in the responder's storage order. */
+/** An empty node's request to copy the next page of a replicated path or glob, in the peer's storage order. */
 export interface Copy {
   readonly kind: 'copy'
   readonly id: number
@@ -239,7 +240,7 @@ export interface Forget {
   readonly nodes: readonly (readonly [nodeId: string, since: bigint])[]
 }
 
-/** A piece of a large value, uploaded ahead of the frame that has its entry. */
+/** A message with one piece of a large value. All pieces are sent before the entry that the value belongs to. */
 export interface Part {
   readonly kind: 'part'
   /** The hash of the complete value that this piece belongs to. */
@@ -272,7 +273,7 @@ export interface WithheldReport {
   readonly named: readonly string[]
 }
 
-/** Progress of the repair driven by the sender, in entries. */
+/** A message that tells a peer how many entries the sender's anti-entropy repair has covered so far. */
 export interface ProgressReport {
   readonly kind: 'progress'
   readonly key: number
@@ -287,7 +288,7 @@ export interface Relocation {
   readonly stamp: bigint
   /** The new address; undefined withdraws an earlier announcement. */
   readonly url: string | undefined
-  /** The leader's id at the new address. */
+  /** The node id that the leader has at the new address that it announces. */
   readonly node: string
 }
 
@@ -295,7 +296,7 @@ export interface Relocation {
 export interface RelocationAnswer {
   readonly kind: 'relocation-answer'
   readonly stamp: bigint
-  /** The reason for refusing the address; undefined if it was saved. */
+  /** The follower's reason for refusing the leader's new address; undefined if the follower saved the address. */
   readonly refusal: string | undefined
 }
 
@@ -304,7 +305,7 @@ export interface RelocationAnswer {
  */
 export interface ReceiptList {
   readonly kind: 'receipts'
-  /** The encoded receipts, which the rollouts feature validates. */
+  /** The encoded list of setting versions that the sender applied or refused. The rollouts feature validates it. */
   readonly receipts: Packable
 }
 

@@ -33,7 +33,7 @@ export class DurableMap<T> extends Map<string, T> {
     this.set(key, value)
   }
 
-  /** Stores values in one transaction, without changing the map. An undefined value deletes the note. */
+  /** Persists values in one transaction, without updating the in-memory map. An undefined value deletes its key. */
   write(changes: readonly (readonly [key: string, value: T | undefined])[]): Promise<void> {
     const notes = changes.map(([key, value]) => ({
       name: this.#prefix + key,
@@ -53,7 +53,7 @@ export async function readNote<T>(
   return note && field.read(unpack(note.value), name)
 }
 
-/** Encodes a value as JSON text. It is not validated, so use it only for this node's own records. */
+/** Makes a codec that stores a value as JSON. It validates nothing, so use it only for locally written data. */
 export function json<T>(): Field<T> {
   return {
     write: (value) => JSON.stringify(value),

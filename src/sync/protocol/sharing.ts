@@ -6,7 +6,7 @@ import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
 export interface Offer {
   /** The paths and globs whose changes the node offers to send to the peer. */
   readonly sends: readonly string[]
-  /** Keys whose changes the node accepts. */
+  /** The paths and globs whose changes the node accepts from the peer. */
   readonly takes: readonly string[]
   /** The paths and globs for which the peer's versions always override the offering node's. */
   readonly follows: readonly string[]
@@ -55,7 +55,7 @@ export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRigh
   }
 }
 
-/** Selects the offered keys that version 0.1.0 understands: those that replicate both ways, without subtrees. */
+/** Selects the offered paths that a peer on Skerry 0.1.0 can replicate: two-way paths, except `/**` globs. */
 export function plainKeys({ sends, takes }: Offer): string[] {
   const both = sends === takes ? sends : sharedKeys(sends, takes)
   return both.filter((key) => !isSubtree(key))
@@ -76,7 +76,7 @@ export function offerOf({
 export class Sharing {
   /** The shared keys; messages refer to them by index. */
   readonly keys: readonly string[]
-  /** Keys whose changes this node sends. */
+  /** The paths and globs whose changes this node sends to the peer. */
   readonly sent: readonly string[]
   /** Keys whose changes this node accepts. */
   readonly taken: readonly string[]

@@ -2,7 +2,7 @@ import { sharedKeys } from '../../core/path.ts'
 import { FOLLOWS, type Hello } from './messages.ts'
 import type { Offer } from './sharing.ts'
 
-/** Limit on the priority keys that one side names. Each costs a pass over the backlog. */
+/** Maximum path patterns that a node may ask to replicate first. Each costs a pass over the unsent changes. */
 export const MAX_FIRST_KEYS = 16
 
 /** Compression modes. `auto` compresses on metered links, and on slow ones to other machines. */
@@ -28,7 +28,7 @@ export interface LinkTerms {
   readonly first: readonly string[]
 }
 
-/** The settings of a link until the handshake has agreed on others. */
+/** The default settings of a replication connection, in force until its handshake completes. */
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
 /** Encodes this node's preferred link settings as strings for the `features` of the handshake message. */

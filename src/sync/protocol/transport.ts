@@ -1,7 +1,7 @@
 /** The one listener of a channel. Frames arrive in order. */
 export interface ChannelListener {
   frame(bytes: Uint8Array): void
-  /** Called once; no frame follows. */
+  /** Called once, when the connection has closed. No frames are delivered afterwards. */
   closed(reason: string): void
 }
 
@@ -11,7 +11,7 @@ export interface Channel {
   listen(listener: ChannelListener): void
   /** Sends a frame; after the channel closed it does nothing. */
   send(frame: Uint8Array): void
-  /** Bytes received, including incomplete frames. If omitted, only whole frames count as signs of life. */
+  /** Total bytes received, including partial frames. If absent, only whole frames show that the peer is alive. */
   readonly receivedBytes?: number | undefined
   /** The other end's address and port, if known. */
   readonly remoteAddress?: string | undefined

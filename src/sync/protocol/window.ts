@@ -3,9 +3,8 @@ const QUICK_MS = 500
 const SLOW_MS = 2000
 
 /**
- * An adaptive limit on bytes in flight, small enough for other frames to get through.
- *
- * After: the congestion window of TCP (double while answers are quick, halve when they are slow).
+ * An adaptive limit on a transfer's unacknowledged bytes, so that it does not delay other messages on the connection.
+ * Like TCP's congestion window, the limit doubles after a quick round trip and halves after a slow one.
  */
 export class SendWindow {
   readonly #minBytes: number
@@ -18,7 +17,7 @@ export class SendWindow {
     this.bytes = this.#minBytes
   }
 
-  /** Adjusts the window by a measured round trip. */
+  /** Doubles the flow-control window after a fast round trip and halves it after a slow one, within its bounds. */
   adapt(tookMs: number): void {
     if (tookMs < QUICK_MS) this.bytes = Math.min(this.bytes * 2, this.#maxBytes)
     else if (tookMs > SLOW_MS) this.bytes = Math.max(Math.ceil(this.bytes / 2), this.#minBytes)

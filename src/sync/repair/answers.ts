@@ -80,7 +80,7 @@ export async function answerItems(
   }
 }
 
-/** Returns one page of a full copy, for an empty peer. */
+/** Answers a peer that has no data yet and is copying all entries under a path. Returns the next page. */
 export async function answerCopy(
   link: RepairLink,
   { key, paths }: RepairTarget,

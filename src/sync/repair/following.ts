@@ -39,7 +39,7 @@ export async function adoptOlder(
   if (writes.length > 0) await store.write(writes)
 }
 
-/** Makes a write that replaces a version only if it is still current. */
+/** Builds a compare-and-set write: it stores `data` only if `version` is still the path's current version. */
 function replacing(version: Entry, data: string | null): Write {
   const isThere = (held: Entry | undefined): boolean =>
     version.data === null

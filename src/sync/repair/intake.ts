@@ -29,7 +29,7 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
-  /** A snapshot of which local changes the peer has seen. */
+  /** Tells whether the peer had seen a given local change at a fixed earlier moment. Used to detect conflicts. */
   readonly peerHasSeen: HasSeen
   /** The replicated paths and globs for which this node sent the peer a position to resume replication from. */
   readonly checkpointed: readonly string[]
@@ -37,13 +37,13 @@ export interface IntakeLink extends Peering {
 }
 
 /**
- * Judges the entries that a peer sends. It refuses invalid ones, withholds old ones that may undo a purged delete, and
- * reports conflicts.
+ * Checks the entries received from a peer: refuses invalid entries, and reports conflicts. An old entry is held for an
+ * operator's decision if it may undo a delete whose tombstone was purged.
  */
 export class Intake {
   readonly refused = { count: 0, named: [] as RefusedEntry[] }
   readonly #link: IntakeLink
-  /** Running merges of repairs. A failed merge is never removed, since its entries are still missing. */
+  /** Running merges of entries from anti-entropy repair. Failed merges stay, as their entries are still missing. */
   readonly #merges = new Set<Promise<unknown>>()
   /** The conflicts already reported. Frames merged in one commit share a result, which would repeat each report. */
   readonly #reported = new WeakSet<StoredConflict>()
@@ -57,14 +57,14 @@ export class Intake {
     return this.#merges.size === 0
   }
 
-  /** Resolves once all merges of repairs have finished or failed. */
+  /** Resolves once every batch of entries received by anti-entropy repair has been merged or has failed. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#merges)
   }
 
   /**
-   * Returns the valid entries, and records the others for the status.
-   * @throws SKERRY_LINK_PROTOCOL if an entry is not under the keys
+   * Returns the valid entries among those received from a peer. Records the invalid ones for the status report.
+   * @throws SKERRY_LINK_PROTOCOL if an entry's path matches none of the paths and globs in `keys`
    */
   acceptable(entries: readonly Entry[], keys: readonly string[]): readonly Entry[] {
     return entries.filter((entry) => {
@@ -125,8 +125,8 @@ export class Intake {
   }
 
   /**
-   * Reports the versions that the peer wrote without having seen this node's version.
-   * @param paths the paths of one frame; by default all merged paths
+   * Reports the write conflicts found by a merge: versions that the peer wrote without having seen the local one.
+   * @param paths reports only conflicts at these paths; by default at all merged paths
    */
   reportConflicts(merged: Merged | undefined, hasSeen: HasSeen, paths?: ReadonlySet<string>): void {
     for (const conflict of merged?.contests ?? []) {

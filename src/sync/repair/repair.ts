@@ -220,7 +220,7 @@ function packSums(
   return sums
 }
 
-/** The indexes of the parents' children in the hash tree. At level 0, the root. */
+/** Returns the indexes at hash tree level `level` of all children of `parents`. For level 0, returns the root. */
 export function childrenOf(level: number, parents: readonly number[]): number[] {
   if (level === 0) return [0]
   return parents.flatMap((parent) =>

@@ -11,13 +11,13 @@ import { answerCompare, answerCopy, answerItems } from './answers.ts'
 import { Repair, type RepairDriver, type Request, type Response } from './repair.ts'
 import { type RepairLink, repairOrder, type RepairTarget } from './target.ts'
 
-/** Fraction of a repair between two progress messages. */
+/** The fraction of its entries that an anti-entropy repair must process between two progress messages. */
 const PROGRESS_STEP = 0.01
 
-/** A repair of fewer entries sends no progress messages, since it ends too soon. */
+/** The minimum number of entries for which an anti-entropy repair reports progress. Smaller ones end too soon. */
 const MIN_REPORTED_ENTRIES = 1000
 
-/** Progress of a shared key's repair, in entries. */
+/** Progress of the anti-entropy repair of one replicated path or glob, counted in entries. */
 export interface RepairProgress {
   readonly key: string
   readonly done: number
@@ -27,7 +27,7 @@ export interface RepairProgress {
 export interface RepairsLink extends RepairLink {
   /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
-  /** The connection itself, for sending progress messages directly. */
+  /** The connection to the peer, used to send reports on the progress of an anti-entropy repair. */
   readonly wire: { send(message: ProgressReport): number }
 }
 
@@ -41,14 +41,14 @@ interface PendingRequest {
 export class Repairs implements RepairDriver {
   /** Paths and globs whose first anti-entropy repair on this link is unfinished, so their old data may differ. */
   readonly open = new Set<string>()
-  /** The progress of the running repair, whichever side drives it. */
+  /** The progress of this connection's running anti-entropy repair, whether this node or the peer started it. */
   progress: RepairProgress | undefined
   readonly #link: RepairsLink
   readonly #targets: readonly RepairTarget[]
   readonly #active = new Set<string>()
   readonly #pending = new Map<number, PendingRequest>()
   #lastRequestId = 0
-  /** The next page of a full copy, read before the peer requests it. */
+  /** The next page of entries for a peer that is copying all data, read ahead of the peer's request. */
   #prefetched: { paths: string; after: string; page: Promise<Entries> } | undefined
   #reportedDone = 0
   #cancelTimer: CancelTimer = () => undefined

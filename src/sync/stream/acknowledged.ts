@@ -7,8 +7,8 @@ interface Ack {
 }
 
 /**
- * Tracks a peer's acknowledgements. An acknowledgement is settled once all changes that the peer made before it are
- * merged here. Only then may a tombstone be purged, or an older version still in flight could undo the delete.
+ * Tracks a peer's acknowledgements. One counts as settled once this node has merged all the peer's earlier changes.
+ * Purging a tombstone needs a settled acknowledgement; otherwise an older version in flight could undo the delete.
  */
 export class Acknowledged {
   #latest: Ack
@@ -26,7 +26,7 @@ export class Acknowledged {
     return this.#latest.upTo
   }
 
-  /** True if a position has advanced since the last save. */
+  /** True if the peer's latest acknowledgement, or the latest one safe for tombstone GC, is not yet saved. */
   get isUnsaved(): boolean {
     return this.#settled > this.#saved.settled || this.latest > this.#saved.latest
   }
@@ -49,7 +49,7 @@ export class Acknowledged {
     if (this.#unsettled !== undefined) this.settle(merged)
   }
 
-  /** Stores how far the peer has acknowledged these keys: the latest position, and the one safe for tombstone GC. */
+  /** Saves two acknowledged feed positions for `keys`: the peer's latest, and the latest safe for tombstone GC. */
   async save({ store, peer, ownEpoch }: Peering, keys: readonly string[]): Promise<void> {
     const [seq, ever] = [this.#settled, this.latest]
     this.#saved = { settled: seq, latest: ever }

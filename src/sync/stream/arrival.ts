@@ -23,7 +23,10 @@ export class Arrival {
   readonly keys: readonly KeyArrival[]
   readonly #link: Peering
 
-  /** @param isForgotten true if an operator has declared the peer gone */
+  /**
+   * Evaluates a connecting peer's checkpoints.
+   * @param isForgotten true if an operator declared the peer gone
+   */
   constructor(link: Peering, { positions }: Resume, isForgotten: boolean) {
     this.#link = link
     this.keys = link.sharing.keys.map((key, i) => this.#judge(key, positions[i], isForgotten))
@@ -40,7 +43,7 @@ export class Arrival {
     if (lowered.length > 0) await store.saveAcknowledgements(lowered)
   }
 
-  /** True if a change under one of the keys is newer than the peer's checkpoint for that key. */
+  /** True if the peer lacks change `seq` of `path`, judging by its checkpoints for the replicated globs `keys`. */
   lacks(path: string, seq: number, keys: readonly string[]): boolean {
     return keys.some((key) => seq > (this.#checkpointOf(key) ?? Infinity) && matches(key, path))
   }

@@ -4,8 +4,8 @@ import type { Changes } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 
 /**
- * Merges the stream of one peer's changes into this store. A checkpoint is written atomically with the changes that it
- * covers, so it never runs ahead of the data. A key under repair has no checkpoint until the repair is done.
+ * Merges one peer's stream of changes into the local store. Each checkpoint is written atomically with its changes, so
+ * it never runs ahead of the data. A path pattern gets no checkpoint while its anti-entropy repair is running.
  */
 export class Incoming {
   readonly #link: Peering
@@ -26,8 +26,9 @@ export class Incoming {
   #nextMerge: Promise<Merged | undefined> | undefined
 
   /**
-   * @param start the first position of the stream
-   * @param repairing the shared keys that can't resume from a checkpoint
+   * Creates the receiving side of a replication stream.
+   * @param start the sequence number in the peer's change feed at which the stream starts
+   * @param repairing the replicated paths and globs that can't resume from a checkpoint
    */
   constructor(link: Peering, start: number, repairing: readonly string[]) {
     this.#link = link

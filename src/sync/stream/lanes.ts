@@ -13,9 +13,9 @@ export interface LanePage extends FeedPage {
 }
 
 /**
- * Sends the changes under priority keys ahead of a backlog. Each key has a lane: a cursor that reads the feed ahead of
- * the stream. Lanes don't move the stream's position, so a broken link loses nothing. The stream later skips their
- * changes.
+ * Sends the changes under high-priority paths ahead of a replication backlog. Each such path or glob has a lane: its
+ * own cursor in the change feed. Lanes don't advance the main cursor, so a broken link loses nothing. The main cursor
+ * later skips the changes already sent.
  */
 export class Lanes {
   readonly #store: Store
@@ -61,7 +61,7 @@ export class Lanes {
     return lane >= 0 && change.seq <= this.#sent[lane]! && this.#mayOvertake(change)
   }
 
-  /** The highest sequence number that the peer has acknowledged among the changes sent ahead of the stream. */
+  /** The highest sequence number that the peer has acknowledged among high-priority changes sent out of order. */
   get reached(): number {
     return Math.max(0, ...this.#acknowledged)
   }

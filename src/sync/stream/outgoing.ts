@@ -12,8 +12,8 @@ import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from '.
 const SHORT_BACKLOG = 16
 
 /**
- * The smallest send window of a stream with priority keys. It is small, since urgent changes can't overtake frames in
- * flight.
+ * The minimum send window when some paths have replication priority. It is small because urgent changes must wait
+ * behind the frames already in flight.
  */
 const MIN_WINDOW_BYTES = 64 * 1024
 
@@ -43,7 +43,7 @@ interface SentFrame {
   /** Versions in this frame that settle a skipped or postponed version of the same path, once acknowledged. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** The send time, if the frame filled the send window. Only such frames measure the bandwidth. */
+  /** The frame's send time; undefined unless it filled the send window. Only those frames measure the bandwidth. */
   readonly filledMs: number | undefined
 }
 
@@ -56,18 +56,18 @@ export class Outgoing {
   readonly #link: OutgoingLink
   readonly #window: SendWindow
   readonly #lanes: Lanes
-  /** The position from which each shared key is streamed. */
+  /** The change-feed sequence number at which this stream starts, for each replicated path or glob. */
   readonly #startsByKey: ReadonlyMap<string, number>
   /** The store's sequence number when this connection opened. Peers may since have deleted earlier writes. */
   readonly seqAtStart: number
-  /** The last position read from the feed. */
+  /** The sequence number up to which this stream has read the local store's change feed. */
   #cursor: number
   /** The position in this store's change feed up to which changes have been sent to the peer. */
   #sent: number
   readonly acknowledged: Acknowledged
   /** The highest sequence number that the peer should be asked to acknowledge without delay. */
   #ackRequested = 0
-  /** Paths to resend, since the peer no longer has their newest version. */
+  /** The paths to send to the peer again, because the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
    * The sequence number at which the stream last caught up with the change feed. At other positions the peer may lack a
@@ -82,7 +82,7 @@ export class Outgoing {
   #inFlight: SentFrame[] = []
   readonly #postponed = new PostponedEntries()
   #sendingLarge = false
-  /** Called once there is room in the window, or the link has ended. */
+  /** Callbacks to run once the send window has room again, or the connection to the peer has ended. */
   #windowWaiters: (() => void)[] = []
   #bytesInFlight = 0
   #isSending = false
@@ -143,8 +143,8 @@ export class Outgoing {
   }
 
   /**
-   * Passes the peer's acknowledgements to the store at once. After a clock correction, the store gives new timestamps
-   * only to unacknowledged writes.
+   * Passes the peer's acknowledgements to the store at once. The store needs them after a clock correction, when it may
+   * change the timestamps only of writes that no peer has acknowledged.
    */
   recordAcks(): void {
     const { sharing, unrepaired } = this.#link
@@ -155,7 +155,7 @@ export class Outgoing {
     })
   }
 
-  /** A snapshot of which changes the peer has acknowledged. */
+  /** Returns a function that tests whether the peer had acknowledged a change when this getter was read. */
   get known(): HasSeen {
     const upTo = Math.max(this.#reachedAcked, this.acknowledged.latest)
     const unacknowledged = this.#postponed.unacknowledgedNow
@@ -283,7 +283,7 @@ export class Outgoing {
     return true
   }
 
-  /** Sends a frame of the paths to resend, without moving the stream's position. */
+  /** Resends the current versions of paths queued for resending, in one frame. The change feed cursor stays put. */
   async #sendResends(): Promise<void> {
     const resend: SequencedEntry[] = []
     let characters = 0
@@ -314,7 +314,7 @@ export class Outgoing {
     return true
   }
 
-  /** Sends the postponed entries, one at a time. */
+  /** Sends, one at a time, the large entries that were set aside so as not to delay the replication stream. */
   async #sendLarge(): Promise<void> {
     if (this.#sendingLarge) return
     this.#sendingLarge = true
@@ -395,7 +395,8 @@ export class Outgoing {
   }
 
   /**
-   * True for an old local write that some peer has already acknowledged, so it may have been deleted elsewhere since.
+   * True if this node wrote the version before the stream began, and some peer has acknowledged it. Such a version may
+   * since have been deleted on another node.
    */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
     if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false

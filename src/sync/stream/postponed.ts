@@ -11,8 +11,8 @@ const MAX_POSTPONED = 1000
 const NOTHING: ReadonlyMap<string, number> = new Map()
 
 /**
- * Large entries postponed by a stream. They are sent in parts while later changes overtake them. The stream's position
- * does not advance until they are sent, so a broken link loses none.
+ * Large entries that a replication stream sends in parts, while later changes overtake them. The stream's checkpoint
+ * does not advance until these entries are sent, so a broken connection loses none of them.
  */
 export class PostponedEntries {
   /** The sequence number of each large entry that still waits to be sent, by path. */
@@ -23,7 +23,7 @@ export class PostponedEntries {
    */
   readonly #unacknowledged = new Map<string, number>()
 
-  /** True if no large entry waits to be sent, so the stream's position may advance. */
+  /** True if no large entry is waiting to be sent. Only then may the replication stream's position advance. */
   get isEmpty(): boolean {
     return this.#unsent.size === 0
   }
@@ -69,7 +69,7 @@ export class PostponedEntries {
     )
   }
 
-  /** Records acknowledged versions. A newer postponed version of the same path stays unacknowledged. */
+  /** Marks delayed versions as acknowledged by the peer. A newer delayed version of a path stays unacknowledged. */
   acknowledged(versions: readonly PostponedVersion[]): void {
     for (const { path, seq } of versions)
       if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)

@@ -1,8 +1,11 @@
 import type { Staleness } from '../tombstones/stale-peer.ts'
 
-/** A peer's state for one shared key at the start of a link. All numbers are sequence numbers of this store's feed. */
+/**
+ * The facts that decide where replication of one path or glob resumes when a peer connects. All numbers are sequence
+ * numbers of this store's change feed.
+ */
 export interface ResumptionFacts {
-  /** The position up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
+  /** The peer's checkpoint: the last sequence number it merged from this store. Undefined if it has no valid one. */
   readonly named: number | undefined
   /**
    * False if the peer's checkpoint is older than this node's recorded restarts. This node then can't rule out that its
@@ -17,15 +20,15 @@ export interface ResumptionFacts {
    * one or a former one. Undefined if neither applies.
    */
   readonly mergedOf: 'present' | 'former' | undefined
-  /** The highest sequence number of a purged tombstone. */
+  /** The highest sequence number among the tombstones that this node has purged under the replicated path. */
   readonly collected: number
   /** True if an operator has declared the peer gone. */
   readonly isForgotten: boolean
 }
 
-/** The decision whether a key's stream can resume. */
+/** The decision whether replication of one path or glob to a peer can resume from the peer's checkpoint. */
 export interface Resumption {
-  /** The reason why the peer may have missed purged deletes; undefined if it has not. */
+  /** The reason to suspect that the peer missed deletes whose tombstones are now purged; undefined if none. */
   readonly staleness: Staleness | undefined
   /** True if the stream resumes at the peer's checkpoint; otherwise a repair is needed. */
   readonly resumes: boolean

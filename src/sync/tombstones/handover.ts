@@ -3,21 +3,21 @@ import type { HorizonRaised } from '../protocol/messages.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
 
 /**
- * Exchanges GC horizons (the stamp of the newest purged tombstone of each key) over a link. A node that may have missed
- * purged deletes adopts the other's horizon.
+ * Tells a peer the timestamp of the newest purged tombstone for each replicated path or glob, and learns the peer's. A
+ * node that may have missed purged deletes adopts the other node's timestamp.
  */
 export class Handover {
-  /** Keys for which the peer may have missed deletes that this node has purged. */
+  /** Replicated paths and globs where the peer may have missed deletes whose tombstones this node has purged. */
   readonly staleKeys = new StaleKeys()
-  /** Keys for which this node may have missed deletes that the peer has purged. */
+  /** Replicated paths and globs where this node may have missed deletes whose tombstones the peer has purged. */
   readonly doubted = new StaleKeys()
   readonly #store: Store
   readonly #keys: readonly string[]
   /** For each shared key, the timestamp of the newest purged tombstone, as sent to the peer; negative if unsent. */
   readonly #sentHorizons: bigint[] = []
-  /** The store's GC horizons at the last check, to detect that more tombstones were purged. */
+  /** How far the store had purged tombstones when last read. Kept to detect that it has purged more since. */
   #lastChecked: readonly Horizon[] = []
-  /** The stamp of the peer's newest purged tombstone, for each shared key. */
+  /** For each replicated path or glob, the timestamp of the newest tombstone that the peer has purged. */
   #peerHorizons: bigint[] = []
 
   constructor(store: Store, keys: readonly string[]) {

@@ -7,7 +7,7 @@ import type { Staleness } from './stale-peer.ts'
 export type Ruling =
   /** Merge the peer's entry into the local store, like any other replicated change. */
   | 'merged'
-  /** Withhold the entry until an operator decides. */
+  /** Hide the peer's entry from readers until an operator accepts or drops it. */
   | 'withheld'
   /** Delete the peer's entry on all nodes, as this node once deleted it. The tombstone reuses its timestamp. */
   | 'deleted'

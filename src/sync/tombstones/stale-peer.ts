@@ -29,8 +29,8 @@ export function collectedTo(horizons: readonly Horizon[], key: string): number {
 export type Staleness = 'unknown' | 'fenced' | 'rewound'
 
 /**
- * The keys for which one side of a link may have missed deletes that the other has purged. A key stays listed until
- * that side has adopted the other's GC horizon.
+ * Tracks the replicated paths and globs where one node of a link may have missed deletes, because the other node purged
+ * the tombstones. Each stays listed until the stale node adopts the other's newest purged timestamp.
  */
 export class StaleKeys {
   readonly #staleKeys = new Map<string, { staleness: Staleness; stamp: bigint; until: number }>()

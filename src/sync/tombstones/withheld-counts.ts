@@ -8,7 +8,7 @@ const PAGE = 1000
 /** Interval for recounting each peer's quarantined versions. They may change while their total stays the same. */
 const RECOUNT_MS = 60_000
 
-/** One peer's versions that a node hides until an operator decides, since they may undo a delete. */
+/** A summary of the versions quarantined from one peer. They may undo deletes, so an operator must decide. */
 export interface WithheldFromPeer {
   readonly count: number
   /** The paths of the peer's first quarantined versions, at most `MAX_NAMED`. */

@@ -50,8 +50,8 @@ function secretOf(text: string): Secret {
 }
 
 /**
- * Picks the dialer's first secret that both sides have.
- * @throws SKERRY_LINK_UNTRUSTED if they have none in common
+ * Picks the first cluster secret in the connecting node's list (`dialers`) that is also in `own`.
+ * @throws SKERRY_LINK_UNTRUSTED if the two nodes have no secret in common
  */
 export function sharedSecret(own: readonly Secret[], dialers: readonly string[]): Secret {
   for (const id of dialers) {

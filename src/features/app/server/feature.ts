@@ -60,7 +60,7 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
   }
 }
 
-/** Refuses a config file in the folder of the app, since the file may hold the password of Redis. */
+/** Throws if the config file is in the web app's publicly served directory: the file may hold a Redis password. */
 export function assertUnserved(directory: string, configFile: string): Promise<void> {
   return assertOutside(directory, configFile).catch(refusal(directory))
 }
@@ -77,7 +77,7 @@ function secretsOf(options: NodeContext['options']): string[] {
   return paths.filter((path) => path !== undefined)
 }
 
-/** The feature on a node without an app: answers 410 for the service worker, so that browsers drop an earlier app. */
+/** Used if the node hosts no web app: answers 410 for the service worker, so browsers drop any cached app. */
 const withoutApp: BuiltInFeature = {
   name: 'app',
   operations,

@@ -10,7 +10,7 @@ export class AppFolder {
   readonly #secrets: readonly string[]
   #release!: Release
   #problem: string | undefined
-  /** Signatures of the files at the last poll, and at the last load. */
+  /** Fingerprints of the folder's files, to detect changes: one from the last poll, one from the last load. */
   #polledSignature: string | undefined
   #loadedSignature: string | undefined
 

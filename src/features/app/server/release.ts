@@ -8,7 +8,7 @@ export interface Release {
   /** A hash of the files, equal on every node. */
   readonly version: string
   readonly assets: ReadonlyMap<string, Asset>
-  /** Names a missing file, if any. An incomplete release has no service worker, so browsers keep the previous one. */
+  /** An error naming a missing file, if any. No service worker is then served, so browsers keep the old release. */
   readonly problem: string | undefined
 }
 

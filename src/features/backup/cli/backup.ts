@@ -69,7 +69,7 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
   return writeBackup(dir, answer.pieces(), reached)
 }
 
-/** Warns that the disk has lost records. Their keys are unknown, since the damaged files were replaced. */
+/** Warns that the backup lacks records lost to disk damage. Their keys are unknown: the damaged files are gone. */
 function reportLoss(why: string): void {
   process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
 }

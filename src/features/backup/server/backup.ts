@@ -25,7 +25,7 @@ export interface BackupManifest {
   /** The id of the node that was backed up. */
   readonly node: string
   readonly epoch: string
-  /** The number of records in all parts. */
+  /** The total number of records in the backup. */
   readonly records: number
   /** The number of records by part: `hints`, `events`, `cluster`, `store`. */
   readonly parts?: Readonly<Record<string, number>>
@@ -43,7 +43,7 @@ export const RECORDS_FILE = 'records.msgpack.gz'
 /** The gzip settings. Level 3 takes less than half the time of the default, for a tenth more bytes. */
 const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
 
-/** The chunk size for compression. Each chunk wakes a worker thread, which costs as much as compressing a small one. */
+/** Bytes passed to gzip per call. Each call wakes a thread, which costs as much as compressing a small chunk. */
 const WRITTEN_BYTES = 512 * 1024
 
 /** Reports the number of records done so far. */
@@ -82,8 +82,8 @@ export async function writeBackup(
 /**
  * Streams a backup from the data directory of a stopped node.
  * @param lost called if the disk has lost records and no peer has restored them
- * @param release `0.1.0` writes a format that this release can restore too
- * @throws SKERRY_DATA_DIR_IN_USE if the node is running: take the backup through the node then
+ * @param release pass `0.1.0` to write a format that Skerry 0.1.0 can restore too
+ * @throws SKERRY_DATA_DIR_IN_USE if the node is running; in that case, request the backup from the node
  */
 export async function* restingBackup(
   data: string,

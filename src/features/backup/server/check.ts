@@ -9,7 +9,7 @@ export interface PartFaults {
   readonly part: string
   /** Descriptions of the damaged files. */
   readonly files: readonly string[]
-  /** Paths of damaged entries, where still readable. */
+  /** The paths of the damaged entries. An entry is omitted if its path is unreadable too. */
   readonly paths: readonly string[]
   /** The number of damaged records that are not listed in `paths`. */
   readonly others: number

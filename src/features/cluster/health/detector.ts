@@ -34,8 +34,8 @@ export interface Health {
  */
 const SCORE_MAX = 7
 /**
- * Number of rounds for which a monitor suspects its own network when most health checks fail,
- * before it declares members dead.
+ * The number of rounds that a monitor waits before declaring members dead when most health checks fail. The monitor's
+ * own network may be at fault.
  */
 const SELF_SUSPICION_ROUNDS = 3
 /** Fraction of members that must fail their health checks for this monitor to suspect its own network instead. */

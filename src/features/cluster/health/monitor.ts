@@ -32,8 +32,8 @@ const POLLS_PER_LEASE = 15
  */
 const SILENT_SHARE = 0.5
 /**
- * Fraction of the lease period without heartbeats after which the leader is replaced. An early
- * takeover is safe, since the old leader's term is then rejected.
+ * Fraction of the lease period without heartbeats after which another monitor replaces the leader. An early takeover is
+ * safe, since writes with the old leader's term are rejected.
  */
 const TAKEOVER_SHARE = 0.5
 /**
@@ -48,8 +48,8 @@ const TICKS_PER_INTERVAL = 200
 const TICK_MIN_MS = 5
 const TICK_MAX_MS = 100
 /**
- * Limit of health checks that a monitor runs concurrently for the leader, to confirm a suspected
- * failure.
+ * The maximum number of concurrent health checks that a monitor runs when the leader asks it to confirm suspected
+ * failures.
  */
 const SUSPECT_CHECKS_MAX = 64
 
@@ -176,7 +176,7 @@ export class Monitor {
   }
 }
 
-/** The duties of the leading monitor during one term. */
+/** Does the work of the health monitor that is elected leader, for the length of one election term. */
 class LeaderTerm {
   readonly term: number
   readonly detector: Detector
@@ -264,8 +264,8 @@ class LeaderTerm {
   }
 
   /**
-   * Triggers health checks for workers that miss heartbeats, and ends their sessions once the lease expires.
-   * @returns the members that have a worker
+   * Triggers health checks for workers that miss heartbeats, and ends their sessions once their leases expire.
+   * @returns the ids of the cluster members that have a worker session
    */
   async #fenceSilentWorkers(): Promise<ReadonlySet<string>> {
     const sessions = await this.#parts.registry.sessions()
@@ -293,7 +293,7 @@ class LeaderTerm {
     return working
   }
 
-  /** Lists the members that should have a worker but have had no session for at least `leastMs`. */
+  /** Lists the ids of members that should run a worker but have had no worker session for at least `leastMs`. */
   #withoutSessionFor(leastMs: number, working: ReadonlySet<string>): string[] {
     const now = this.#parts.env.monotonicMs()
     const idle = [...this.#parts.replica.view.members.values()].filter(
@@ -406,8 +406,8 @@ class StallTimer {
   }
 
   /**
-   * Returns the milliseconds since each session's heartbeat count last changed, and stops tracking other sessions.
-   * @param now must be read after the sessions, so that no heartbeat's age is overestimated
+   * Returns the milliseconds since each worker session's last observed heartbeat. Forgets sessions not in `sessions`.
+   * @param now the current time; read it after fetching `sessions`, so that no heartbeat's age is overestimated
    */
   watch(sessions: readonly Session[], now: number): number[] {
     this.keep(sessions.map(({ session }) => session))

@@ -46,7 +46,7 @@ export class Keeper {
   #hasLeaderResigned = false
   #cancelTimer: CancelTimer = () => {}
   #isClosed = false
-  /** Serialises messages and writes. */
+  /** A queue that runs Raft message handling and state writes one at a time. */
   readonly #inTurn = serial()
 
   constructor(parts: KeeperParts) {

@@ -29,7 +29,7 @@ export type KeeperMessage =
       readonly from: string
       readonly changes: readonly LogEntry[]
     }
-  /** A snapshot for a follower that is too far behind. */
+  /** A message with the leader's full state, for a follower too far behind to catch up from the Raft log. */
   | {
       readonly type: 'replace'
       readonly term: number
@@ -46,7 +46,7 @@ export interface KeeperReply {
   /** True if the vote was granted, or the sender was accepted as leader. */
   readonly isGranted: boolean
   readonly position: Position
-  /** Time since the receiver's last message from a leader. */
+  /** Milliseconds since the replying node last heard from a Raft leader. */
   readonly silentMs: number
 }
 

@@ -12,8 +12,8 @@ const RECORD = 'cluster/keeper'
 
 const EMPTY: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
 /**
- * Initial Raft state of a node that has data from before replication was enabled. Its higher log
- * index wins elections against empty nodes.
+ * Initial Raft state of a node whose registry already had data before Raft was enabled. The log index is 1, so that
+ * this node wins elections against empty nodes.
  */
 const SINGLE_NODE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 

@@ -74,8 +74,8 @@ export class SeveralRegistry extends ForwardingRegistry {
   }
 
   /**
-   * Searches for the current leader, unless the connection `lost` was replaced already. Concurrent
-   * calls share one search.
+   * Searches for the current Raft leader after the connection `lost` has failed. Does nothing if a new connection has
+   * replaced it already. Concurrent calls share one search.
    */
   #findLeader(lost: LeaderConnection | undefined): Promise<void> {
     if (this.#leader !== lost) return Promise.resolve()

@@ -61,8 +61,8 @@ end
 
 const verbs = {
   /**
-   * Returns the summary of the registry that processes poll for changes. Argument: the number of
-   * slots, which is stored again if Redis was emptied.
+   * Lua script that returns the cluster registry's version, leader and recovery state. Processes poll this to detect
+   * changes. Argument: the number of hash slots, to store again if Redis was emptied.
    */
   skerryHead: `
 redis.call('HSETNX', head, 'slots', ARGV[1])
@@ -162,7 +162,7 @@ return 'held'
 `,
 
   /**
-   * Ends a worker's session unless it has sent another heartbeat; returns 1 if it was ended.
+   * Lua script that ends a worker's session if its heartbeat count is unchanged. Returns 1 if the session was ended.
    * Arguments: the leader's term, session id, heartbeat count last seen.
    */
   skerryFence: `

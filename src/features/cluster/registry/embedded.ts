@@ -27,8 +27,8 @@ const CHECKPOINTS = 'cluster/checkpoints'
 export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 const WRITES_MAX = 500
 /**
- * Number of fencing tokens reserved with one disk write. None is reused after a restart, even if
- * the clock goes back.
+ * The number of fencing tokens reserved with one disk write. Reserving ensures that no token is reused after a restart,
+ * even if the clock goes back.
  */
 const EPOCHS_RESERVED = 3_600_000
 
@@ -301,9 +301,9 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Makes a registry restored from a backup safe to use. Advances its fencing tokens by `aheadMs`,
- * past those issued since the backup. Also forces a recovery, in which running processes write back
- * newer members and slot owners.
+ * Makes a cluster registry safe to use after a restore from backup. Advances its fencing tokens by `aheadMs`, so they
+ * exceed all tokens issued since the backup. Also makes running processes write their newer member lists and slot
+ * owners back to the registry.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)

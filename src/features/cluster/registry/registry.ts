@@ -24,14 +24,14 @@ export interface Registry extends Partial<Checkpoints> {
   head(): Promise<Head>
   read(): Promise<Snapshot>
   /**
-   * Returns the changes after `version`, in order; undefined if they were trimmed from the log or
-   * the registry has restarted.
+   * Returns the registry's changes after `version`, in order. Returns undefined if the log no longer has them, or if
+   * the registry has restarted and so has another `run` id.
    */
   changesAfter(run: string, version: number): Promise<Change[] | undefined>
   commit(proposal: Proposal): Promise<CommitAnswer>
   /**
-   * Writes a process's cached data back to a registry that lost changes in a restart. Does nothing
-   * unless `snapshot` is newer.
+   * Restores a registry that lost changes in a restart, from a process's cached copy. Does nothing unless `snapshot` is
+   * newer than the registry's data.
    */
   restore(snapshot: Snapshot): Promise<void>
 
@@ -43,16 +43,16 @@ export interface Registry extends Partial<Checkpoints> {
   keysIn(slots: readonly number[]): Promise<Map<number, string[]>>
 
   /**
-   * Tries to become leader, by compare-and-set: succeeds only if the leader record still equals
-   * `seen`.
+   * Tries to make `monitor` the leader by compare-and-set: the stored leader record must still equal `seen`. Resolves
+   * to the new term, or undefined on failure.
    */
   campaign(monitor: string, seen: Leadership): Promise<number | undefined>
   /** Records the leader's heartbeat. @returns false if the caller no longer leads */
   lead(term: number): Promise<boolean>
   resign(term: number): Promise<void>
   /**
-   * Ends the recovery after a registry restart, so that slots are granted again. Call it once all
-   * earlier leases are re-registered or expired.
+   * Lets a restarted registry grant hash slots to workers again. Call it once every worker lease from before the
+   * restart has been registered again or has expired.
    */
   endRecovery(term: number, run: string): Promise<void>
 
@@ -77,9 +77,9 @@ export interface Registry extends Partial<Checkpoints> {
    */
   release(session: string, version: number, slots: readonly number[]): Promise<boolean>
   /**
-   * Re-registers a worker's slot leases after the registry lost them in a restart. If two workers
-   * claim a slot, the higher fencing token wins.
-   * @returns the slots that are still held, or `closed` if the recovery has ended
+   * Re-registers a worker's slot leases after the registry lost them in a restart. If two workers claim a slot, the
+   * higher fencing token wins.
+   * @returns the slots that the worker still holds, or `closed` if the registry's recovery period has ended
    */
   reassert(session: Omit<Session, 'beat'>, rights: readonly Right[]): Promise<number[] | 'closed'>
 
@@ -122,8 +122,8 @@ export interface Head {
   readonly version: number
   readonly recovering: boolean
   /**
-   * True while the registry recovers from a restart in which it lost only the workers' leases. It then accepts
-   * membership changes, but grants no new leases yet.
+   * True if the cluster registry is recovering from a restart but has lost only the workers' leases. In that state the
+   * registry accepts membership changes, but grants no new leases.
    */
   readonly isWhole?: boolean
   /**
@@ -172,7 +172,7 @@ export interface Change {
 
 export interface Proposal extends Omit<Change, 'version'> {
   readonly base: number
-  /** The leader's term, for changes that only the leader may make. */
+  /** The proposer's election term. Set only for changes that are reserved to the cluster's leader. */
   readonly term?: number
   readonly owners: readonly string[]
 }

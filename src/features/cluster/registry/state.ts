@@ -110,7 +110,7 @@ export class RegistryState implements StateVerbs {
     return behind === 0 ? [] : this.#log.slice(-behind)
   }
 
-  /** Checks a commit without applying it. */
+  /** Returns the result that committing this membership change would have, without applying the change. */
   checkCommit({ base, term }: Pick<Proposal, 'base' | 'term'>): CommitAnswer {
     if (this.#recovering && !this.#writable) return 'recovering'
     if (term !== undefined && term !== this.data.leadership.term) return 'deposed'

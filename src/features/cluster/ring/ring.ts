@@ -100,8 +100,8 @@ export abstract class NodeRing implements Ring {
 }
 
 /**
- * Picks up to `n` node ids in order of preference, at most one per zone in each round. A node without a zone counts
- * as its own zone.
+ * Picks up to `n` node ids, spread over availability zones. Each pass over the candidates, in order of preference,
+ * takes at most one node per zone. A node without a zone counts as its own zone.
  */
 export function spread(candidates: Iterable<RingMember>, n: number): string[] {
   const chosen: string[] = []

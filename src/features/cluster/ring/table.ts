@@ -75,7 +75,7 @@ class Rebalancing {
     for (const slot of this.#orphans) this.#give(slot, leastLoaded(this.#loads))
   }
 
-  /** Moves slots to new nodes, and to nodes further below quota than the balance factor allows. */
+  /** Moves hash slots to underloaded nodes: those with no slots, or with less than `quota / balanceFactor`. */
   fillUnderloaded(balanceFactor: number): void {
     const underloaded = this.#loads.filter(
       ({ slots, quota }) =>

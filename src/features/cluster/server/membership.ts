@@ -88,8 +88,8 @@ export class Membership {
   }
 
   /**
-   * The cluster, without a check that the node has joined it. Before the join, only `worker()` may
-   * be called.
+   * The `Cluster` object, available even before this node has joined. Until the join, only its `worker()` method may be
+   * called.
    */
   get uncheckedCluster(): Cluster {
     return this.#cluster

@@ -19,8 +19,8 @@ import { clusterRoutes, operations } from './routes.ts'
 const JOIN_MS = 5000
 
 /**
- * A restored registry advances its time-based fencing tokens by a year, past all tokens issued
- * since the backup.
+ * The amount added to time-based fencing tokens when the cluster registry is restored from a backup: one year. New
+ * tokens then exceed all tokens issued since the backup.
  */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
@@ -54,7 +54,7 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
   }
 }
 
-/** Prevents a registry restored from a backup from issuing a fencing token twice. */
+/** Advances the fencing tokens of a cluster registry restored from a backup, so that none is issued twice. */
 export async function supersedeRegistry(engine: StoreEngine): Promise<void> {
   const registry = await LocalStore.open(engine, machineEnv)
   await registry.renewEpoch()

@@ -19,8 +19,7 @@ export interface ClusterNames {
 }
 
 /**
- * Creates the client for a registry on Redis or on other nodes.
- *
+ * Creates a client for the cluster registry (shared membership state), hosted on Redis or on other nodes.
  * @param credentials sent with each request to another node
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */

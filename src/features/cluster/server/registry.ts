@@ -11,8 +11,8 @@ const BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 export interface RegistryHost {
   /**
-   * The registry that this node hosts for the named cluster.
-   * @throws the error for the HTTP response, if there is none
+   * Returns the membership registry that this node hosts for the named cluster.
+   * @throws an error to send as the HTTP response, if this node hosts no such registry
    */
   registryFor(name: string): Registry
   /** Handles a Raft message from another registry node. Absent if the registry is not replicated. */

@@ -12,11 +12,11 @@ export type ClusterEvent =
   /** This process has connected to the cluster; `nodeId` is its id. */
   | { readonly type: 'started'; readonly nodeId: string }
   | { readonly type: MemberEventType; readonly nodeId: string; readonly version: number }
-  /** Slots were reassigned from `from` to `nodeId`; either may be empty. */
+  /** Hash slots moved from the member `from` to the member `nodeId`. An empty id means no owner. */
   | ({ readonly type: 'moved'; readonly nodeId: string; readonly version: number } & SlotMove)
   /**
-   * Summarises the slot moves of one change. `nodeId` is the member that caused them; empty if no
-   * member did.
+   * The event that summarises the slots reassigned by one cluster change. `nodeId` is the member that caused the
+   * change; empty if no member did.
    */
   | {
       readonly type: 'rebalanced'

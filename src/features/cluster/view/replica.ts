@@ -127,9 +127,7 @@ export class Replica {
     this.#onEvent({ type: 'error', nodeId: '', error: skerryError('REGISTRY_EMPTIED') })
   }
 
-  /**
-   * Writes this process's cached members and slot owners back to a registry that has lost changes.
-   */
+  /** Restores a cluster registry that has lost changes, from this process's cached members and hash-slot owners. */
   async #writeBack(run: string): Promise<void> {
     const known = this.#view
     await this.#registry.restore({
@@ -157,7 +155,7 @@ export class Replica {
     }
   }
 
-  /** Applies the registry's new changes or snapshot. Returns false if the registry restarted meanwhile. */
+  /** Updates the local view of the cluster from the registry. Returns false if the registry restarted meanwhile. */
   async #follow(run: string): Promise<boolean> {
     const { version } = this.#view
     const same = run === this.#view.run

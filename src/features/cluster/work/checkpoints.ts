@@ -30,7 +30,7 @@ export interface CheckpointContext {
   readonly leaseMs: number
   /** Returns the worker's session id if the worker still holds this lease; otherwise undefined. */
   sessionFor(right: Right): string | undefined
-  /** Sends a heartbeat now, which re-registers the worker's slots after a registry restart. */
+  /** Sends the worker's heartbeat now. If the cluster registry has restarted, this re-registers its hash slots. */
   beatNow(): void
 }
 
@@ -58,7 +58,7 @@ export function checkpointOf(worker: CheckpointContext, key: string, right: Righ
   }
 }
 
-/** Retries a registry call until it returns a result, for at most one lease. */
+/** Retries `call`, a request to the cluster registry, until it returns a value. Gives up after `leaseMs`. */
 async function retried<T>(
   { env, registry, leaseMs }: CheckpointContext,
   call: () => Promise<T | undefined>,

@@ -17,7 +17,7 @@ interface Keys {
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
-  /** Time between reloads of the keys, if the registry is too old to signal their changes. */
+  /** Interval between reloads of a worker's keys. Used only if the registry's release can't signal key changes. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
   #reads = 0

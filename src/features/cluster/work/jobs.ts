@@ -22,7 +22,7 @@ export interface Job {
 export type JobFunction = (key: string, job: Job) => unknown
 
 interface JobContext extends CheckpointContext {
-  /** The worker's current keys, each with its slot and epoch. */
+  /** Returns the work keys that the worker owns now, each with its hash slot and fencing token. */
   keys(): ReadonlyMap<string, Right>
   failed(error: unknown): void
 }

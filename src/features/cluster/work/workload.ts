@@ -10,7 +10,7 @@ const SLOTS_PER_KEY = 4
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
 
-/** The distributed keys, stored in the registry as one set per slot. */
+/** The work keys that a cluster divides among its members, stored in the registry as one set per hash slot. */
 export class Workload {
   readonly #registry: Registry
   readonly #slots: number
@@ -38,8 +38,8 @@ export class Workload {
   }
 
   /**
-   * Lists the slots that contain keys, in ascending order. Returns an empty list if there are
-   * enough keys for hashing alone to balance them.
+   * Lists the hash slots that contain work keys, in ascending order. Returns an empty list if the keys are so many that
+   * hashing alone spreads them evenly.
    */
   async usedSlots(): Promise<number[]> {
     const used: number[] = []

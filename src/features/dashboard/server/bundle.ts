@@ -46,7 +46,7 @@ export class Dashboard {
   readonly #page: string
   readonly #parts: ReadonlyMap<string, Part>
 
-  /** Use {@link built}. */
+  /** Takes the dashboard's HTML page and its assets. Call {@link built} instead to load them from disk. */
   constructor(page: string, parts: ReadonlyMap<string, Part>) {
     this.#page = page
     this.#parts = parts

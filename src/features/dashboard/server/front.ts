@@ -15,9 +15,9 @@ export interface Front {
 }
 
 /**
- * Adds `GET /`, which serves the dashboard, or JSON if the parameter `api` is given. The dashboard needs no token,
- * since Go peers use it as a health check. A client that accepts only JSON gets all paths instead, and needs the
- * right to read everything.
+ * Adds `GET /`, which serves the dashboard, or JSON if the query parameter `api` is given. The dashboard needs no
+ * token, since peers running the Go implementation use this URL as a health check. If the `Accept` header asks only for
+ * JSON, the response lists all paths, and requires the right to read everything.
  */
 export function frontRoute(
   app: FastifyInstance,

@@ -105,7 +105,7 @@ export class Inspector {
     }
   }
 
-  /** Finds the writer of a deletion, and the last version with data if one is kept. */
+  /** Finds who deleted a path, and the last version before the delete if the history still has it. */
   async explain({ path, tombstone }: Deletion): Promise<{ writer: string; last?: PathVersion }> {
     const keepsHistory = this.#parts.store.history !== undefined
     const { versions = [] } = keepsHistory
@@ -116,7 +116,7 @@ export class Inspector {
     return { writer: deleter ? (deleter.by ?? this.originOf(deleter)) : '', ...(last && { last }) }
   }
 
-  /** Lists up to `limit` deletes of the selected paths, newest first, each with its writer. */
+  /** Lists up to `limit` deleted paths that pass `isAsked`, newest first, each with who deleted it. */
   async deletes(limit: number, isAsked: (path: string) => boolean): Promise<DeletedPath[]> {
     const found: DeletedPath[] = []
     for await (const deletion of this.deletions(isAsked)) {

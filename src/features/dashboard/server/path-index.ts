@@ -29,7 +29,7 @@ export class PathIndex {
     this.#maxCharacters = maxCharacters
   }
 
-  /** Returns the visible paths, kept up to date; undefined if they exceed the limit of the cache. */
+  /** Returns a cached, continuously updated list of the visible entries' paths; undefined if too large to cache. */
   async read(): Promise<SortedPaths | undefined> {
     this.#paths ??= this.#fill()
     this.#cancel()

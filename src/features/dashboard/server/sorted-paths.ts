@@ -112,7 +112,7 @@ export class SortedPaths {
     return chunk?.[placeOf(chunk, path)] ?? this.#chunks[at + 1]?.[0]
   }
 
-  /** True if the path falls into the chunk's range. */
+  /** True if `path` belongs in the chunk at index `at` of the sorted list of paths. */
   #isInChunk(at: number, path: string): boolean {
     const [chunk, next] = [this.#chunks[at], this.#chunks[at + 1]]
     return chunk !== undefined && chunk[0]! <= path && (next === undefined || path < next[0]!)
@@ -137,7 +137,7 @@ export class SortedPaths {
     if (place >= chunk.length) this.#latest = at + 1
   }
 
-  /** Updates the counts for added or removed paths, given in sorted order. */
+  /** Updates the path counts and the total path length after adding (1) or removing (-1) the sorted `paths`. */
   #count(paths: readonly string[], sign: 1 | -1): void {
     this.#size += sign * paths.length
     for (let at = 0; at < paths.length;) {

@@ -17,7 +17,7 @@ export interface AlldataServerOptions {
   readonly bodyLimit?: number | undefined
 }
 
-/** The default address that a peer client sends to. */
+/** The default destination and HTTP settings of the client that sends event replicas to peers. */
 export interface AlldataClientOptions {
   readonly hostname?: string | undefined
   /** The peer's port; default 80. */
@@ -97,8 +97,8 @@ abstract class AlldataHttpServer<
   protected abstract failed(error: Error): void
 
   /**
-   * Emits a request's body to the listeners. Fails the request if there is no listener or one
-   * throws.
+   * Calls `emitted` to pass a request's body to the event listeners. Fails the request through `callback` if there is
+   * no listener, or if a listener throws.
    */
   protected deliver(emitted: () => boolean, callback: Answer): void {
     try {

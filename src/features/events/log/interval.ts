@@ -29,8 +29,8 @@ export interface Interval {
 export class IntervalCalendar {
   readonly #lengthMs: number
   /**
-   * The cached range of keys that accept writes, and the start time of the interval for which it
-   * was computed.
+   * A cache of the key range that new events may use. `current` is the start time of the current time partition; the
+   * range is recomputed when that time changes.
    */
   #open: { readonly current: number; readonly keys: Interval } | undefined
 

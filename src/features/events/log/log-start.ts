@@ -15,8 +15,8 @@ export class LogStart {
   #isClean = false
 
   /**
-   * @param prefix the storage key prefix of events
-   * @param indexChanges returns the index deletes that accompany the deletion of an event
+   * @param prefix the prefix of the storage keys of all events
+   * @param indexChanges returns the changes that remove a deleted event from the indexes
    */
   constructor(
     records: Records,

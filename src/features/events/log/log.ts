@@ -103,8 +103,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Opens the log, and starts the timer that closes old time partitions. Announces those that ended
-   * while the node was down.
+   * Opens the event log, and starts the timer that closes old time partitions. Also notifies listeners of the
+   * partitions that ended while the node was down.
    */
   async open(): Promise<void> {
     await this.#subjects?.open(EVENTS)

@@ -142,7 +142,7 @@ export function segment(part: string): string {
   })
 }
 
-/** Reverses {@link segment}. */
+/** Decodes the `%xxxx` escapes that {@link segment} puts into one part of a storage key. */
 export function unsegment(part: string): string {
   return part.replace(/%([0-9a-f]{4})/g, (_all, code: string) => {
     return String.fromCharCode(Number.parseInt(code, 16))

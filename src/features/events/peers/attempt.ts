@@ -57,7 +57,7 @@ export class Attempt {
     return this.original !== this
   }
 
-  /** True if the node originally chosen for the replica failed, timed out or is down. */
+  /** True if this replica write went to a first-choice node (no substitute) that failed, timed out or is down. */
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'

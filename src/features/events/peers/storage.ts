@@ -68,7 +68,7 @@ export interface StoredReplica {
  */
 export interface ReplicaStore {
   /**
-   * Validates a new event before any replica is sent.
+   * Validates a new event before it is sent to any replica node.
    * @throws SKERRY_EVENTS_CONFLICT, SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW
    */
   checkReplica(key: string, text: string): void | Promise<void>

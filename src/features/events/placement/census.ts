@@ -11,7 +11,7 @@ export interface RepairPlan {
   readonly copies: readonly string[]
   /** Fallback nodes, in case a copy fails. */
   readonly spares: readonly string[]
-  /** The number of replicas still missing after the planned copies. */
+  /** The number of replicas that the event will still lack after it is copied to the nodes in `copies`. */
   readonly missing: number
   /** The number of replicas assumed to be on nodes that did not answer. */
   readonly unconfirmed: number

@@ -98,7 +98,10 @@ function counterOf(requirement: Requirement): Counter {
 export class CommitTracker {
   readonly #counters: readonly Counter[]
 
-  /** @param candidates the distinct nodes that may store a replica, substitutes included */
+  /**
+   * Starts counting the acknowledgements of one event write.
+   * @param candidates the distinct nodes that may store a replica, including fallbacks for failed nodes
+   */
   constructor(requirements: readonly Requirement[], candidates: readonly ReplicaNode[]) {
     this.#counters = requirements.map(counterOf)
     for (const node of candidates) this.joined(node)

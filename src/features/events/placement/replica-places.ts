@@ -27,8 +27,8 @@ interface Share {
 }
 
 /**
- * The number of replicas required in other zones, other regions and the same zone, as seen from the
- * node that accepted the put.
+ * The required replicas of an event, by location: in other zones, in other regions, and in the zone of the node that
+ * accepted the event.
  */
 interface RequiredReplicas {
   readonly otherZones: Share
@@ -42,8 +42,8 @@ interface MissingReplicas {
   /** The number of further replicas needed outside the zone or region in which the event was written. */
   readonly elsewhere: number
   /**
-   * The number of replicas missing from the zone in which the event was written. Only breaks ties
-   * between candidate nodes.
+   * The number of further replicas needed in the zone where the event was written. Used only as a tie-breaker when
+   * choosing the node for the next replica.
    */
   readonly nearby: number
 }

@@ -105,7 +105,7 @@ export class Puts implements WriteHost {
     for (const write of this.#writes.items) write.join(peer)
   }
 
-  /** Stops pending writes from using a removed or failed peer as a substitute. */
+  /** Stops pending event writes from choosing peer `id` as a fallback replica, after it failed or was removed. */
   leave(id: string): void {
     for (const write of this.#writes.items) write.leave(id)
   }

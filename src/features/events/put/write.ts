@@ -69,7 +69,7 @@ export interface PutRequest {
 export class Write {
   readonly request: PutRequest
   readonly startedMs: number
-  /** The next replica timeout, and the put's overall deadline. */
+  /** The timer for this put's next timeout of a replica write. */
   replicaDeadline: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
@@ -180,7 +180,7 @@ export class Write {
     this.#drainAnswers()
   }
 
-  /** Ends the put at its deadline, without trying further substitutes. */
+  /** Times out this event write at its deadline. No further fallback replicas are tried. */
   expire(): void {
     this.#isExpired = true
     if (!this.#decided) this.#decide('timeout')

@@ -36,8 +36,8 @@ const OVERLAP_MS = 10_000
 const INCOMPLETE_MS = 60_000
 
 /**
- * Passes each event of a cluster to a handler once, and resumes after a restart. To skip duplicates, it stores the keys
- * of handled events for as long as late events can still arrive among them.
+ * Passes each event of a cluster to a handler once, and resumes after a restart. It rescans recent events to catch late
+ * arrivals. To skip duplicates, it stores each handled event's key until rescans no longer cover that key.
  */
 export class Consumer {
   readonly name: string
@@ -54,7 +54,7 @@ export class Consumer {
   #lateScanAt = -Infinity
   readonly #closing = new AbortController()
 
-  /** @throws SKERRY_OPTION_INVALID */
+  /** Starts consuming events. @throws SKERRY_OPTION_INVALID if `name` is empty or not a string */
   constructor(host: ConsumerHost, name: string, handler: EventHandler, options: ConsumeOptions) {
     if (typeof name !== 'string' || name === '') {
       throw skerryError('OPTION_INVALID', 'name', name, 'it tells consumers apart')
@@ -96,8 +96,8 @@ export class Consumer {
   }
 
   /**
-   * Rescans from the saved position to handle events that arrived late. If all nodes answered,
-   * advances that position.
+   * Rescans the event log from the consumer's saved position, to handle events that arrived late. Advances the saved
+   * position only if all nodes answered.
    */
   async #scanForLate(): Promise<void> {
     const { env } = this.#host
@@ -109,7 +109,7 @@ export class Consumer {
     if (reachedAll && upTo > this.#from && !this.#isClosed) await this.#advance(upTo)
   }
 
-  /** Handles all unhandled events after the saved position. Returns true if every node was reachable. */
+  /** Processes the unhandled events after this consumer's checkpoint. Returns true if every node was reachable. */
   async #handleFromAll(): Promise<boolean> {
     const from = this.#from
     try {

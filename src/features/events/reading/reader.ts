@@ -52,7 +52,7 @@ interface Census {
 interface Lookup {
   readonly key: string
   readonly replicationFactor: number
-  /** The ids of all nodes, with the event's replica nodes first. */
+  /** The ids of all nodes. The nodes that should hold a replica of the event come first. */
   readonly ids: readonly string[]
   /** Called with the event's JSON text as soon as a node returns it. */
   readonly found: (text: string) => void
@@ -169,8 +169,8 @@ export class Reader {
   }
 
   /**
-   * Builds a filter on the events' indexed field, since nodes without the index return unfiltered
-   * rows.
+   * Builds a predicate for the events whose indexed JSON field equals `subject`. The predicate is needed because nodes
+   * without the index return all events.
    */
   #filterBy(subject: string | undefined): (event: StoredText) => boolean {
     const { subject: member } = this.#host.options

@@ -20,7 +20,7 @@ export interface WalkOptions extends ReplicaRange {
   unreachable(id: string, error: unknown): void
 }
 
-/** Attempts to fetch a page before its node counts as unreachable. */
+/** Number of attempts to fetch a page of events from a node before that node counts as unreachable. */
 const PAGE_ATTEMPTS = 2
 
 /**
@@ -44,7 +44,7 @@ export async function* walk(
   }
 }
 
-/** Merges the loaded rows in key order until a cursor needs its next page. */
+/** Merges the rows fetched from several nodes in key order. Stops when one node's next page must be fetched. */
 function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
   const batch: WalkedRow[] = []
   for (;;) {
@@ -67,7 +67,7 @@ function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
 
 class Cursor {
   readonly id: string
-  /** The node's retention cutoff, as reported with its latest page. */
+  /** The key below which the scanned node has deleted expired events, as reported in its latest response. */
   start = ''
   readonly #source: WalkSource
   readonly #options: WalkOptions

@@ -198,7 +198,7 @@ export class AntiEntropy {
     return { sweeps: this.#sweeps, copied: this.#copied }
   }
 
-  /** Replaces an under-replicated event's known replicas with the replicas found by a repair scan. */
+  /** Updates the record of which nodes store an under-replicated event. `holders` comes from a repair scan. */
   async #replaceHolders(key: string, holders: readonly string[], reason: string): Promise<void> {
     if (this.underReplicated.has(key) && this.#host.places.missing(holders) > 0) {
       await this.underReplicated.remove(key)

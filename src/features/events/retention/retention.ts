@@ -8,7 +8,7 @@ import type { DroppingStore, LogExtent } from '../peers/storage.ts'
 export interface RetentionHost {
   readonly options: ResolvedOptions
   readonly store: DroppingStore
-  /** Reads from the peers. Absent without a transport; a node with peers then deletes nothing. */
+  /** A client for querying peers. Absent if no transport is set; a node with peers then deletes no events. */
   readonly nodes: Nodes | undefined
   readonly peers: PeerBook
   /** The lowest event key in the range, across all nodes. */
@@ -36,7 +36,7 @@ type PeerExtents = ReadonlyMap<string, LogExtent | undefined>
 const CHECK_INTERVAL_MS = 60_000
 const TRUST_MS = 3_600_000
 
-/** Fraction of the retention period by which an unreachable node delays a deletion, since it may still need to export. */
+/** The extra wait for an unreachable node to export expired events, as a fraction of the retention period. */
 const ABSENCE_SHARE = 0.1
 
 /**
@@ -72,7 +72,7 @@ export class Retention {
     )
   }
 
-  /** The highest retention cutoff of this node and its peers. */
+  /** The key below which events have expired and been deleted: the highest such key of this node and its peers. */
   get start(): string {
     const { start } = this.#host.store
     return this.#peerStart > start ? this.#peerStart : start
@@ -109,8 +109,8 @@ export class Retention {
   }
 
   /**
-   * Delays a new retention cutoff by an hour, or by a tenth of the retention period if that is shorter. So a briefly
-   * wrong clock deletes nothing.
+   * Returns the retention cutoff that is safe to apply. A new cutoff first waits an hour (at most a tenth of the
+   * retention period), so that a briefly wrong clock deletes no events.
    */
   #trustedCutoff(start: string): string {
     const { env, retentionMs = 0 } = this.#host.options

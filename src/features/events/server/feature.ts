@@ -8,7 +8,10 @@ import { openEventNode } from './node.ts'
 import { operations } from './operations.ts'
 import { resolveServerEvents, type ServerEventsOptions } from './options.ts'
 
-/** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE */
+/**
+ * Starts the server feature that stores and replicates events.
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE
+ */
 export async function eventsFeature(
   context: NodeContext,
   given: ServerEventsOptions,

@@ -102,7 +102,7 @@ function versionRow(text: string): string[] {
   return [version!, kind!, ...timeAndWriter(members), data]
 }
 
-/** Formats a row for each member that changed since the previous version, `below`. */
+/** Formats a table row for each JSON field that changed in `version`. `below` is the entry's previous version. */
 function memberRows(version: string, below = '{}'): string[][] {
   const changesIn = (text: string) => jsonElements(jsonMembers(text).get('members') ?? '[]')
   const earlier = new Set(changesIn(below))

@@ -118,7 +118,7 @@ function versionJson(version: PathVersion): string {
   return `{${versionMembers(version)}}`
 }
 
-/** The members of a version in JSON, without the braces. */
+/** Serialises one version from a path's history as a JSON object, without the enclosing braces. */
 export function versionMembers(found: PathVersion): string {
   const { version, kind, entry, writer, keptAt, members } = found
   const changed = members === undefined ? '' : `,"members":[${members.map(changeJson).join(',')}]`

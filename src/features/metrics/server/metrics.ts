@@ -276,8 +276,8 @@ export class Metrics {
 }
 
 /**
- * Counts the peer addresses that this node fails to connect to, except peers that have connected to this node instead.
- * Returns 0 if another server of a shared store runs replication.
+ * Counts the peer addresses that this node fails to connect to. Peers with an inbound connection are not counted.
+ * Returns 0 if several servers share the store and another one runs replication.
  */
 function unreachedIn({ leads, sync }: NodeStatus): number {
   const linked = new Set(sync.links.filter(({ open }) => open).map(({ peer }) => peer))

@@ -3,7 +3,7 @@ import { partsOf } from './overlay.ts'
 import type { Platform } from './platform.ts'
 import type { Outgoing } from './storage.ts'
 
-/** Limit on the writes of one message; a longer batch is sent alone. */
+/** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100
 
 /** Size limit of a message, so that a cut on a slow link loses little progress. */

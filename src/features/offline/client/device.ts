@@ -19,7 +19,7 @@ export { overlaid, overlayOf } from './overlay.ts'
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
 
-/** Makes a predicate for the refused writes at a path or glob; a batch matches by any of its paths. */
+/** Returns a test for whether a write rejected by the node touches `pattern`. For a batch, any path counts. */
 export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
   return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }

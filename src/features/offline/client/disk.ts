@@ -17,7 +17,7 @@ class DiskEngine extends MemoryEngine {
   /** Bytes of the log that are synced. */
   #size = 0
   #compactAtBytes = MIN_COMPACT_BYTES
-  /** Lines waiting for the next sync. */
+  /** Log lines buffered for the next write and fsync of the file. */
   #lines = ''
   #nextSync: Promise<void> | undefined
   #lastSync: Promise<unknown> = Promise.resolve()
@@ -64,7 +64,7 @@ class DiskEngine extends MemoryEngine {
     return changed
   }
 
-  /** Waits for earlier transactions, so that no write is delivered before it is durable. */
+  /** Reads tables once earlier transactions are on disk, so that only durable queued writes reach the server. */
   override read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
     const earlier = this.#settled
     const step: Step<T> = async (tables) => {
@@ -175,7 +175,7 @@ function lineOf(changes: readonly Change[]): string {
   return `${checksumOf(json)} ${json}\n`
 }
 
-/** The changes of a line; undefined if it is damaged. */
+/** Parses one line of the on-disk log into row changes. Returns undefined if the line's checksum is wrong. */
 function changesIn(line: string): readonly Change[] | undefined {
   const json = line.slice(9)
   if (line.slice(0, 9) !== `${checksumOf(json)} `) return undefined

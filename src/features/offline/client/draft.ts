@@ -21,7 +21,7 @@ export function assertDrafts(drafts: readonly Draft[]): void {
   }
 }
 
-/** Stamps requested writes consecutively from `first`, and returns them as one pending write: a batch if several. */
+/** Gives `drafts` consecutive timestamps from `first`. Returns one pending write: a batch if there are several. */
 export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
     if (op !== 'push') return { kind: op, path, data }

@@ -24,9 +24,9 @@ export interface Engine {
   /** True if the data outlives the page or process. */
   readonly lasts: boolean
   /**
-   * Runs a transaction; resolves once it is durable.
-   * @param isRepeatable true to skip the wait for the disk, since a lost transaction would be redone. It is still
-   * durable before any later one.
+   * Runs a write transaction on the tables `names`, and resolves once the transaction is durable.
+   * @param isRepeatable true to resolve without waiting for the disk, because the caller would redo a lost transaction.
+   * Transactions still become durable in order.
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>

@@ -8,8 +8,9 @@ import type { Entry } from '../../../client/entry.ts'
 import { clientError } from '../../../client/error.ts'
 
 /**
- * Runs a query on local entries.
- * @param confirmed entries that the node has matched. They are not tested again, since the client rounds long numbers.
+ * Runs a query on the entries in the offline cache.
+ * @param confirmed entries that the server has already matched against the query. They skip the local filter, since the
+ * client rounds long numbers and could disagree.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function selected(

@@ -10,8 +10,8 @@ import type { KeptCopy, Storage } from './storage.ts'
 import { counted, selected } from './local-query.ts'
 
 /**
- * Reads a path, glob or query from the cache, with pending writes applied; undefined if it is not cached.
- * @param watched the unfiltered list of a query from an open watch, which is newer than the cache
+ * Reads a path, glob or query from the offline cache, with pending writes applied; undefined if it is not cached.
+ * @param watched all entries of the query's glob, from an open watch; used instead of the older cache
  */
 export async function readLocally(
   storage: Storage,
@@ -77,10 +77,10 @@ async function fromList(storage: Storage, path: string): Promise<Entry | null | 
   return (list.value as readonly Entry[]).find((entry) => entry.path === path) ?? null
 }
 
-/** The delay before changed watches are cached, since each save rewrites a whole value. */
+/** The delay that batches saves of watched values to the offline cache, since each save rewrites a whole value. */
 const KEEP_DELAY_MS = 500
 
-/** Saves the values of watches to local storage, each with its version. */
+/** Saves the current value and version of each live subscription to the client's offline cache. */
 export class CopyWriter {
   readonly #storage: Storage
   readonly #failed: (error: unknown) => void
@@ -92,7 +92,7 @@ export class CopyWriter {
     this.#failed = failed
   }
 
-  /** Schedules a save, after a watch changed or writes were delivered. */
+  /** Schedules a save of the offline cache. Call it when the watch `shared` changes, or writes were delivered. */
   note(shared?: SharedWatch): void {
     if (shared !== undefined) this.#changed.add(shared)
     this.#cancel ??= after(KEEP_DELAY_MS, () => this.flush())

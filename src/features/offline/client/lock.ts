@@ -1,7 +1,7 @@
 import { isWindows, node } from './node.ts'
 import { after } from '../../../client/platform.ts'
 
-/** The attempts to get the lock, and their pause: after a restart, the previous process may still be exiting. */
+/** Number of attempts to get the file lock. After a restart, the previous process may still be exiting. */
 const TRIES = 50
 const PAUSE_MS = 100
 

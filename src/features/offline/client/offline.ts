@@ -58,7 +58,7 @@ class Offline implements OfflineMode {
   #lastReport = NONE_REFUSED
   #highestStampRead = 0n
   #closed = false
-  /** A hash or the JWT subject of the latest token, by which its storage is looked up. */
+  /** The lookup key for the current user's offline storage: the JWT subject or a hash of the latest auth token. */
   #tokenKey: string | undefined
   #identified!: () => void
   /** True while writes queued before sign-in are being delivered. The user's own storage is opened afterwards. */
@@ -272,7 +272,7 @@ class Offline implements OfflineMode {
     }
   }
 
-  /** Opens the token's storage, then reconnects to get the principal and the node's time again. */
+  /** Reopens the user's offline storage, then reconnects to refetch the user's identity and the server's time. */
   async #reopen(): Promise<void> {
     this.lost()
     await this.#switchStorage()

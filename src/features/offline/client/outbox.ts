@@ -74,7 +74,7 @@ export class Outbox {
   /** The number of writes being saved to local storage. Outcomes that arrive meanwhile go to `#earlyOutcomes`. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
-  /** Counts stored writes, so that a read of the storage can tell whether one was added meanwhile. */
+  /** The number of writes saved to local storage. If it changes while the queue is loading, the load is repeated. */
   #appended = 0
   #closed = false
 
@@ -154,7 +154,7 @@ export class Outbox {
     })
   }
 
-  /** Corrects the clock and starts delivering on a new connection. */
+  /** Handles a new connection: corrects the client's clock by the server's, and starts sending queued writes. */
   async opened(hello: Hello): Promise<void> {
     this.#online = true
     this.#takesBatches = hello.batches === true

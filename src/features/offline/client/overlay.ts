@@ -8,8 +8,8 @@ import type { PendingWrite } from '../../../client/writes.ts'
 import { selected } from './local-query.ts'
 
 /**
- * Splits a batch into its writes, with consecutive stamps that end at the stamp of the batch. A single write is
- * returned as a list of one.
+ * Splits a batch into single writes with consecutive timestamps. The last write gets the batch's timestamp. Any other
+ * write is returned as a list of one.
  */
 export function partsOf<W extends PendingWrite>(write: W): W[] {
   if (write.kind !== 'batch') return [write]
@@ -31,8 +31,8 @@ export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
 }
 
 /**
- * Applies undelivered writes to the value of a path, glob or query. Entries newer than a write stay unchanged.
- * @param whole the unfiltered list of a query, if known: a patch may make one of its entries match
+ * Applies a client's undelivered writes to the result of a read. A write does not change entries newer than itself.
+ * @param whole for a query, the unfiltered list if known, since a patch may make another entry match
  */
 export function overlaid(
   target: string,

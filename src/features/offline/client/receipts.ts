@@ -33,7 +33,7 @@ export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): 
   }
 }
 
-/** Removes all receipts; false if there were none. */
+/** Deletes the saved server confirmations of this client's counter increments. False if there were none. */
 export async function dropReceipts(record: Table): Promise<boolean> {
   const rows = ((await record.all()) as { key: string }[]).filter((row) => 'members' in row)
   for (const { key } of rows) record.delete(key)
@@ -46,7 +46,7 @@ export function receiptsMember(rows: readonly ReceiptRow[]): string {
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`
 }
 
-/** Parses the receipts for additions, which follow the results in a node's answer to a delivery. */
+/** Parses the `receipts` field of a node's response: the node's records of this client's counter increments. */
 export function receiptsIn(client: string, json = '{}'): ReceiptRow[] {
   const { receipts = {} } = JSON.parse(json) as { receipts?: Receipts }
   return Object.entries(receipts).map(([path, members]) => ({ client, path, members }))

@@ -69,7 +69,7 @@ export class Stamps {
 }
 
 /**
- * Returns the node's greeting with a `time` that keeps running with the node's clock. One ping corrects it for latency.
+ * Returns a copy of the node's handshake message whose `time` keeps advancing. Pings once to correct for latency.
  * @param ping resolves to the node's time, or to `null` from nodes of release 0.1.0
  */
 export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {

@@ -34,7 +34,7 @@ export interface Outgoing {
 
 export interface Settlement {
   readonly settled: readonly PendingWrite[]
-  /** The writes that the node accepted. They stay in the outbox until the cached copies include them. */
+  /** The queued writes that the server accepted. They stay in the client's queue until cached reads include them. */
   readonly written: ReadonlySet<PendingWrite>
   readonly receipts?: readonly ReceiptRow[] | undefined
   readonly refused: readonly RefusedWrite[]
@@ -47,7 +47,7 @@ type OutboxRow = PendingWrite & {
   readonly landed?: true
 }
 
-/** Opens a storage engine, and passes it to `begin`. That initialises the engine, and fails if it is not writable. */
+/** Opens a storage engine and passes it to `begin`, which initialises the engine or fails if it is unwritable. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
 /** Limit on the cached paths, globs and queries; the least recently written is evicted first. */
@@ -61,7 +61,7 @@ export class Storage {
   readonly #connect: Connect
   #newRecord = newRecord
   #opening: Promise<Engine> | undefined
-  /** The pending writes last seen, for refilling a wiped database. */
+  /** An in-memory copy of the undelivered writes, used to restore them if the browser wipes the database. */
   #writes: readonly PendingWrite[] = []
   #closed = false
 
@@ -159,8 +159,8 @@ export class Storage {
   }
 
   /**
-   * Adds the pending writes of another user's storage to the outbox, all or none. Returns false if one of their stamps
-   * is in use here.
+   * Atomically adds another user's pending writes to this storage's outbox. Returns false, and adds nothing, if a
+   * different write in this storage already has one of their timestamps.
    */
   adopt(writes: readonly PendingWrite[], receipts: readonly ReceiptRow[]): Promise<boolean> {
     return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
@@ -297,7 +297,7 @@ export class Storage {
     return this.#run((engine) => engine.read(names, step))
   }
 
-  /** Runs a transaction. If the engine was closed, nothing has run, so it reopens and retries. */
+  /** Runs a transaction. If the storage engine turns out to be closed, nothing has run: reopens it and retries. */
   async #run<T>(step: (engine: Engine) => Promise<T>): Promise<T> {
     const opening = this.#engine()
     try {

@@ -54,7 +54,7 @@ export class Routes {
     })
   }
 
-  /** The descriptions of routes, by method and pattern, with those of all features. */
+  /** The OpenAPI operations of core routes and feature routes, keyed by HTTP method and URL pattern. */
   get operations(): Readonly<Record<string, Operation>> {
     const added = this.#features.flatMap((feature) => Object.entries(feature.operations ?? {}))
     return { ...operations, ...Object.fromEntries(added) }

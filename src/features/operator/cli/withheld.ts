@@ -158,7 +158,7 @@ async function pathsFrom(remote: Remote, from: string | undefined): Promise<stri
   return paths
 }
 
-/** Releases or drops the paths in batches, and returns their number. */
+/** Tells the node to release or drop the quarantined versions at `paths`, in batches. Returns how many it did. */
 async function resolve(
   remote: Remote,
   how: 'release' | 'drop',

@@ -9,17 +9,17 @@ import { OPERATORS } from '../../../server/access/policy.ts'
 import { bodyMembers, JSON_TYPE } from '../../../server/rest/body.ts'
 import type { Links } from '../../../server/links/links.ts'
 
-/** The most withheld versions that one answer lists, and that one request decides on. */
+/** Limit per request on the versions listed or resolved among those held back because they may undo a delete. */
 const MAX_WITHHELD_PATHS = 1000
 
 /**
- * Routes for decisions that only an operator can make:
+ * Adds the routes for an operator's decisions about deletes. A withheld version is one that is kept hidden because it
+ * may undo a delete whose tombstone was purged.
  *
  * - `POST /_skerry/forget` `{"node":"north"}` forgets a node, so that tombstones no longer wait for it
- * - `GET /_skerry/withheld?after=PATH` lists by path the versions that may undo a garbage-collected delete
- * - `POST /_skerry/withheld` `{"release":[path, …]}` or `{"drop":[path, …]}` decides on them
- *
- * The list has the cursor `next` and the GC `horizons`.
+ * - `GET /_skerry/withheld?after=PATH` lists withheld versions by path, with the paging cursor `next` and `horizons`
+ * (how far tombstones are purged)
+ * - `POST /_skerry/withheld` `{"release":[path, …]}` or `{"drop":[path, …]}` accepts or discards withheld versions
  */
 export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links): void {
   const operators = { config: { access: OPERATORS } }

@@ -19,27 +19,25 @@ export interface PullRecord {
 
 export interface PullFindings {
   readonly lastEntry: bigint
-  /**
-   * An id of the leader's process, read after the pull to detect a restart; undefined if unknown.
-   */
+  /** An id of the leader's process, fetched after pulling its entries, to detect a restart; undefined if unknown. */
   readonly incarnation: string | undefined
   readonly listed: number
   /**
-   * True if the leader still has an entry from the previous pull, which shows that it kept its
+   * True if the leader still lists an entry seen in the previous pull. This shows that the leader has not lost its
    * data.
    */
   readonly hasUnchangedEntry: boolean
   /**
-   * The newest timestamp among the entries that the leader once acknowledged but no longer lists;
-   * undefined if there are none.
+   * The newest timestamp among the entries missing from the leader's list; undefined if none is missing. Only entries
+   * that the leader had acknowledged count.
    */
   readonly missing: bigint | undefined
 }
 
 /**
- * The reason why entries are missing from a leader's list. `fine`: none is missing. `deleted`: the leader deleted them.
- * `rewound`: the leader lost them, so they are pushed again. `unproven`: unknown, since the leader has restarted; they
- * are pushed again, and the response says whether they were deleted.
+ * A follower's explanation for local entries that its leader no longer lists. `fine`: none is missing. `deleted`: the
+ * leader deleted them. `rewound`: the leader lost them, so the follower resends them. `unproven`: a restart of the
+ * leader hides the cause; the follower resends them, and the response says whether they were deleted.
  */
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 

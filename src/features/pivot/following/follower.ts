@@ -18,8 +18,8 @@ import type { RemovedEntries } from './removed.ts'
 const READ_PAUSE_MS = 1000
 
 /**
- * Interval for polling the leader over HTTP while a WebSocket link replicates only some of the keys. The leader then
- * sends no change notifications for the remaining keys.
+ * Interval for polling the leader over HTTP when only some paths replicate over WebSocket. Polling is needed because
+ * the leader sends no change notifications to a follower with a WebSocket connection.
  */
 const BESIDE_LINK_POLL_MS = 500
 
@@ -44,13 +44,13 @@ export interface FollowerOptions {
 export interface FollowedKey {
   readonly key: string
   readonly lastEntry: bigint | undefined
-  /** True while entries that the leader lost are pushed again. */
+  /** True if the leader has lost entries and this follower is still resending them. */
   readonly rewound: boolean
   /** Number of times the leader was found to have lost entries, since startup. */
   readonly rewinds: number
   /** Local writes not yet delivered to the leader, as last measured. */
   readonly lag: KeyLag
-  /** Number of entries in the leader's last response that were skipped as invalid. */
+  /** The number of invalid entries that this follower skipped in the leader's last response. */
   readonly refused: number
   readonly undeliverable: { readonly count: number; readonly named: readonly Undeliverable[] }
 }
@@ -75,8 +75,8 @@ interface Followed {
   /** True if the follower must pull the leader's changes before it pushes its own. */
   behind: boolean
   /**
-   * True if the leader may have new changes, so the next pull fetches its entries even if its
-   * last-change time is unchanged.
+   * True if the leader may have new changes. The next pull then fetches the leader's entries, even if the leader
+   * reports an unchanged last-change time.
    */
   notified: boolean
   /** The leader's entries as last pulled, kept to avoid pushing versions that it already has. */
@@ -211,7 +211,7 @@ export class Follower {
     await this.pull()
   }
 
-  /** Starts a rate-limited background pull for a path being read; the read does not wait. */
+  /** Starts a background pull from the leader when a path is read. Rate-limited; the read does not wait. */
   beforeRead(store: Store, path: string): void {
     const nowMs = this.#options.env.monotonicMs()
     if (!this.#isActive || this.#failures > 0 || this.#running !== undefined) return
@@ -263,7 +263,7 @@ export class Follower {
     this.#settleWaiters(undefined)
   }
 
-  /** True if the leader is followed over the pivot protocol, or was before this node restarted. */
+  /** True if this node replicates from the leader over HTTP (the pivot protocol), or did so before a restart. */
   get #isFollowed(): boolean {
     return this.#isActive || this.#options.peers.has(peerName(this.url))
   }

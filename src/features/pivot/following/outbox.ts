@@ -37,8 +37,8 @@ export type Pushed =
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
 
 /**
- * Limit on the versions recorded as refused by the leader. At the limit, a further refusal stops
- * all pushing.
+ * Maximum number of versions that a follower records as refused by its leader. One more refusal stops the follower from
+ * pushing any changes.
  */
 const MAX_UNDELIVERABLE = 10_000
 
@@ -71,8 +71,8 @@ export class Outbox {
   readonly #notePrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
   /**
-   * Paths to push again although the feed cursor has passed them. Each has a serial number, to
-   * detect that it was queued again during a push.
+   * Paths to push to the leader again, although the change-feed cursor has passed them. Each path maps to a serial
+   * number, which reveals whether the path was queued again during a push.
    */
   readonly #retries = new Map<string, number>()
   #retrySerial = 0
@@ -145,7 +145,7 @@ export class Outbox {
   }
 
   /**
-   * True if the leader has this version: it came from the leader, or was pushed and not refused.
+   * True if the leader has this version of an entry: the leader either sent it, or accepted a push of it.
    * @param cursor the sequence number up to which local changes were pushed
    */
   isAcknowledged({ seq, from, entry }: SequencedEntry, cursor: number): boolean {

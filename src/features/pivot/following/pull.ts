@@ -106,9 +106,9 @@ export class Puller {
   }
 
   /**
-   * Fetches and merges the leader's changes: as a delta if the leader supports that, else as a full
-   * list. A Go leader's last-change time misses late writes, so only pulls triggered by a read rely
-   * on it to skip the fetch.
+   * Fetches and merges the leader's changes: as a delta if supported, else as a full list. Skips the fetch if the
+   * leader's last-change time is unchanged. A leader written in Go omits late writes from that time, so with such a
+   * leader only pulls triggered by a local read may skip.
    * @returns the leader's entries, if the full list was fetched
    */
   async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
@@ -158,8 +158,8 @@ export class Puller {
   }
 
   /**
-   * Merges the leader's full list, and decides whether local entries missing from it were deleted
-   * or lost there.
+   * Merges the leader's full list of entries. For local entries missing from the list, decides whether the leader
+   * deleted them or lost them.
    */
   async #mergeFullList(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
     const { key, remote, leader, removed } = this.#options
@@ -204,8 +204,8 @@ export class Puller {
   }
 
   /**
-   * Finds the paths for which the leader has lost a write: it lists an older version than one that
-   * it acknowledged.
+   * Finds the paths whose acknowledged writes the leader has lost. `lost` holds the candidates: the leader's outdated
+   * versions.
    */
   async #findLostWrites(lost: readonly Entry[], cursor: number): Promise<string[]> {
     const { key, outbox, removed } = this.#options
@@ -237,7 +237,7 @@ export class Puller {
     return false
   }
 
-  /** Finds the local entries that the leader once acknowledged but no longer lists. */
+  /** Finds local entries that the leader once acknowledged but are missing from `listed`, its current entries. */
   async #findUnlisted(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
     const { key, outbox } = this.#options
     const { entries } = await key.store.list(key.path)
@@ -258,7 +258,7 @@ export class Puller {
   }
 }
 
-/** True if the newest stored version of a path is the one that readers see. */
+/** True if `stored`, a path's newest version, is not a tombstone and has the timestamp of the visible `shown`. */
 function isShown(stored: SequencedEntry | undefined, shown: Entry): stored is SequencedEntry {
   return (
     stored?.entry.data !== null && stored !== undefined && stampOf(stored.entry) === stampOf(shown)

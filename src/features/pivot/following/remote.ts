@@ -46,8 +46,9 @@ export class Remote {
   readonly #ownAddress: () => string | undefined
 
   /**
-   * @param own returns this node's `host:port`, if known; the leader uses it to avoid notifying
-   * this node of its own writes
+   * Creates an HTTP client for the leader at `url`.
+   * @param own returns this node's `host:port`, if known, so that the leader does not notify this node of its own
+   * writes
    */
   constructor(http: HttpClient, url: string, own: () => string | undefined) {
     this.#http = http
@@ -160,8 +161,8 @@ function isMissing({ status, body }: HttpAnswer): boolean {
 }
 
 /**
- * Parses the response to a push. Returns the time of the delete if the leader had already deleted
- * the entry.
+ * Parses the leader's response to a pushed entry. Returns the deletion time if the leader had already deleted that
+ * entry, otherwise undefined.
  */
 function deletedAt(body: string): bigint | undefined {
   const [, digits] = /^\{"deleted":(\d{1,19})\}$/.exec(body) ?? []

@@ -59,8 +59,8 @@ export class RemovedEntries {
   }
 
   /**
-   * Deletes entries that the leader no longer lists, after saving restorable copies. Each tombstone
-   * has its entry's timestamp, so any newer write wins.
+   * Deletes local entries that the leader no longer has, after saving restorable copies. Each tombstone takes the
+   * timestamp of the deleted entry, so any newer write wins.
    */
   async remove(entries: readonly Entry[], leader: string): Promise<void> {
     const at = this.#env.now()

@@ -16,8 +16,8 @@ interface Hold {
 }
 
 /**
- * Briefly refuses followers' polls of a key while the leader fetches a Go follower's unsent writes.
- * Otherwise that follower would pull first, and delete those writes because the leader lacks them.
+ * Lets a leader briefly reject its followers' polls while it fetches unsent writes from a follower running the Go
+ * library pivot. Otherwise that follower would pull first, and delete its own writes because the leader lacks them.
  * Followers are notified when polls are allowed again.
  */
 export class Holds {
@@ -31,7 +31,7 @@ export class Holds {
     this.#notifyAll = notifyAll
   }
 
-  /** Refuses polls for a key until the returned function is called, at most for {@link HOLD_LIMIT_MS}. */
+  /** Refuses followers' polls of `key` until the returned function is called or {@link HOLD_LIMIT_MS} passes. */
   begin(key: PivotKey): () => void {
     const hold = this.#holds.get(key) ?? { holders: 0, hasRefused: false }
     hold.holders++

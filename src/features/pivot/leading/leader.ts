@@ -30,9 +30,7 @@ export interface LeaderOptions {
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
-  /**
-   * The path pattern under which followers register their addresses, and the store that holds it.
-   */
+  /** The location of the followers' registered addresses: a path pattern, and the store with those entries. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
   /**
    * Restricts each registered follower to the write permissions of whoever registered it. Default:
@@ -47,7 +45,7 @@ export interface LeaderOptions {
   /** This node's own address, if known, so that it does not notify itself. */
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
-  /** Raises a key's last-change time, so that followers pull again. */
+  /** Advances the last-change time reported for a replicated path or glob, so that followers pull it again. */
   readonly bumpLastEntry: (key: PivotKey, above?: bigint) => void
   /** Returns a key's last-change time, as reported to Go followers. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
@@ -65,8 +63,8 @@ export class Leader {
   readonly #nodes = new Map<string, NodePeer>()
   readonly #registered = new Map<string, string>()
   /**
-   * Followers registered by a user who may write no shared key. They appear in the status, but are
-   * never contacted.
+   * Followers whose registration was written by a user without write access to any replicated path. They appear in the
+   * status, but are never contacted.
    */
   #barred: readonly string[] = []
   #ignored = 0
@@ -122,8 +120,8 @@ export class Leader {
   }
 
   /**
-   * True if a follower's poll must be refused for now. A Go follower's pull deletes its unsent
-   * writes, so the leader has to fetch those first.
+   * True if the leader must refuse a follower's poll for now. A follower running the Go server deletes its own unsent
+   * writes when it pulls, so the leader must fetch those writes first.
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)

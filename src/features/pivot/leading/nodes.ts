@@ -19,8 +19,8 @@ export interface NodeHealth {
   readonly compatible: boolean
   readonly reason: string
   /**
-   * The changes that the follower has yet to fetch, by key. `more` is set if the true number is
-   * unknown, as after an outage.
+   * The number of changes that the follower has yet to fetch, for each replicated path or glob. An item's `more` flag
+   * means that the true number is unknown, as after an outage.
    */
   readonly lag: readonly KeyLag[]
   /**
@@ -39,9 +39,9 @@ export interface NodePeerOptions {
   changed(): void
   lastEntry(key: PivotKey): Promise<bigint>
   /**
-   * Fetches and merges a Go follower's unsent writes of a key.
-   * @param isFetching true if the follower is pulling right now; otherwise it is prompted to pull
-   * if it lacks changes
+   * Fetches and merges the writes under `key` that a follower running the Go library has not pushed.
+   * @param isFetching true if the follower is pulling right now. If false, a follower that lacks changes is prompted to
+   * pull.
    */
   collect(address: string, key: PivotKey, isFetching: boolean): Promise<void>
 }
@@ -63,9 +63,7 @@ const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/**
- * Clock skew allowed when deciding whether a follower's write was concurrent with a notification.
- */
+/** Allowed clock skew when testing whether a follower wrote concurrently with the leader's change notification. */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Backlog {
@@ -103,7 +101,7 @@ export class NodePeer {
   #hostHasPolled = false
   /** The replicated keys whose change notifications the follower has ignored by not polling. */
   readonly #ignoredKeys = new Set<PivotKey>()
-  /** True if the follower may have polled while the current notification was in flight. */
+  /** True if the follower may have pulled changes since this leader began sending its latest change notification. */
   #hasPolled = false
   /** Each key's last-change time, as the follower reported it at the last health check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()

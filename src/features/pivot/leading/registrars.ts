@@ -75,8 +75,8 @@ export class Registrars {
   }
 
   /**
-   * True if the follower registered at `path` may change the key; false if no permissions are
-   * recorded for it.
+   * True if the follower with the registration entry `path` may write to the replicated path or glob `key`. False if no
+   * permissions are recorded for that follower.
    */
   allows(path: string, key: string): boolean {
     if (!this.#rights.has(path)) return false
@@ -102,7 +102,7 @@ export class Registrars {
   }
 }
 
-/** Filters keys by permission. If all are allowed, returns undefined, which also covers keys added later. */
+/** Returns the path patterns that pass `allowed`, or undefined if all do. Undefined also permits future ones. */
 function allowedKeys(keys: readonly string[], allowed: (key: string) => boolean): Keys {
   return keys.every(allowed) ? undefined : keys.filter(allowed)
 }

@@ -18,9 +18,9 @@ export interface Delta extends Listed {
 }
 
 /**
- * Serves the changes of a key since a follower's last pull, so that it need not fetch all entries.
- * The follower's position (`place`) is an opaque token. The full list is still needed after a
- * restart, or if tombstones were purged since.
+ * Serves the changes to one replicated path or glob since a follower's last pull, so that the follower need not fetch
+ * all entries. The follower's position in the change feed is an opaque token. After a restart or a purge of tombstones,
+ * the follower must fetch all entries again.
  */
 export class DeltaFeed {
   readonly #key: PivotKey
@@ -46,7 +46,7 @@ export class DeltaFeed {
     return `${epoch}.${run}.${this.#generation}.${seq}`
   }
 
-  /** Returns the delta since a position as JSON; undefined if the full list is needed. */
+  /** Returns the changes after the change feed position `place`, as JSON; undefined if a full list must be sent. */
   async since(place: string): Promise<string | undefined> {
     const key = this.#key
     const { store } = key
@@ -68,7 +68,7 @@ export class DeltaFeed {
     return `{"entries":[${entries.join(',')}],"deleted":[${deleted.join(',')}]}`
   }
 
-  /** Reads the key's changes after a sequence number; undefined if they exceed the limits. */
+  /** Reads the changes to this path or glob after sequence number `after`. Undefined if the backlog is too large. */
   async #changes(after: number): Promise<Entry[] | undefined> {
     const { store, path } = this.#key
     const found: Entry[] = []

@@ -19,8 +19,8 @@ export interface HttpClient {
   /** Sends a request. Rejects unless a complete response arrives, whatever its status. */
   request(request: HttpRequest): Promise<HttpAnswer>
   /**
-   * Returns an id of the Go server's process at a base URL. An unchanged id proves that it has not
-   * restarted. Undefined if unknown.
+   * Returns an id for the running process of the Go server at `url`; undefined if unknown. An unchanged id proves that
+   * the server has not restarted.
    */
   processAt?(url: string): Promise<string | undefined>
   /** Aborts the requests in flight, and closes the client. */

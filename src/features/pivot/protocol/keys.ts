@@ -29,7 +29,7 @@ export function pivotKey(path: string, store: Store, leader: string | undefined)
   return { path, base: glob ? path.slice(0, -2) : path, isGlob: glob, store, leader }
 }
 
-/** Finds the shared key for a base path, such as `users/*` for `users`. */
+/** Finds the replicated path or glob that equals `base` without a trailing wildcard: `users` finds `users/*`. */
 export function polledKey(keys: readonly PivotKey[], base: string): PivotKey | undefined {
   return keys.find((key) => key.base === base)
 }

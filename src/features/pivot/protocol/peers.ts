@@ -20,16 +20,16 @@ const CONTACT_NS = 3_600_000n * NS_PER_MS
 export interface PivotPeer {
   /** The peer's name, `pivot:host:port`, with which its changes are tagged. */
   readonly name: string
-  /** The keys replicated with the peer; empty once tombstones are no longer kept for it. */
+  /** The paths and globs replicated with the peer; empty once this node stops keeping tombstones for the peer. */
   readonly keys: readonly string[]
-  /** Time of the last contact in nanoseconds, accurate to an hour. */
+  /** Time of the last contact with the peer, in Unix nanoseconds. Updated at most once an hour. */
   readonly since: bigint
 }
 
 /**
- * Durably records the peers that use the pivot protocol, so that tombstones are kept for them.
- * These peers send no acknowledgements, so the tombstones stay until they expire. A peer that has
- * been silent for that long no longer counts.
+ * Durably records the peers that replicate over HTTP (the pivot protocol), so that tombstones are kept for them. These
+ * peers send no acknowledgements, so each tombstone is kept for its full lifetime. A peer is disregarded once it has
+ * been silent for a tombstone's lifetime.
  */
 export class PivotPeers implements UnlinkedPeers {
   readonly #store: Store
@@ -46,7 +46,7 @@ export class PivotPeers implements UnlinkedPeers {
     return [...this.#peers.values()].filter(({ keys }) => keys.length > 0)
   }
 
-  /** True if the key is in the node's main store. WebSocket links replicate only that store. */
+  /** True if the given path or glob is kept in the node's main store, the only store replicated over WebSockets. */
   isLinked({ store }: PivotKey): boolean {
     return store === this.#store
   }
@@ -105,8 +105,7 @@ export class PivotPeers implements UnlinkedPeers {
 
   /**
    * Lists the peers for which tombstones must still be kept.
-   * @param expired the timestamp up to which tombstones have expired; peers silent since then are
-   * left out
+   * @param expired the cutoff timestamp for tombstone expiry; peers not heard from since this cutoff are left out
    */
   waitFor(expired: bigint): CollectionRule['waitFor'] {
     return this.sharing
@@ -144,7 +143,7 @@ export class PivotPeers implements UnlinkedPeers {
     this.#peers.set(name, peer)
   }
 
-  /** Picks a former peer whose record can be deleted, if the limit leaves no room for `name`. */
+  /** Picks a former peer to evict if the peer table is full and lacks the peer `name`; otherwise undefined. */
   #evictable(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name

@@ -28,8 +28,8 @@ export interface PostResult {
 }
 
 /**
- * Applies the writes and deletes that peers push; the last writer wins. If a pushed version loses,
- * the winner gets a new timestamp so that the peer pulls it.
+ * Applies writes and deletes pushed by peers, by last-writer-wins. If the local version is newer than the pushed one,
+ * the local version gets a new timestamp, so that the peer pulls it.
  */
 export class Receiver {
   readonly #peers: PivotPeers
@@ -120,7 +120,7 @@ async function write({ key, path, by }: Target, data: string | null): Promise<vo
   await key.store.write([{ path, by, decide: () => data }])
 }
 
-/** True if the newest version is hidden from readers because its timestamp is in the future. */
+/** True if `newest` is hidden from readers because its timestamp is in the future. Readers see `shown` instead. */
 export function isDeferred(newest: Entry, shown: Entry | undefined): boolean {
   if (shown === undefined) return newest.data !== null
   return newest.data === null || stampOf(shown) !== stampOf(newest)

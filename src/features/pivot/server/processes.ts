@@ -6,8 +6,8 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 const ANSWER_LIMIT_MS = 2000
 
 /**
- * A path that is never written. A Go server reports a constant version for it, which changes only
- * with a restart.
+ * A path subscribed to in order to detect restarts of a Go server. Nothing writes to the path, so its version changes
+ * only when the server restarts.
  */
 const QUIET_PATH = '/skerry/process'
 

@@ -120,8 +120,8 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
 }
 
 /**
- * Returns route options that require these permissions. The server's own authentication is skipped,
- * since these routes also admit peers by IP address.
+ * Returns the Fastify options for a route that requires `access`. The options turn off the server's standard
+ * authentication, since pivot-protocol routes also admit peers by IP address.
  */
 function asks(access: Access) {
   return { config: { open: true, access } }

@@ -62,9 +62,8 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
 }
 
 /**
- * Creates and opens the parts of the pivot feature.
- * @param listensAt returns the node's `host:port`; undefined before it listens, or on a wildcard
- * address
+ * Creates and opens the components for replication over HTTP (the pivot protocol).
+ * @param listensAt returns the node's `host:port`; undefined before the node listens, or on a wildcard address
  */
 async function openSide(context: NodeContext, listensAt: () => string | undefined): Promise<Side> {
   const { store, env, headers: headersFor, accessControl } = context

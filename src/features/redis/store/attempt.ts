@@ -37,7 +37,7 @@ export interface Request {
 export interface Accepted {
   readonly request: Request
   readonly result: unknown
-  /** The index range of this request's changes within the commit. */
+  /** The index of this request's first change in the commit's list of changes; `to` marks the end. */
   readonly from: number
   readonly to: number
 }
@@ -92,7 +92,7 @@ export function* attempt(requests: readonly Request[], context: AttemptContext):
   return { group, accepted, clock, readSet, provisional, remains, postponed }
 }
 
-/** Counts a failed attempt. After the last one, rejects the request and returns false. */
+/** Counts a request's failed commit attempt. At `MAX_ATTEMPTS`, rejects the request and returns false. */
 export function mayTryAgain(request: Request): boolean {
   if (++request.attempts < MAX_ATTEMPTS) return true
   request.reject(skerryError('WRITE_CONTENDED', MAX_ATTEMPTS))
@@ -126,8 +126,8 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
 }
 
 /**
- * Picks the more recent of two copies of a path's record, by sequence number. On a tie, the copy
- * whose future-dated version has become visible wins.
+ * Returns the copy of a path's record with the higher sequence number. On a tie, prefers a copy whose newest version is
+ * visible, rather than hidden for its future timestamp.
  */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b

@@ -16,8 +16,8 @@ export interface Commit {
   /** The records read; the commit fails if any of them has changed. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
   /**
-   * The sequence number that this server assumed before the commit. Redis renumbers the changes if
-   * others committed first.
+   * The store's latest sequence number as this server knew it when preparing the commit. Redis renumbers the commit's
+   * changes if another server has committed since.
    */
   readonly provisional: number
   /** The highest sequence number that this server has seen. If Redis's own is lower, Redis has lost data. */

@@ -30,7 +30,7 @@ const MAX_QUEUED = 100_000
 /** Limit of requests per commit. */
 const MAX_GROUP = 1024
 
-/** Extra timestamps to reserve for a retry, beyond the number that the first attempt used. */
+/** The safety margin when a retried commit reserves timestamps: this many more than its first attempt used. */
 const SPARE_STAMPS = 16
 
 /** Size of the record cache, in characters of paths and data. */
@@ -70,7 +70,7 @@ export class Committer {
   #draining: Promise<void> | undefined
   #unfinished = 0
   #commits = 0
-  /** The commit in flight, and its pub/sub notification if that arrived before the reply. */
+  /** The id of the commit in flight to Redis. `notified` is its pub/sub message, if received before the reply. */
   #sent: { readonly commit: number; notified?: { from: Point; to: Point } } = { commit: 0 }
   #closed = false
   #finished: () => void = () => undefined
@@ -120,7 +120,7 @@ export class Committer {
     this.#cache = new ClockCache(CACHE_CHARACTERS)
   }
 
-  /** Handles the pub/sub notification of this server's commit; false if the commit is no longer in flight. */
+  /** Records the pub/sub notification of a commit that this server sent. Returns false if it is not in flight. */
   notified(commit: number, at: { from: Point; to: Point }): boolean {
     if (commit !== this.#sent.commit) return false
     this.#sent.notified = at
@@ -276,8 +276,8 @@ export class Committer {
   }
 
   /**
-   * Reloads the metadata for which Redis refused a commit as stale, and returns the requests to
-   * retry.
+   * Reloads the cached epoch or tombstone GC metadata, after Redis refused a commit because that cache was stale.
+   * Returns the requests to retry.
    */
   async #reload(
     requests: readonly Request[],

@@ -118,7 +118,7 @@ function follow(cached: CachedDigest, step: Step): void {
   else cached.waiting.push(step)
 }
 
-/** Applies a change to a hash tree, unless the tree's initial scan already saw it. */
+/** Applies a change to a hash tree. Skips the change if the scan that built the tree already included it. */
 function apply({ digest, scanned }: CachedDigest, { change, old }: Step): void {
   const key = heldKey(change.entry.path)
   const range = scanned.find(({ to }) => key < to)

@@ -23,7 +23,7 @@ export interface CommitNotice {
   readonly to: Point
   /** The commit's changes; undefined if the notification did not include them. */
   readonly steps: readonly Step[] | undefined
-  /** Called just before the commit is delivered to local listeners. */
+  /** A callback that runs after the commit is durable in Redis, just before local listeners are notified. */
   readonly afterwards?: () => void
 }
 
@@ -37,7 +37,7 @@ export interface FollowerHost {
   seen(step: Step): void
   /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
-  /** Called after this server has jumped to another feed position without reporting each change to `seen`. */
+  /** Called when this server has skipped part of the change feed, so that `seen` was not called for every change. */
   missed(): void
   /**
    * Called when Redis pub/sub announces a commit made by this server. The announcement may arrive before Redis replies

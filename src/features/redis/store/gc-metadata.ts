@@ -12,9 +12,9 @@ import type { Keyspace } from './keyspace.ts'
 const MAX_READS = 64
 
 /**
- * Caches what prevents deleted data from returning: the timestamps up to which tombstones were
- * purged, and older versions held for an operator's decision. Redis refuses a commit based on a
- * stale copy.
+ * Caches the metadata that keeps deleted entries from reappearing. It records up to which timestamps tombstones were
+ * purged, and which old versions await an operator's decision. Redis refuses a commit based on a stale copy of this
+ * metadata.
  */
 export class GcMetadata {
   readonly #keyspace: Keyspace

@@ -13,15 +13,15 @@ export interface Lease {
 export interface Point {
   readonly seq: number
   /**
-   * A counter of the updates that get no sequence number: future-dated versions becoming visible,
-   * and purged tombstones.
+   * The number of store updates that got no sequence number. These occur when a future-dated version becomes visible,
+   * or a tombstone is purged.
    */
   readonly released: number
 }
 
 /**
- * The start of a new epoch of the change feed, with the last sequence number that survived from the
- * previous one.
+ * A record of a rollback after Redis lost writes. The change feed starts the new epoch `epoch`; `to` is the last
+ * sequence number that survived.
  */
 export interface Rewind {
   readonly epoch: string

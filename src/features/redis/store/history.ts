@@ -33,11 +33,11 @@ export interface HistoryHost {
   readonly server: string
   readonly follower: Follower
   checkDurability(): Promise<void>
-  /** Called when Redis is found to have lost the changes after sequence number `to`. */
+  /** Called on detecting data loss in Redis. All changes after the sequence number `to` are gone. */
   rewound(to: number): void
   /**
-   * Called when the change feed starts a new epoch, with the entries that Redis has lost. `own` is
-   * true if this server started it.
+   * Called when the change feed gets a new epoch id. `lost` lists the entries that Redis has lost. `own` is true if
+   * this server started the new epoch.
    */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
 }
@@ -101,8 +101,8 @@ export class History {
   }
 
   /**
-   * A random id of this server's current turn as lease holder. It is part of the feed positions
-   * given to peers.
+   * A random id for this server's current term as leader of the shared Redis store. The id is included in the
+   * change-feed positions sent to peers.
    */
   get run(): string {
     return this.#run
@@ -121,10 +121,7 @@ export class History {
     return remembersRun(this.#identity, position)
   }
 
-  /**
-   * True if the metadata read from Redis is consistent with this server's state: no restart, lost
-   * writes or new epoch.
-   */
+  /** True if the metadata `head`, just read from Redis, shows no Redis restart, lost writes or new feed epoch. */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
@@ -219,7 +216,7 @@ export class History {
   }
 }
 
-/** The last sequence number of `epoch` that survived all later rollbacks. Higher numbers may have been reused. */
+/** The change feed's last sequence number in `epoch` that no later rollback undid. Higher ones may be reused. */
 function lastSurvivingSeq(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
   return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))

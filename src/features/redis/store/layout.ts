@@ -12,7 +12,7 @@ export function hashRange(from: string, to: string): EngineRange {
   return { from: `h${from}`, to: `h${to}`, keysOnly: true }
 }
 
-/** An upper bound for all keys of the hash index that begin with this hash. */
+/** Returns a string that sorts after every index key that starts with `hash`, for use as the end of a range. */
 export function afterHash(hash: string): string {
   return `${hash}\x7f`
 }

@@ -10,16 +10,16 @@ export interface LeaseHost {
   beaten(head: Head | undefined): Promise<void>
   /** Called after this server has won the lease, to load the state that a lease holder needs. */
   won(run: string): Promise<void>
-  /** Called once this server has won the lease and loaded its state. */
+  /** Called once this server holds the lease to run replication, and has loaded the state needed for that. */
   ready(): void
   lost(): void
   failed(error: unknown): void
 }
 
 /**
- * Elects the server that runs replication and tombstone collection. Each heartbeat of the holder increments a
- * counter, and extends the lease from the time of sending. Another server takes over after seeing the same count for
- * a whole lease period. No wall clock is involved, and the term serves as fencing token.
+ * A lease in Redis that elects one server to run replication and tombstone collection. Each heartbeat of the holder
+ * increments a counter, and extends the lease from the heartbeat's send time. Another server takes over if the counter
+ * stays unchanged for a whole lease period. No wall clock is used. The lease's term is the fencing token.
  */
 export class Lease {
   readonly #keyspace: Keyspace

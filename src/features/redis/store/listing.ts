@@ -13,8 +13,8 @@ import {
 import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 
 /**
- * Limit of attempts to read a consistent list. A tombstone purge or a version becoming visible
- * meanwhile forces a retry.
+ * Limit on attempts to read a consistent list of entries. An attempt fails if a tombstone is purged, or a future-dated
+ * version becomes visible, during the read.
  */
 const MAX_ATTEMPTS = 16
 

@@ -4,8 +4,8 @@ import type { LeaderRelay, LeaderRequest } from '../../../store/store.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /**
- * The header line of a message forwarded between servers. It starts with `lease`, so that older
- * releases take it for a harmless lease notice.
+ * The first line of a pub/sub message that one server forwards to another. Older releases see its prefix `lease`, and
+ * treat the message as a harmless notice of a lease change.
  */
 export const RELAYED = 'lease relayed'
 
@@ -45,7 +45,7 @@ export class RedisRelay implements LeaderRelay {
     }
   }
 
-  /** Handles a relayed request or reply from any server, including this server. */
+  /** Handles a request or reply that arrived over Redis pub/sub. The sender may be this server itself. */
   async receive(text: string): Promise<void> {
     const { id, request, failure } = JSON.parse(text) as Relayed
     if (request === undefined) return this.#pending.get(id)?.(failure)

@@ -7,8 +7,8 @@
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
 /**
- * Number of updates without a sequence number, such as tombstone purges, that Redis remembers for
- * servers that missed their notification.
+ * Number of recent updates that Redis keeps for servers that missed a pub/sub notification. Applies only to updates
+ * without a sequence number, such as tombstone purges.
  */
 const RELEASED_KEPT = 10_000
 
@@ -35,8 +35,8 @@ end
 `
 
 /**
- * After this many seconds without a heartbeat, a changed replication id of Redis always counts as a
- * failover. Redis remembers the previous id only for a limited time.
+ * Seconds without a heartbeat after which any change of Redis's replication id is treated as a failover. The previous
+ * id could show that a change is harmless, but Redis keeps it only for a limited time.
  */
 const MAX_ABSENCE_S = 60
 
@@ -53,7 +53,10 @@ local function sameRedis()
 end
 `
 
-/** A no-op write that lets a script run on a full Redis, which checks memory only at a script's first write. */
+/**
+ * A no-op Lua write to put first in a script. Redis checks its memory limit only at a script's first write, so the rest
+ * of the script runs even when Redis is full.
+ */
 const EVEN_IF_FULL = `redis.call('HDEL', head, '')`
 
 const PRELUDE = `
@@ -260,7 +263,7 @@ redis.call('HSET', head, 'holder', me, 'term', won, 'beat', '0',
 return won
 `,
 
-  /** Renews the lease if the server holds it. Returns store metadata and memory use. Arguments: server id, term. */
+  /** Renews the caller's lease, if held. Returns store metadata and memory use. Arguments: server id, term. */
   skerryBeat: `
 local probe = field('format') ~= '' and redis.pcall('HSETNX', head, 'format', '')
 local refusal = type(probe) == 'table' and probe.err
@@ -287,11 +290,10 @@ return 1
 `,
 
   /**
-   * Reads a page of a key range. Returns the feed position, 1 if it is the last page, the epoch,
-   * then pairs of key and value.
-   *
-   * Arguments: from, to (exclusive), key limit, byte limit, offsets of the path in entry keys and
-   * in hash keys.
+   * Lua script that reads one page of a key range. Returns the change feed's position, a last-page flag (1 or 0), the
+   * feed's epoch, then key-value pairs.
+   * Arguments: from, to (exclusive), key limit, byte limit, the offset at which the path starts in an entry key, and
+   * the same offset for a hash index key.
    */
   skerryPage: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
@@ -342,9 +344,9 @@ return page
 `,
 
   /**
-   * Adds missing keys to the creation-time index, skipping records that changed meanwhile.
-   * Arguments: epoch, the sequence numbers indexed before and after, then triples of path, sequence
-   * number and index key.
+   * Lua script that adds missing keys to the creation-time index. Skips records changed since the caller read them.
+   * Arguments: the change feed's epoch, the sequence number indexed so far, the sequence number indexed after this
+   * call, then triples of path, sequence number and index key.
    */
   skerryIndex: `
 if field('epoch') ~= ARGV[1] or ARGV[1] == '' or number('indexedTo') ~= tonumber(ARGV[2]) then return 0 end

@@ -143,9 +143,8 @@ export class NodeServer {
   }
 
   /**
-   * Starts a new epoch of the change feed, which makes peers resynchronise. Needs the lease.
-   * @param mark the value to which the store's highest timestamp is lowered, after a clock ran
-   * ahead
+   * Gives the change feed a new epoch id, which makes peers resynchronise. This server must hold the leader lease.
+   * @param mark a lower value for the store's highest timestamp, to correct for a clock that ran ahead
    */
   async renewEpoch(mark?: bigint): Promise<void> {
     const { term } = this.lease

@@ -37,9 +37,9 @@ export interface Step {
 }
 
 /**
- * Returns a commit's changes with their final sequence numbers.
- * @param provisional the sequence number that this server assumed before the commit
- * @param seq the actual sequence number in Redis before the commit
+ * Returns a commit's changes, renumbered with the sequence numbers that Redis assigned.
+ * @param provisional the store's last sequence number before the commit, as this server assumed it
+ * @param seq the store's actual last sequence number before the commit
  */
 export function stepsOf(group: Group, provisional: number, seq: number): Step[] {
   const newest = new Map<string, Entry | undefined>()

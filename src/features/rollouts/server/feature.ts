@@ -154,7 +154,10 @@ function rolloutRoutes(
   })
 }
 
-/** Checks the right to report on a setting: `read` on its path, and a token if the node has any. */
+/**
+ * Checks that a caller may report applying a setting. This needs `read` permission on the setting's path. If
+ * authentication is on, it also needs a token.
+ */
 function assertMayReport(principal: Principal, path: string): void {
   assertMay(principal, 'read', path)
   if (!principal.authenticated && principal !== EVERYONE) {

@@ -33,7 +33,7 @@ async function create(starter: string, dir: string): Promise<void> {
   await copyPackage(root, join(dir, 'vendor', 'skerry'))
 }
 
-/** Copies this version of Skerry into the project, since it is in no registry. */
+/** Copies the running Skerry package into a new project, since Skerry is not published on npm. */
 async function copyPackage(from: string, to: string): Promise<void> {
   const filter = (path: string) => !path.endsWith('.map')
   for (const name of ['dist', 'docs', 'starters', 'LICENSE']) {

@@ -14,7 +14,7 @@ export interface UnsharedEntries {
   readonly count: number
   /** The path of one entry in this group of unreplicated entries, as an example. */
   readonly path: string
-  /** A shared key with a similar name, if any: the path may have a typo. */
+  /** A replicated path or glob that resembles these entries' paths, if any. It hints at a typo in those paths. */
   readonly nearest?: string
 }
 
@@ -33,7 +33,10 @@ export class Unshared {
     this.#keys = keys
   }
 
-  /** @param failed is called if the store can't be read */
+  /**
+   * Starts counting the entries that this node does not replicate.
+   * @param failed called if the store can't be read
+   */
   start(failed: (error: unknown) => void): void {
     if (this.#keys.includes(EVERYTHING)) return
     this.#failed = failed

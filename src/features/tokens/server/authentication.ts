@@ -27,8 +27,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   /**
-   * Maps each principal that inherits the anonymous rights to the anonymous principal that it inherited them from. Its
-   * sessions end if a reload of the token file changes those rights.
+   * For each principal that inherits the rights of anonymous callers: the anonymous principal at that time. If a reload
+   * of the token file changes those rights, the inheriting principal's sessions end.
    */
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
@@ -65,9 +65,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   /**
-   * The principal of a new token for an open socket.
-   * @throws SKERRY_UNAUTHENTICATED if the token is invalid, has another holder, or has fewer rights
-   * @throws SKERRY_KEYS_UNAVAILABLE if it can't be verified now
+   * Verifies a replacement token for an open socket, and returns the identity that the token proves.
+   * @throws SKERRY_UNAUTHENTICATED if the token is invalid, belongs to someone else, or grants fewer rights than
+   * `principal` has
+   * @throws SKERRY_KEYS_UNAVAILABLE if the token can't be verified now
    */
   async #successorOf(principal: Principal, token: string): Promise<Principal> {
     const next = await this.principalOf({ headers: { authorization: `Bearer ${token}` } })
@@ -120,8 +121,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   /**
-   * Returns a principal with only the anonymous rights, for a caller whose token was rejected. Checking any other right
-   * throws the token's error.
+   * Returns an anonymous principal for a caller whose token was rejected with `error`. The principal throws `error`
+   * when asked for a right that anonymous callers lack.
    */
   #asAnonymous(error: unknown): Principal {
     const anonymous = this.#tokens?.anonymous

@@ -138,7 +138,7 @@ function holderOf(payload: JWTPayload, claim: string): Principal {
   }
 }
 
-/** An invalid token is the caller's fault (401); unavailable keys are not (503). */
+/** Converts a JWT verification error: to 401 for an invalid token, or 503 if the signing keys are unavailable. */
 function refusalOf(error: unknown): Error {
   const lacksKeys =
     !(error instanceof errors.JOSEError) ||

@@ -37,7 +37,7 @@ export const nodesSchema = { type: 'array', maxItems: MAX_NODES, items: { type: 
 
 interface HolderOptions extends Pick<Principal, 'expiresMs' | 'nodes'> {
   readonly anonymous?: boolean
-  /** The value of `{sub}` in paths. Without it, such paths grant nothing. */
+  /** The user id that replaces `{sub}` in the paths of rights. If absent, paths with `{sub}` grant nothing. */
   readonly subject?: string
 }
 

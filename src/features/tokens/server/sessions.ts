@@ -9,9 +9,9 @@ const LOOK_MS = 5_000
 
 /** A socket or link that a token has opened. */
 export interface Tracked {
-  /** The principal of the present token. */
+  /** The user or node identified by the connection's current token. */
   readonly principal: Principal
-  /** Switches to a new token of the same holder. */
+  /** Switches this connection to the principal of a renewed token, which must belong to the same caller. */
   renew(principal: Principal): void
   close(): void
 }
@@ -24,14 +24,14 @@ export class Sessions {
   #answers: () => Iterable<Open> = () => []
   #cancel = (): void => undefined
 
-  /** @param graceMs the time for which open sessions outlive their expired token */
+  /** Creates a tracker of connections. Each may stay open for `graceMs` after its token has expired. */
   constructor(env: Env, graceMs: number) {
     this.#env = env
     this.#graceMs = graceMs
   }
 
   /**
-   * Tracks a socket or link.
+   * Tracks an authenticated client or peer connection, so that it ends when its token becomes invalid.
    * @param end called with the reason when the token expires or is revoked
    */
   begin(principal: Principal, end: (reason: string) => void): Tracked {
@@ -71,7 +71,7 @@ export class Sessions {
     this.#cancel()
   }
 
-  /** Ends the sessions whose token was revoked or has changed rights. */
+  /** Ends each session for which `holds` returns false, meaning that its token was revoked or its rights changed. */
   withdraw(holds: (principal: Principal) => boolean): void {
     for (const { principal, end } of [...this.#open, ...this.#answers()]) {
       if (!holds(principal)) end('the token was withdrawn, or its rights have changed')

@@ -22,7 +22,7 @@ export interface JwtOptions {
   readonly rightsClaim?: string
 }
 
-/** Only asymmetric algorithms are allowed, so that a public key can't be used as a shared secret. */
+/** The accepted JWT algorithms. All are asymmetric, so that a public key can't be misused as a shared secret. */
 const JWT_ALGORITHMS: readonly string[] = [
   ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
   ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],
@@ -33,7 +33,7 @@ export function isKeyFile(jwks: string): boolean {
   return !/^https?:\/\//.test(jwks)
 }
 
-/** Refuses plain HTTP to other machines: a forged answer would let anybody sign tokens. */
+/** Validates the location of JWT signing keys. Plain HTTP to other hosts is refused, as keys could be forged. */
 const keySource = text(
   '<url>',
   'the path of a file, or https:// (http:// on loopback only)',

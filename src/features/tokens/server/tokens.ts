@@ -81,7 +81,7 @@ const valid = new Ajv({ allowUnionTypes: true, strictRequired: false }).compile<
 interface Known {
   readonly digest: Buffer
   readonly principal: Principal
-  /** The serialised name, rights, expiry and nodes, to detect changes on reload. */
+  /** The token's name, rights, expiry and nodes as one string. Compared on reload to detect a changed token. */
   readonly definition: string
 }
 
@@ -129,7 +129,7 @@ export class Tokens {
     return this.#holders.has(principal)
   }
 
-  /** The names of administrators who may not read and write all data. */
+  /** The names of principals that have the `admin` right, but lack read or write access to some paths. */
   get adminsWithoutData(): string[] {
     const all = [...this.#principals.values()].map(({ principal }) => principal)
     const may = (principal: Principal, verb: Verb): boolean => principal.may(verb, EVERYTHING)

@@ -3,7 +3,7 @@ import { exactJson } from '../../../core/query/target.ts'
 import { print } from '../../../cli/output.ts'
 import { table } from '../../../cli/table.ts'
 
-/** Rows aligned at a time, so that a long result is never held in memory whole. */
+/** The number of result rows formatted as one table, so that a long result is never held in memory whole. */
 const TABLE_ROWS = 10_000
 
 type Cell = string | number | bigint | Uint8Array | null

@@ -25,14 +25,14 @@ interface Import {
  * After a refused request, no later one is merged.
  */
 export class ImportOrder {
-  /** The running imports by name, least recently used first. */
+  /** The bulk imports in progress, by the name that the client gave each. Least recently used first. */
   readonly #imports = new Map<string, Import>()
 
   /**
-   * Runs one request of an import. `work` awaits `turn` before it merges, which keeps the requests in order.
+   * Runs one request of an import, in order with the others. `work` must await `turn` before it writes entries.
    * @param place the name of the import and the number of the request, counted from 0
-   * @param response closed if the client goes away
-   * @throws SKERRY_IMPORT_UNORDERED if the previous request was not merged here
+   * @param response the HTTP response; if it closes, the wait for the previous request ends
+   * @throws SKERRY_IMPORT_UNORDERED if this server did not apply the previous request
    */
   async run<T>(
     place: string,

@@ -35,13 +35,13 @@ interface ImportRoute {
 }
 
 /**
- * Routes for bulk transfer. Entries travel as NDJSON, with their times and origins:
+ * Registers the export and import routes. Entries travel as NDJSON, with their timestamps and writer ids:
  *
  * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them
  * - `POST /_skerry/import?key=users/*` merges the body atomically; the last write wins
  *
- * An entry that exists throughout an export is sent once, in one of its versions of that time.
- * @param readOnly keys that this node only pulls from its leader
+ * An entry that exists throughout an export is sent once, in a version that was current during the export.
+ * @param readOnly paths and globs that this node only pulls from its leader
  */
 export function transferRoutes(
   app: FastifyInstance,
@@ -94,7 +94,8 @@ function* importedBy(
 }
 
 /**
- * Requires the given rights on each requested path or glob. Transfers bypass filters, so `read` alone is not enough.
+ * Builds the access rule of an import or export route: `verbs` are required on each requested path or glob. These
+ * routes bypass read filters, so the `read` right alone is not enough.
  */
 function onKeys(...verbs: readonly Verb[]): Access {
   return ({ query }: FastifyRequest) => {

@@ -13,7 +13,7 @@ export const MAX_VALUE_CHARACTERS = 8192
 
 const KEPT_MS = 30 * 86_400_000
 
-/** One side of a logged conflict. `data` is absent if the value is too long, or subject to eviction. */
+/** The winner or loser of a logged conflict. `data` is omitted if too long, or if the entry can be evicted. */
 export interface LoggedVersion extends Author {
   readonly created: string
   readonly updated: string

@@ -2,7 +2,7 @@ import { pack, readText, unpack } from '../../../../core/codec.ts'
 import type { Note, Store } from '../../../../store/store.ts'
 import { turnEnd } from '../../../../server/http/turn.ts'
 
-/** Records read or written before yielding to the event loop. */
+/** The number of log records to read or write before yielding to the event loop. */
 const RECORDS_PER_TURN = 100
 
 export type NoteStore = Pick<Store, 'notes' | 'saveNotes'>

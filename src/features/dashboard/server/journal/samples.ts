@@ -68,7 +68,7 @@ function merged(node: FleetNode, newWrites: number, before: Figures | undefined)
   ]
 }
 
-/** Returns the value that is further from zero. Null and NaN mean unknown. */
+/** Returns whichever of two metric readings is further from zero. An unknown one (null or NaN) is ignored. */
 function worst(before: number | null, now = NaN): number | null {
   if (Number.isNaN(now)) return before
   return before === null || Math.abs(now) > Math.abs(before) ? now : before

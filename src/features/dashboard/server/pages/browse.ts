@@ -19,7 +19,7 @@ const MAX_GROUPS = 200
 /** Limit on the total size of the values read for one page; later rows show only their path. */
 const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
-/** Counts entries by the first segment of their paths, and lists a page of those that a search finds. */
+/** Returns one page of search results for the dashboard, and the number of entries per first path segment. */
 export async function browsePage(
   { state, inspector }: PagesSource,
   query: URLSearchParams,
@@ -41,7 +41,7 @@ export async function browsePage(
   return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
 }
 
-/** Searches all entries that the principal may read. `partlySearched` counts values too long to search whole. */
+/** Searches all entries that the user may read. The result also counts values too long to be searched in full. */
 async function scan(
   inspector: Inspector,
   principal: Principal,

@@ -8,7 +8,7 @@ import type { PagesSource } from './source.ts'
 /** Deletes that are at most this far apart count as one burst, and can be restored together. */
 const BURST_GAP_MS = 2000
 
-/** The most deletes in the short list of `api=deletes`. */
+/** The maximum number of deleted paths that the dashboard request `api=deletes` returns. */
 const MAX_DELETES = 100
 
 /** A series of deletes in quick succession. All deleted paths have the same first segment, `group`. */

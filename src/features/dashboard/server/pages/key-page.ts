@@ -1,6 +1,6 @@
 import type { KeyRange } from '../../../../state/reads/keys.ts'
 
-/** The most paths held in memory while skipping to a deep page. */
+/** The most paths held in memory at once while a listing skips ahead to the requested page. */
 const MAX_HELD = 50_000
 
 export interface KeyPageRange extends Required<Omit<KeyRange, 'after'>> {

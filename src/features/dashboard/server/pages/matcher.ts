@@ -45,7 +45,7 @@ export class Matcher {
     return this.#terms.words.length + this.#terms.conditions.length > 0
   }
 
-  /** True if the path has the selected first segment, if any, and matches all globs of the search. */
+  /** True if `path` matches all globs of the search, and its first segment passes the search's group filter. */
   covers(path: string): boolean {
     if (this.#group !== '' && groupOf(path) !== this.#group) return false
     return this.#terms.globs.every((glob) => matches(glob, path))

@@ -19,7 +19,7 @@ const MAX_PATTERNS = 1000
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
 
-/** The handlers of `GET /?api=NAME`, by name. Those that also exist in the Go server ooo respond in its format. */
+/** The handlers of `GET /?api=NAME`, by name. Names shared with the Go server "ooo" keep its response format. */
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
@@ -51,9 +51,9 @@ const pages: Readonly<Record<string, Page>> = {
 }
 
 /**
- * Answers `GET /?api=NAME`. A node that serves only allow-listed paths (option `static`) refuses, unless all paths are
- * readable.
- * @throws SKERRY_REQUEST_INVALID if there is no such page, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED
+ * Returns the dashboard data requested by `GET /?api=NAME`. With the option `static`, a node serves only allow-listed
+ * paths; this request then fails unless all paths are readable.
+ * @throws SKERRY_REQUEST_INVALID if NAME is unknown, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED
  */
 export function apiPage(
   source: PagesSource,

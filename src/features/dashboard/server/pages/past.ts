@@ -108,7 +108,7 @@ async function shownConflict({ state, inspector }: PagesSource, logged: LoggedCo
   }
 }
 
-/** Narrows a value to the members that were in conflict. */
+/** Reduces the JSON object `data` to the conflicting fields, `members`. Keeps all if `members` is undefined. */
 function only(members: readonly string[] | undefined, data: string | null): string | null {
   if (members === undefined || data === null) return data
   const names = new Set(members)

@@ -16,7 +16,7 @@ export interface Search {
   readonly limit: number
 }
 
-/** True if the search finds the path. */
+/** True if the path is in the search's group (if set), and matches `filter` as a glob or a substring. */
 export function finds({ filter, group }: Search, path: string): boolean {
   if (group !== '' && groupOf(path) !== group) return false
   return isGlob(filter) ? matches(filter, path) : path.includes(filter)

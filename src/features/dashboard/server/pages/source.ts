@@ -14,6 +14,6 @@ export interface PagesSource {
   readonly inspector: Inspector
   readonly journal: Journal
   status(): NodeStatus
-  /** The position of each peer in this node's feed, by shared key. */
+  /** Returns how far each peer has acknowledged this node's change feed, for each replicated path or glob. */
   positions(): readonly ReplicationPosition[]
 }

@@ -13,8 +13,8 @@ export interface Batch {
 }
 
 /**
- * Limits of one import request; a single line may exceed the bytes. Smaller batches make an import a tenth slower, and
- * larger ones delay other clients.
+ * Limits on the lines and bytes of one import request. A single long line may exceed the byte limit. Smaller batches
+ * slow an import by about 10 %, and larger ones delay other clients.
  */
 const BATCH_LINES = 2000
 const BATCH_BYTES = 1024 * 1024
@@ -104,7 +104,10 @@ async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** @throws SKERRY_FILE_INVALID with the line number of the syntax error */
+/**
+ * Splits a JSON array into element texts.
+ * @throws SKERRY_FILE_INVALID with the line of the syntax error
+ */
 function elementsOf(text: string, file: string): string[] {
   try {
     return jsonElements(text)

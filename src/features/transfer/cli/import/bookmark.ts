@@ -6,7 +6,7 @@ import { fileFailure } from '../../../../cli/file.ts'
 
 export interface Destination {
   readonly url: string
-  /** The epoch of the node's store; undefined if unknown. It differs on another node, and after a loss of data. */
+  /** The identity of the target store's history, if known. It differs between nodes, and changes after data loss. */
   readonly epoch: string | undefined
   /** The keys to import; undefined means all. */
   readonly key?: readonly string[] | undefined
@@ -51,7 +51,7 @@ export class Bookmark {
     return this.#state.lines
   }
 
-  /** Advances the bookmark. Saves at most once a second, since merging a few lines twice is harmless. */
+  /** Records how many lines are imported. Saves at most once a second, since reimporting a few is harmless. */
   async move(lines: number): Promise<void> {
     this.#state = { ...this.#state, lines }
     if (performance.now() - this.#savedMs >= SAVE_EVERY_MS) await this.save()
@@ -82,7 +82,7 @@ function nameOf(file: string): string {
   return `${file}.imported`
 }
 
-/** Reads a saved bookmark. Undefined if it is missing or unreadable, which only restarts the idempotent import. */
+/** Reads an import's saved progress; undefined if missing or unreadable. The import then safely starts over. */
 async function readState(name: string): Promise<BookmarkState | undefined> {
   const text = await readFile(name, 'utf8').catch(() => undefined)
   if (text === undefined) return undefined

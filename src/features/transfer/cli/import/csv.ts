@@ -102,7 +102,7 @@ function agreeingLines(text: string, delimiter: string): number {
   return Math.max(0, ...lines.values())
 }
 
-/** True if each delimiter of the first delimited line is followed by a space, which is then only padding. */
+/** True if a CSV text pads its delimiters with a space, as in `a, b`. Checks the first line with a delimiter. */
 function isSpaced(text: string, delimiter: string): boolean {
   const lines = text
     .slice(0, SAMPLE_CHARACTERS)

@@ -6,7 +6,7 @@ import { lineFault, type Row } from './row.ts'
 
 export interface PathRecord {
   readonly line: number
-  /** A path, or a glob to push the record under a fresh index. */
+  /** The path to import the record to, or a glob such as `users/*` to store it under a generated id. */
   readonly path: string
   readonly data: string
 }

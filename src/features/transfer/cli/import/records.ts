@@ -93,7 +93,7 @@ function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathReco
   if (batch.length > 0) yield batch
 }
 
-/** Extends the error of a failed batch with the lines that were written, were not, or may have been. */
+/** Adds to a failed import batch's error message which input lines were written, unwritten or uncertain. */
 function stoppedAt(
   error: unknown,
   { file, batch, done }: { file: string; batch: readonly PathRecord[]; done: number },

@@ -21,7 +21,7 @@ const MAX_PIPELINED = 3
 
 const RETRIED_ONE_BY_ONE = new Set(['SKERRY_IMPORT_UNORDERED', 'SKERRY_BODY_TOO_LARGE'])
 
-/** The requests of one import. They are pipelined if the node confirms that it merges them in order. */
+/** Sends the HTTP requests of an import. Pipelines them if the server confirms that it applies them in order. */
 export class ImportRequests {
   readonly #remote: Remote
   readonly #target: string
@@ -30,7 +30,7 @@ export class ImportRequests {
   #number = 0
   #maxPipelined = 1
   #sent: Sent[] = []
-  /** The node's body limit, as far as refusals have shown it. */
+  /** The largest request body worth sending, in bytes. Lowered whenever the server rejects a body as too large. */
   #maxBytes = Infinity
   #abort = new AbortController()
 
