@@ -166,6 +166,20 @@ describe('a checkpoint', () => {
 })
 
 describe('a worker', () => {
+  test('extends its lease by reasserting its slots, while the registry recovers', async () => {
+    const { registry, worker, job, pass } = await working()
+    await pass(500)
+    // The first heartbeat from now on finds a recovery, and no later one is answered.
+    vi.spyOn(registry, 'beatSession')
+      .mockResolvedValueOnce('recovering')
+      .mockReturnValue(new Promise(vi.fn()))
+    vi.spyOn(registry, 'reassert').mockResolvedValue([0, 1, 2, 3])
+    await pass(1000)
+    expect([job.signal.aborted, worker.rights().length]).toEqual([false, 4])
+    await pass(500)
+    expect([job.signal.aborted, worker.rights()]).toEqual([true, []])
+  })
+
   test('ends its jobs when its lease runs out, though the registry hangs', async () => {
     const { registry, worker, job, pass } = await working()
     vi.spyOn(registry, 'beatSession').mockReturnValue(new Promise(vi.fn()))

@@ -1,9 +1,11 @@
 import { writeFile } from 'node:fs/promises'
-import { Counter } from 'prom-client'
+import { Counter, Gauge } from 'prom-client'
 import { expect, test, vi } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
 import { generateKey } from '../../src/events.ts'
 import { keyTimeMs } from '../../src/features/events/log/key.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
+import { ScriptedPeer } from '../pivot/scripted-peer.ts'
 import { read } from '../repo/sources.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { Client } from '../server/client.ts'
@@ -73,6 +75,49 @@ test('a scrape makes the status once, and the next one makes it anew', async () 
     expect(await node.metrics.metrics()).toContain('skerry_ready 1')
     expect(status).toHaveBeenCalledTimes(scrapes)
   }
+})
+
+test('each labelled gauge is the same in two scrapes, and a series ends with its cause', async () => {
+  const disk = { memory: false, data: await directory() }
+  const shared = { keys: ['settings'], nodesKey: 'devices/*' }
+  const env = { ...machineEnv }
+  const node = await runningNode({ id: 'a', ...disk, ...shared, cluster: {}, events: {} }, env)
+  const alone = node.status()
+  await runningNode({ id: 'b', leader: node.url, keys: shared.keys })
+  const [ip, port] = (await ScriptedPeer.start({})).address.split(':')
+  await node.state.set('devices/d', { ip, port: Number(port) })
+  await node.state.set('settings', 1)
+  await node.applied('settings')
+  // The lag of the event loop is measured anew for each scrape.
+  const gauges = node.metrics
+    .getMetricsAsArray()
+    .filter(({ name }) => name !== 'skerry_event_loop_lag_seconds')
+    .map(({ name }) => node.metrics.getSingleMetric(name))
+    .filter((metric) => metric instanceof Gauge)
+    .filter((gauge) => (gauge as Gauge & { labelNames: string[] }).labelNames.length > 0)
+  const scrape = async () => {
+    await metrics(node.url)
+    return structuredClone(await Promise.all(gauges.map((gauge) => gauge.get())))
+  }
+  const real = node.status.bind(node)
+  const clones = [{ peer: 'b', holders: [{ address: '127.0.0.1:1', linked: true }] }]
+  const cloned = () => ({ ...real(), sync: { ...real().sync, clones } })
+  const status = vi.spyOn(node, 'status').mockImplementation(cloned)
+  const unused = async () => (await scrape()).filter(({ values }) => values.length === 0)
+  await expect.poll(unused).toEqual([])
+
+  // Ages would differ between scrapes, so the status and the clock stand still.
+  status.mockReturnValue(cloned())
+  const clock = vi.spyOn(env, 'monotonicMs').mockReturnValue(env.monotonicMs())
+  await vi.waitFor(async () => expect(await scrape()).toEqual(await scrape()), { timeout: 10_000 })
+  clock.mockRestore()
+
+  status.mockReturnValue(alone)
+  for (const path of ['devices/d', 'settings']) await node.state.delete(path)
+  // The node's own series have the peer `a`, or an empty one.
+  const named = async () =>
+    [...(await metrics(node.url)).keys()].filter((series) => /\b(peer|path)="(?!a?")/.test(series))
+  await expect.poll(named).toEqual([])
 })
 
 test('metrics name the worst hundred peers, each with its worst key of 64', async () => {

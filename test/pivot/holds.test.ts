@@ -73,3 +73,13 @@ test('if nobody asked while a node was read, nobody is told again', async () => 
   await expect.poll(() => leader.health.every(({ lastCheck }) => lastCheck > 0n)).toBe(true)
   expect(told).toEqual([])
 })
+
+test('a poll that is refused because its own node is unread is followed by a call to poll again', async () => {
+  const { env, leader, users, told, answer } = await leaderReading()
+  expect(await leader.refuses(users, { ...GO, address: '10.0.0.7' })).toBe(true)
+  answer()
+  await expect.poll(() => leader.health.every(({ lastCheck }) => lastCheck > 0n)).toBe(true)
+  expect(told).toEqual([])
+  env.advance(1000)
+  await expect.poll(() => told).toEqual(['users/*'])
+})

@@ -1,11 +1,15 @@
 import { getEventListeners } from 'node:events'
-import { mkdir, writeFile } from 'node:fs/promises'
-import { expect, test, vi } from 'vitest'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Env } from '../../src/core/env.ts'
-import type { ServerOptions } from '../../src/index.ts'
+import { generateKey } from '../../src/events.ts'
+import { createServer, type ServerOptions } from '../../src/index.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
+import { DATABASE } from '../../src/store/sqlite/schema.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
+import { openEngine } from '../../src/store/sqlite.ts'
 import { scriptedClient } from '../client/scripted.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
@@ -62,6 +66,65 @@ test('a node with files, indexes and pages in use leaves no timer and no watch o
   const left = () =>
     [...open].map(({ stack }) => stack).filter((at) => !at?.includes('new Indexes'))
   await expect.poll(left, { timeout: 10_000 }).toEqual([])
+})
+
+/** The databases of a node with all features, by their folder in its data directory. */
+const DATABASES = ['.', 'cluster', 'events', 'hints']
+
+async function withAllDatabases() {
+  return { id: 'a', port: 0, memory: false, data: await directory(), cluster: {}, events: {} }
+}
+
+/** Opens and closes each database; fails if one is still locked. */
+async function expectUnlocked(data: string): Promise<void> {
+  for (const name of DATABASES) await (await openEngine(join(data, name))).close()
+}
+
+// A locked `cluster` fails no start: the node keeps trying to join in the background.
+test.each(['.', 'events', 'hints'])(
+  'a start that fails at the database in %s unlocks the others',
+  async (name) => {
+    const options = await withAllDatabases()
+    const taken = await openEngine(join(options.data, name))
+    await expect(createServer(options)).rejects.toMatchObject({ code: 'SKERRY_DATA_DIR_IN_USE' })
+    await taken.close()
+    await expectUnlocked(options.data)
+  },
+)
+
+test('a start that fails at the last feature leaves no database locked once it is closed', async () => {
+  const options = await withAllDatabases()
+  const node = await createServer(options)
+  node.use({ name: 'broken', start: () => Promise.reject(new Error('no paper')) })
+  await expect(node.listen()).rejects.toThrow(/no paper/)
+  await node.close()
+  await expectUnlocked(options.data)
+})
+
+test('a stop closes each database after its last write, even a put on its way to a peer', async () => {
+  const events = { replicationFactor: 2 }
+  const options = { ...(await withAllDatabases()), events }
+  const [node, key] = [await createServer(options), generateKey()]
+  onTestFinished(() => node.close())
+  let put: Promise<unknown> | undefined
+  node.use({
+    name: 'last writer',
+    async stop() {
+      await node.state.set('last', 1)
+      await node.cluster.distribute(['last'])
+      put = node.events.put(key, 1, 'ALL').catch((error: unknown) => error)
+    },
+  })
+  await node.listen()
+  const peer = await runningNode({ id: 'b', cluster: { registry: node.url }, events })
+  await expect.poll(() => node.events.status().peers).toBe(1)
+  await node.close()
+  expect(await put).toMatchObject({ replicas: { length: 2 } })
+  const files = await readdir(options.data, { recursive: true })
+  const databases = files.filter((file) => file.endsWith(DATABASE)).map((file) => dirname(file))
+  expect(databases.sort()).toEqual(DATABASES)
+  await expectUnlocked(options.data)
+  expect((await fetch(`${peer.url}/_skerry/events/replicas/${key}`)).status).toBe(200)
 })
 
 test.each([false, true])(

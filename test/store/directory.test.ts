@@ -1,13 +1,15 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
+import { BUILDING } from '../../src/store/conversion/building.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { DATABASE, SETTINGS } from '../../src/store/sqlite/schema.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { VirtualEnv } from '../../src/testing.ts'
+import { laterDirectory } from '../released/directory.ts'
 import { directory } from '../server/directory.ts'
 
 const code = (name: string) => expect.objectContaining({ code: `SKERRY_${name}` }) as Error
@@ -97,4 +99,16 @@ describe('a data directory', () => {
     await expect(open()).rejects.toThrow(code('CODEC_INVALID'))
     await (await openEngine(dir)).close()
   })
+})
+
+test('a conversion starts anew, without the records that a killed one had copied', async () => {
+  const old = await laterDirectory()
+  const killed = await open(join(old, BUILDING))
+  // An earlier release may have deleted the entry since.
+  await killed.write([{ path: 'gone', decide: () => '1' }])
+  await killed.close()
+  const store = await open(old)
+  onTestFinished(() => store.close())
+  expect(await store.read('gone')).toBeUndefined()
+  expect(store.nodeId).not.toBe(killed.nodeId)
 })
