@@ -22,7 +22,7 @@ import { views } from './views.ts'
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** Lists reload after this many status polls if the user may not read the status, which would signal changes. */
+/** The number of status polls between list reloads. Applies only if the user may not read the node's status. */
 const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
@@ -74,7 +74,8 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
 
 /**
  * Loads the dashboard user's permissions. Also returns the reason if the node denies access.
- * @param refusals the number of 401 responses so far; the first causes a refetch, as the token may have expired
+ * @param refusals the number of 401 responses so far. The first 401 reloads the permissions, as the token may have
+ * expired.
  */
 function useRightsOf(session: Session, refusals: number) {
   const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])

@@ -12,7 +12,7 @@ export interface FleetView {
   readonly nodes: readonly FleetNode[]
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /** This node's unreachable leaders. If it has no leader and reaches no peer, all unreachable nodes instead. */
+  /** This node's unreachable leaders. For an isolated node without a leader, lists all unreachable nodes. */
   readonly cutOffFrom: readonly FleetNode[]
 }
 

@@ -18,7 +18,7 @@ export interface RightsAnswer {
 export class Rights {
   readonly answer: RightsAnswer | undefined
 
-  /** @param answer the visitor's rights; undefined (while loading, or from an older node) offers every action */
+  /** @param answer the user's rights as reported by the node; if undefined, the dashboard offers every action */
   constructor(answer?: RightsAnswer) {
     this.answer = answer
   }

@@ -6,7 +6,7 @@ import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 
-/** The delay by which a deliberately broken store saves data after its checkpoint, so a crash can hit the gap. */
+/** The time that a deliberately broken store waits between saving a checkpoint and saving the matching data. */
 const AHEAD_MS = 100
 
 /** The storage key prefix of pending range deletes. */

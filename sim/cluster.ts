@@ -41,7 +41,7 @@ export interface ClusterPlan {
   readonly repairIntervalMs?: number
   readonly collectIntervalMs?: number
   readonly tombstoneTtlMs?: number
-  /** Path patterns for which the leader's deletes win over old data from a returning node. */
+  /** The globs where the leader's data wins over the data of a node that missed deletes while offline. */
   readonly leaderWins?: readonly string[]
   /** Values of at least this many characters are replicated in several messages. */
   readonly partsFrom?: number

@@ -42,8 +42,8 @@ class CommitChecker {
   reached = 0
   short = 0
   /**
-   * True once the simulation is about to wipe disks. Write acknowledgements are then no longer checked, since they may
-   * describe a disk before the wipe.
+   * True once the simulation is about to wipe disks. This turns off the check that acknowledged writes are on disk,
+   * since a wipe may have erased them.
    */
   closed = false
 
@@ -100,8 +100,8 @@ class CommitChecker {
 }
 
 /**
- * True if the stored version `held` is `entry` or newer. Writes of the same node are also compared by the serial number
- * in their data, since timestamps may have been corrected.
+ * True if the stored version `held` is at least as new as `entry`. Clock corrections can change timestamps. So for two
+ * writes of one node, an equal or higher serial number in the data is also enough.
  */
 function follows(held: Entry, entry: Entry): boolean {
   if (compareVersions(held, entry, sha256) >= 0) return true

@@ -22,7 +22,7 @@ export class Crossings {
     return most
   }
 
-  /** The number of distinct versions sent over any link. */
+  /** The number of distinct entry versions sent between simulated nodes. Repeated sends count once. */
   get versions(): number {
     return new Set([...this.#links.values()].flatMap((versions) => [...versions.keys()])).size
   }

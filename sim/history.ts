@@ -42,14 +42,14 @@ export class History {
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Fingerprints of the versions that have reached a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /** Fingerprints of the writes that may reach a node after it has purged a newer tombstone of their path. */
+  /** Fingerprints of late writes. These may reach a node after a newer tombstone for their path was purged. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new RequestedDeletes()
   readonly #contacts = new Contacts()
   /** Fingerprints of the old versions that came back with a restored disk. */
   readonly #restored = new Set<string>()
-  /** The nodes that are purging tombstones now, each with the paths it has ever replicated. */
+  /** Maps each node that is currently purging tombstones to all paths that the node has ever replicated. */
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
@@ -179,7 +179,7 @@ export class History {
     for (const [path, floor] of this.#floors) this.#acceptLoss(path, floor)
   }
 
-  /** Calls `lose` to drop a node's newest writes from disk. Writes stored nowhere else may then be missing. */
+  /** Runs the callback `lose`, which erases a node's latest writes. Later checks tolerate the resulting loss. */
   lostTail(witness: Witness, lose: () => void): void {
     const held = (path: string): Entry | undefined => witness.disk.record(path)?.entry
     const before = [...this.#paths].map((path) => [path, held(path)] as const)
@@ -212,7 +212,7 @@ export class History {
     }
   }
 
-  /** Stops expecting the acknowledged version `floor` to survive, if no simulated disk has it any more. */
+  /** Excuses the loss of the acknowledged version `floor` if no simulated disk still has it. */
   #acceptLoss(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
@@ -235,7 +235,8 @@ export class History {
 
   /**
    * Records that a node has begun to purge tombstones.
-   * @param remembered every path pattern that the node has ever replicated; undefined marks the node as not purging
+   * @param remembered the path patterns that the node has ever replicated. Pass undefined to record that the node is
+   * not purging.
    */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
@@ -265,7 +266,7 @@ export class History {
     this.#requested.decided(path)
   }
 
-  /** True if the version `floor` may be absent because `path` was deleted and the tombstone correctly purged. */
+  /** True if a correctly purged tombstone explains why `path` lacks `floor`, its oldest acceptable version. */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
@@ -301,8 +302,8 @@ export class History {
   }
 
   /**
-   * True if the node has a replicated, undeleted entry at the path. Peers must then keep the path's tombstone for that
-   * node. Entries from a restored backup don't count.
+   * True if the node has a live, replicated entry at the path, so that peers must keep the path's tombstone. An entry
+   * restored from a backup doesn't count.
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry
@@ -334,8 +335,8 @@ export class History {
   }
 
   /**
-   * Tells the checker that a long-absent node's write may win over a newer delete whose tombstone was purged. Skerry
-   * prefers undoing a delete to losing a write.
+   * Exempts late writes from the check that deleted entries stay deleted. A late write comes from a node that was
+   * offline until the tombstone was purged. Skerry prefers undoing a delete to losing such a write.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
     // A late delete resurrects nothing, so it needs no allowance.
@@ -355,7 +356,7 @@ export class History {
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /** True if the version is a late write that may reappear, though the node has purged a newer tombstone. */
+  /** True if a delayed write may validly resurrect `entry`, because the node has purged the path's tombstone. */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -413,7 +414,7 @@ export class History {
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
-  /** Replaces the version of a path that must not be lost, after its writer has corrected its timestamp. */
+  /** Updates the version that the checker expects to survive at a path, after its timestamp was corrected. */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
     if (floor === undefined || compareVersions(entry, floor, sha256) >= 0) return

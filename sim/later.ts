@@ -12,12 +12,13 @@ const LINKED_MS = 60_000
 /** Time limit for a restarted node to begin serving requests, and for a write to complete. */
 const ANSWER_MS = 5000
 
-/** The number of writes in a run. They are so far apart that the allowed clock drift can't reverse their order. */
+/** The number of writes per simulation. The time between two writes exceeds the allowed clock drift. */
 const WRITES = 6
 
 /**
- * Cuts off a node with a wrong clock, restarts it several times and may set its clock, while both sides write the
- * same paths. After healing, each path's last write in true time must win.
+ * Simulates a partition between a leader and a node with a wrong clock. Both write the same paths. The node restarts
+ * several times, and its clock may be corrected. After the partition, the last write in real time must win at each
+ * path.
  */
 async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   const { random } = world

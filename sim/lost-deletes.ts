@@ -13,7 +13,7 @@ export class LostDeletes {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /** Records that a node's disk failure lost a delete. `newest` is the path's newest version on the lost disk. */
+  /** Records any delete that a node lost with its disk. `newest` is the disk's last version of the affected path. */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)
@@ -24,7 +24,7 @@ export class LostDeletes {
     return isCovered(entry, this.#had.get(`${node} ${entry.path}`))
   }
 
-  /** True if a disk loss destroyed a tombstone for the path of `entry` that was at least as new as `entry`. */
+  /** True if `entry` was deleted, but the tombstone was then lost with a disk. */
   explain(entry: Entry): boolean {
     return isCovered(entry, this.#lost.get(entry.path))
   }

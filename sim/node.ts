@@ -64,7 +64,7 @@ export interface Surroundings {
 /** Delay before a failed start is retried, as by a supervisor. */
 const RESTART_MS = 500
 
-/** The longest time that a replication frame can be in flight. After that, its connection times out. */
+/** The longest time that a replication message can spend in the network before the connection times out. */
 const IN_FLIGHT_MS = LONGEST_SILENCE_MS
 
 /** Tombstones written per commit when a glob is deleted. Kept small, so that the delete spans several commits. */
@@ -85,7 +85,7 @@ export class Node {
   #state: State | undefined
   /** The number of range deletes in progress since the node last started. */
   #pendingDeletes = 0
-  /** For each path: the version that the store last reported as acknowledged by no peer, and the time of that. */
+  /** Records, per path, which version the store last found to be unacknowledged by all peers, and when. */
   readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
@@ -108,7 +108,7 @@ export class Node {
     return this.#links?.status()
   }
 
-  /** The links of the current run, while the node serves. */
+  /** The node's replication interface; undefined unless the node is running and serving requests. */
   get links(): Links | undefined {
     return this.#links
   }
@@ -235,7 +235,7 @@ export class Node {
     this.#shared.history.lostTail(this, () => this.disk.loseTail())
   }
 
-  /** Writes, and checks latency and durability. `done` gets the results. */
+  /** Performs writes on this node, checks their latency, and records them for later durability checks. */
   write(writes: readonly Write[], done: (written: readonly Written[]) => void = () => {}): void {
     const process = this.#process!
     const { world, history } = this.#shared
@@ -385,7 +385,7 @@ export class Node {
     links.start()
   }
 
-  /** Opens the simulated disk. Reports writes to the checker while the store is opening and has no listeners. */
+  /** Opens the simulated disk as a storage engine. Writes made during startup are reported to the checker. */
   #recordingEngine(process: Process, isOpening: () => boolean): StoreEngine {
     const engine = this.disk.open(process)
     const plain = { ...engine }
@@ -403,7 +403,7 @@ export class Node {
     })
   }
 
-  /** Wraps the store to record its tombstone purges and its acknowledgement lookups. */
+  /** Wraps the store to record when it purges tombstones, and which changes it reports as unacknowledged. */
   #recordingStore(process: Process, opened: Store): Store {
     return override(opened, {
       collect: async (store, rule: CollectionRule) => {

@@ -18,7 +18,7 @@ const SERVING_MS = 5000
 /** Interval between convergence checks; long enough for pending writes to reach the disks. */
 const POLL_MS = 500
 
-/** The test's total wait for anti-entropy repairs and reconnects, which must not bring deleted entries back. */
+/** How long the test lets repairs and reconnects run, to check that they don't bring deleted entries back. */
 const OFFERED_MS = 60_000
 
 const PATHS = 4
@@ -119,8 +119,8 @@ class Chain {
   }
 
   /**
-   * Checks that no change is replicated in the wrong direction, and that no entry deleted by the leader reappears
-   * there.
+   * Checks that a change was replicated only in the allowed direction. Also checks that deleted entries do not reappear
+   * on the leader.
    */
   #check({ nodeId }: Store, { entry, from }: Change): void {
     const { world } = this.cluster

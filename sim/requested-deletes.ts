@@ -6,8 +6,8 @@ export class RequestedDeletes {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
   /**
-   * Paths where an operator has accepted or dropped a version that might undo a delete. The checker allows any delete
-   * of these paths.
+   * The paths on which an operator has accepted or dropped a quarantined version. A delete of these paths is valid even
+   * if no client requested it.
    */
   readonly #decided = new Set<string>()
 

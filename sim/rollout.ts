@@ -15,8 +15,8 @@ const PATH = 'settings/till'
 const SHOPS = 43
 
 /**
- * The time within which the rollout status must reflect a new version, a shop's report, or a shop
- * leaving or returning.
+ * The longest delay allowed between an event in the simulation and its appearance in the rollout status. Events are new
+ * settings versions, and shop nodes reporting, leaving or returning.
  */
 const LIMIT_MS = 30_000
 
@@ -232,8 +232,8 @@ class RolloutRun {
   }
 
   /**
-   * Describes a change at a shop, such as a disconnect, that is overdue in the rollout status. Returns undefined if the
-   * status is up to date.
+   * Checks whether the rollout status reflects a simulated shop's state in time. Returns a description of the overdue
+   * update, such as a disconnect, or else undefined.
    */
   #missedEvent({ node, state, linked }: RolloutNode, version: string): string | undefined {
     const { nowMs } = this.#world

@@ -67,7 +67,7 @@ const acksRefusedWrites: NonNullable<NodePlan['open']> = async (engine, env, opt
       ),
   })
 
-/** Defect: each write is delayed by more than the disk needs. */
+/** A deliberate defect: the store delays each write by an extra 500 ms. */
 const delayedWrites: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open(engine, env, options), {
     write: async (store, writes: readonly Write[]) => {

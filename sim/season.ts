@@ -22,7 +22,7 @@ const TRADE_MS = 25
 /** A pause long enough for nodes to measure each other's clocks and save their acknowledgements. */
 const LULL_MS = 12_000
 
-/** A busy shop's sales in one day. Chosen high enough that a replicated counter must compact its increments. */
+/** The number of sales on a shop's busy day. It is high enough to trigger compaction of a replicated counter. */
 const RUSH = 10
 
 /** Time limit for linked nodes to converge. */
@@ -95,7 +95,7 @@ class Season {
     if (data !== expected) this.#world.fail('count', `all nodes show ${data}, not ${expected}`)
   }
 
-  /** Starts the simulated office and shop nodes, and writes the stock entry. Disconnected shops import the entry. */
+  /** Starts the simulated office and shops, and gives every node the initial stock entry. */
   async #open(): Promise<void> {
     for (const shop of this.#shops.slice(this.#shops.length / 2)) shop.cutOff()
     await this.#start([this.#office])

@@ -59,7 +59,7 @@ export class ThinLine {
     sync.start()
   }
 
-  /** Starts the office and the shop, and lets them finish their initial sync. */
+  /** Starts two simulated nodes, `office` and `shop`, and lets them finish their initial sync. */
   static async linked(shop: Partial<SyncOptions>, office: Partial<SyncOptions> = {}) {
     const line = new ThinLine()
     await line.start('office', office)
@@ -111,9 +111,9 @@ export class ThinLine {
   }
 
   /**
-   * Estimates the bytes that an idle replication connection sends in 30 days, headers included. During the measurement,
-   * the node `office` writes to unreplicated paths and polls its status.
-   * @param watch called every 30 s
+   * Estimates the bytes that an idle replication connection sends in 30 days, headers included. Meanwhile, the node
+   * `office` writes to unreplicated paths and polls its status.
+   * @param watch a callback that runs every 30 s of simulated time
    */
   async monthAtRest(measuredHours: number, watch?: () => void): Promise<number> {
     const { carried } = this.network

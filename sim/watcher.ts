@@ -23,7 +23,7 @@ export class Watcher implements Subscriber {
   #resumeVersion: string | undefined
   #frameWaiters: (() => void)[] = []
 
-  /** Makes a watcher that resumes from this one's copy and version. */
+  /** Creates a watcher with the same data and version as this watcher, to simulate a reconnect. */
   successor(): Watcher {
     const watcher = new Watcher()
     watcher.copy = structuredClone(this.copy)

@@ -3,8 +3,8 @@ import type { Disk } from './disk.ts'
 import { sha256 } from './env.ts'
 
 /**
- * The versions of a path that a node has announced to its listeners: the newest, and the newest
- * visible to readers.
+ * The latest versions of one path, as reported to a node's change listeners. `newest` may be hidden from readers;
+ * `shown` is the version that readers see.
  */
 export interface Published {
   readonly newest: Entry

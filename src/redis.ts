@@ -1,6 +1,5 @@
 /**
- * A store on Redis or Valkey. Servers that share it are one node.
- *
+ * A store backed by Redis or Valkey. All servers sharing the store act as a single Skerry node.
  * @module
  */
 import { RedisStore } from './features/redis/store/store.ts'

@@ -14,7 +14,7 @@ const CONTEXT_CHARACTERS = 16
 
 export interface Written {
   readonly atMs: number
-  /** The node or offline client that made the write; empty for a Go server, whose protocol names no writer. */
+  /** The id of the node or offline client that made the write. Empty if a legacy Go server made it. */
   readonly origin: string
   /** The name of the principal that made the write. */
   readonly by?: string | undefined

@@ -51,7 +51,7 @@ export function Data({ session, place, change, withheld }: DataProps) {
   )
 }
 
-/** Suggests the start of a new entry's path from the current search or group. */
+/** Suggests a path prefix for a new entry, based on the dashboard's current search or selected path group. */
 function pathPrefixOf({ filter, group }: Place): string {
   return termsOf(filter).globs[0] ?? (group === '' ? '' : `${group}/`)
 }

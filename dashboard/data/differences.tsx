@@ -12,7 +12,7 @@ import { Preview } from './preview.tsx'
 interface Difference {
   readonly path: string
   readonly here: Side
-  /** The entry's version on the peer when the peer disconnected; absent if no longer in this node's history. */
+  /** The version that the peer had when it disconnected. Absent if this node's history no longer has it. */
   readonly there?: Side
 }
 

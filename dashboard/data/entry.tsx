@@ -65,7 +65,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
   )
 }
 
-/** Loads the history of a path. `current` is the version that matches the shown entry, once loaded. */
+/** A React hook that loads the version history of the displayed entry. */
 function useHistory(
   session: Session,
   path: string,

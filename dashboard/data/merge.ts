@@ -4,7 +4,7 @@ import { compact, membersOf } from '../json.ts'
 export interface Difference {
   /** The member's dotted name, such as `address.city`; empty for the whole value. */
   readonly name: string
-  /** The field's JSON text before both edits; undefined if absent. `theirs` and `mine` hold the edited texts. */
+  /** The field's JSON text before either of the two concurrent edits; undefined if the field did not exist. */
   readonly before: string | undefined
   readonly theirs: string | undefined
   readonly mine: string | undefined
@@ -13,7 +13,7 @@ export interface Difference {
 /** The result of a three-way comparison. */
 export interface Comparison {
   readonly differences: readonly Difference[]
-  /** The merge of both edits; undefined while a conflicting member has no chosen side. */
+  /** The JSON text with both edits merged; undefined until the user has resolved every conflicting field. */
   readonly both: string | undefined
 }
 

@@ -13,7 +13,7 @@ export interface Version extends Written {
   readonly isFirst: boolean
   /** The JSON text; null for a delete. */
   readonly data: string | null
-  /** The author and time of each JSON field's last change. Keyed by the change's JSON, to match across versions. */
+  /** Who last changed each JSON field, and when. Each key is a change as JSON, which is stable across versions. */
   readonly memberChanges: ReadonlyMap<string, Written>
 }
 

@@ -85,7 +85,7 @@ class Follower {
     }
   }
 
-  /** Reads the entry. A call during a read causes one more read after it. */
+  /** Fetches the watched entry. If a fetch is already running, schedules one more to follow it. */
   read(): void {
     this.#isStale = true
     if (!this.#reading) void this.#readWhileStale()

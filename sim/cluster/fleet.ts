@@ -107,8 +107,8 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   }
 
   /**
-   * Records which members may now be declared dead: those that don't respond, and those that no
-   * working monitor can reach.
+   * Records the members that may now rightly be declared dead. A member qualifies if it does not respond, or if no
+   * working monitor can reach it.
    */
   watchImpairments(): void {
     const names = new Set(this.processes.map(({ host }) => host.name))

@@ -26,7 +26,7 @@ export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outc
 /** Deliberate defects, to test the checkers. */
 export interface Broken {
   readonly KeeperClass?: typeof Keeper
-  /** The time that a new registry leader waits for its predecessor's leases to expire. A test sets it too short. */
+  /** How long a new registry leader waits for old leases to expire. Tests shorten the wait to inject a defect. */
   readonly leaseMs?: number
 }
 

@@ -13,7 +13,7 @@ export interface ScenarioReport {
   readonly acknowledged: number
   readonly faults: number
   readonly scans: number
-  /** The number of event writes whose consistency level guaranteed more than one replica within a region. */
+  /** The number of event writes that were guaranteed at least two replicas in one region. */
   readonly promises: number
   /** The number of events that nodes had recorded as under-replicated during outages and full disks. */
   readonly listed: number
@@ -29,8 +29,8 @@ interface Put {
   /** The number of disks that had the event when it was acknowledged. */
   copies: number
   /**
-   * The number of replicas that this put is guaranteed, by region. Computed both when the put starts and just after,
-   * since the set of peers may change in between.
+   * Two snapshots of the number of replicas that this write must get in each region. One is taken when the write starts
+   * and one just after, since the set of peers may change in between.
    */
   readonly promised: ReadonlyMap<string, number>[]
 }

@@ -23,8 +23,8 @@ export interface ClientWrite {
   readonly data: string | null
   readonly atMs: number
   /**
-   * The creation time that a Skerry node stored, if this write created or re-created the entry. It may be later than
-   * `atMs`, the time of the client's request.
+   * The entry's creation time as stored by a Skerry node. Set only if this write created or re-created the entry. May
+   * be later than the client's request.
    */
   createdMs?: number
   /** True if a Skerry node has acknowledged or stored the write. */
@@ -76,7 +76,7 @@ export class Ledger {
     if (write !== undefined) write.mustSurvive = false
   }
 
-  /** Records that the Go leader has stopped. From then on, a write held by none of `goNodes` may be lost. */
+  /** Records that the leader, a Go server, has stopped. Excuses the loss of writes that none of `goNodes` has. */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {

@@ -141,8 +141,8 @@ class Replacement {
   }
 
   /**
-   * Makes a follower running the Go server read a path or run a full sync. If the leader is a Go server too, the
-   * follower only reads, since a full sync would delete entries.
+   * Triggers a read or a full sync on a simulated follower that runs the Go server. Never picks the full sync if the
+   * leader also runs the Go server, since that would delete entries.
    */
   #readOrSynchronize(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine

@@ -42,8 +42,8 @@ export const fencing: Scene = {
 }
 
 /**
- * Partitions one node, which keeps taking writes, until the others have purged their tombstones.
- * May then roll its disk back.
+ * Isolates one node until the other nodes have purged their tombstones. The isolated node keeps accepting writes. In
+ * half of the runs, its disk is then restored from a backup.
  */
 async function stayAway(cluster: Cluster): Promise<void> {
   const { world, nodes } = cluster

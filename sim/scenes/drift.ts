@@ -28,8 +28,8 @@ export const drift: Scene = {
 }
 
 /**
- * Converts `share` (-1 to 1) to a clock offset of the same sign. The offset's size lies between the allowed drift and
- * an hour. Small offsets are likelier, since the simulation must wait for that much time to pass.
+ * Maps a random number from -1 to 1 to a clock offset of the same sign. The offset exceeds the allowed clock drift, and
+ * is at most an hour. Small offsets are likelier, since large ones make the simulation run long.
  */
 function beyondDrift(share: number): number {
   const most = HOUR_MS / DEFAULT_MAX_CLOCK_DRIFT_MS

@@ -10,7 +10,7 @@ import { converge, CONVERGENCE_LIMIT_MS } from '../settle.ts'
 
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** A test path. The leader's delete of it must win automatically over a reconnecting node's stale copy. */
+/** A path deleted during a partition. The leader must reject its stale copy without an operator's help. */
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 

@@ -17,7 +17,7 @@ const SECRETS = {
 /** The contents of a node's secret file at each step. */
 type Steps = readonly (readonly (keyof typeof SECRETS)[])[]
 
-/** The steps of a secret rotation. They work even if nodes are one step apart. */
+/** The secrets that a node holds at each step of a rotation. Nodes one step apart can still connect. */
 const STEPS: Steps = [['old'], ['old', 'new'], ['new', 'old'], ['new']]
 
 /** Time within which a link must reopen after a reset. Its reconnect backoff is at most 30 s. */

@@ -26,9 +26,7 @@ export const thin: Scene = {
   },
 }
 
-/**
- * Lengthens a simulation's time limits for links in bandwidth-saving mode, which ping less often.
- */
+/** Returns longer simulation timeouts for links that save bandwidth by pinging less often. */
 export function meteredPlan({ collectIntervalMs }: ClusterPlan): Partial<ClusterPlan> {
   return {
     meteredMs: 2 * LONGEST_METERED_SILENCE_MS,

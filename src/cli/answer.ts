@@ -91,7 +91,7 @@ export class Answer {
     }
   }
 
-  /** True for JSON without a content length, where a proxy may pass on a truncated body as complete. */
+  /** True for a JSON response without `Content-Length`. A proxy may truncate such a response without an error. */
   get #mayBeTruncated(): boolean {
     const { 'content-length': length, 'content-type': type = '' } = this.headers
     return length === undefined && this.status !== 204 && type.startsWith('application/json')

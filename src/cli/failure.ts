@@ -30,7 +30,7 @@ export function failureOf(thrown: unknown, command: string): Failure {
   return { exitCode: 1, line: `SKERRY_INTERNAL: ${oneLine(messageOf(thrown))}; ${advice}` }
 }
 
-/** Converts an exception of the argument parser: no failure after help or version, otherwise wrong usage. */
+/** Converts an argument parser exception into a usage error, or into success for `--help` and `--version`. */
 function misuseOf({ exitCode, code, message }: CommanderError, command: string): Failure {
   if (exitCode === 0) return { exitCode }
   if (code === 'commander.help') return { exitCode: 2 }

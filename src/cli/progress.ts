@@ -10,7 +10,8 @@ export class Progress {
 
   /**
    * Starts the progress bar.
-   * @param what the name of the counted items. If `notes` is given, a complete cli-progress format string instead.
+   * @param what the label of the counted items, or a whole format string for the library cli-progress if `notes` is
+   * given
    * @param total the number of items; undefined if unknown
    */
   constructor(what: string, total: number | undefined, notes?: ProgressNotes) {

@@ -29,7 +29,7 @@ export interface Asked {
 export interface RemoteFeature {
   /** Makes the error for a node that runs without the feature. */
   missing(url: string): SkerryError
-  /** A URL path requested to recognise a Skerry server by its error code. Default: `/_skerry/node`. */
+  /** The URL path to request when checking that a server is a Skerry node. Default: `/_skerry/node`. */
   readonly probe?: string
 }
 
@@ -104,7 +104,7 @@ export class Remote {
     return (await this.ask(method, target, asked)).text()
   }
 
-  /** Yields each page of a route as JSON text. A page's `next` is the `after` of the following one. */
+  /** Fetches all pages of a paginated route, and yields each as JSON text. */
   async *pages(route: string, query: Query = {}): AsyncGenerator<string> {
     let after: string | undefined
     do {

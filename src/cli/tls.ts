@@ -49,7 +49,7 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
   }
 }
 
-/** Returns the CAs that Node.js trusts, including NODE_EXTRA_CA_CERTS. The TLS option `ca` would replace them. */
+/** Returns Node.js's trusted CAs, including NODE_EXTRA_CA_CERTS, so that custom CAs can be added to them. */
 function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
   // Node has already warned if the file is missing.

@@ -297,9 +297,10 @@ export class Client {
   }
 
   /**
-   * Answers a read from the offline cache while the client is disconnected. Undefined means that the server must be
-   * asked.
-   * @param find reads from the cache; its argument `whole` is the glob's unfiltered list, if an open watch has it
+   * Answers a read from the offline cache while the client is disconnected. Returns undefined if the read must go to
+   * the server.
+   * @param find looks up the result in the cache. Its argument `whole` is the unfiltered data from an open watch, if
+   * any.
    */
   #readLocally<T>(
     target: string,

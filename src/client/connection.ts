@@ -213,7 +213,7 @@ export class Connection {
     if (!this.send('{"id":0,"op":"ping"}')) this.#reconnectLater()
   }
 
-  /** Probes or reconnects at once, after the page woke up or the network changed. */
+  /** Pings the server, or reconnects if disconnected. Called when the web page resumes or the network changes. */
   #wake(): void {
     this.#frozen = false
     if (this.#closed) return

@@ -27,7 +27,7 @@ export function answerIn(target: string, json: string): [Value, Source?] {
   return [readValue(target, members.get('entries')!), JSON.parse(members.get('source')!) as Source]
 }
 
-/** Replaces an old node's "invalid path" error by SKERRY_FIND_UNSUPPORTED if the request had query options. */
+/** Returns SKERRY_FIND_UNSUPPORTED if the node is too old for the requested query. Otherwise returns `error`. */
 export function explained(
   error: ClientError,
   target: string,

@@ -5,20 +5,20 @@ import type { SharedWatch } from './shared-watch.ts'
 import type { SyncStatus } from './status.ts'
 import type { Draft, WriteOptions, Written } from './writes.ts'
 
-/** The port through which a client caches reads and queues writes on its device. */
+/** The interface for a client's offline support: caching reads and queueing writes on the device. */
 export interface OfflineMode {
   /**
-   * Switches to the offline storage of the token's user. Each user of a device has a separate storage.
-   * @param token empty if the client uses no token; undefined if the token is unavailable, which keeps the last user's
-   * storage
+   * Switches to the offline storage of the user identified by `token`. Each user of a device has a separate storage.
+   * @param token the access token; empty for an anonymous client. Pass undefined to keep the last user's storage while
+   * the token is unavailable.
    */
   identify(token: string | undefined): void
-  /** Starts delivering queued writes on a new connection. Watches wait for it, as the local storage may change. */
+  /** Starts delivering queued writes after connecting. May switch the offline storage, so watches wait for this. */
   opened(hello: Hello): Promise<void>
   lost(): void
   /**
-   * Reads a path, glob or query from the cache, with pending writes applied; undefined if it is not cached.
-   * @param whole for a query: all entries of its glob, taken from an open watch and so newer than the cache
+   * Reads a path, glob or query from the cache, and applies pending writes. Returns undefined on a cache miss.
+   * @param whole all entries of the queried glob, from an open watch. These entries are newer than the cache.
    */
   read(target: string, whole?: Value): Promise<Value | undefined>
   count(target: string, whole?: Value): Promise<Count | undefined>
@@ -48,7 +48,7 @@ export interface OfflineUser {
   /** The open watches, by path, glob or query. */
   readonly watches: ReadonlyMap<string, SharedWatch>
   subscribe(shared: SharedWatch): void
-  /** Sends a request to the node, and resolves to the result as JSON. `members` is its JSON text without braces. */
+  /** Sends a request to the node and returns the JSON result. `members` is the request's JSON without its braces. */
   ask(members: string): Promise<string>
   reconnect(): void
 }

@@ -79,7 +79,7 @@ export class Requests {
     for (const id of this.#waiting.keys()) this.#fail(id, reason)
   }
 
-  /** Starts the timeout of an unsent request. Requests sent at once need no timer. */
+  /** Marks a request as waiting to be sent, and fails it if it is still unsent after `UNSENT_TIMEOUT_MS`. */
   #queue(id: number, waiting: Waiting): void {
     waiting.sent = false
     waiting.cancel?.()

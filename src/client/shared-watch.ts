@@ -16,7 +16,7 @@ export class SharedWatch implements Watched<ClientError> {
   readonly id: number
   /** The watched path or glob. Any query options follow it as JSON, after a line feed. */
   readonly pattern: string
-  /** For a watched query: all entries of its glob, unfiltered; undefined unless this device has them. */
+  /** The unfiltered entries of a watched query's glob; undefined if this device does not have them all. */
   whole: Value | undefined
   /** The number of open `watch()` subscriptions that share this object. */
   watches = 0
@@ -129,14 +129,14 @@ export class SharedWatch implements Watched<ClientError> {
     return this.#cached === undefined ? this.#blank() : this.#cached
   }
 
-  /** Returns `[]` or null as the base for pending writes until data is loaded; undefined if no write applies. */
+  /** Returns an empty value on which to show pending writes before data has loaded. Undefined if none apply. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank
   }
 }
 
-/** Finds the open watch on a query's glob without the query's filters. Undefined if `target` is not a query. */
+/** Finds an open, unfiltered watch on the same glob as the query `target`. Undefined if `target` is no query. */
 export function wholeOf(
   watches: ReadonlyMap<string, SharedWatch>,
   target: string,

@@ -13,7 +13,7 @@ export interface LeaderStanding {
   readonly id: string
   /** False while the node may be missing changes from its leader. */
   readonly inStep: boolean
-  /** The Unix time (ms) since which the node may lack its leader's changes; omitted if in sync or never linked. */
+  /** The Unix time (ms) when the node fell out of sync with its leader. Absent if in sync, or if never connected. */
   readonly sinceMs?: number
 }
 
@@ -41,7 +41,7 @@ export interface SyncState {
   /** The token's principal and rights, as of the last connection. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
-  /** Shows whether the connected node has caught up with its leader; undefined with no leader or an old release. */
+  /** Whether the server has caught up with its leader. Undefined if it has no leader or runs an old release. */
   readonly leader: LeaderStanding | undefined
   /** The latest error, such as a failed connection, a full storage or a refused write; undefined after recovery. */
   readonly lastError: ClientError | undefined
@@ -102,7 +102,7 @@ export class SyncStatus {
 /** The time that a closing client waits for its pending writes to be delivered. */
 const DELIVERY_MS = 5000
 
-/** Waits up to {@link DELIVERY_MS} for pending writes to be sent. Checks `isDelivering` at each status change. */
+/** Waits for pending writes to be sent, until `isDelivering` is false or {@link DELIVERY_MS} has passed. */
 export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -52,11 +52,11 @@ export interface PendingWrite {
   /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
   /**
-   * The client id to send with the write. Set only if the write was retried after a refusal, or taken over from another
-   * user of the device.
+   * The client id to send with this write, in place of the current client's id. Set for a retry of a refused write, and
+   * for a write taken over from another user of the device.
    */
   readonly client?: string
-  /** The id of the client that made the write. Set only if another user of this device has taken the write over. */
+  /** The id of the original client. Set only if the write was moved to another user's queue on this device. */
   readonly outbox?: string
 }
 

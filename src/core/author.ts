@@ -1,9 +1,7 @@
 /** Limit on the characters of a principal's name in a version. */
 export const MAX_AUTHOR_LENGTH = 256
 
-/**
- * The author of a version. It does not affect the order or hash of versions, since older nodes pass them on without it.
- */
+/** The author of a version. Ordering and hashing of versions ignore the author, because older nodes drop it. */
 export interface Author {
   /** The name of the token's holder; left out for a write without a token. */
   readonly by?: string

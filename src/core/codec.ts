@@ -14,8 +14,8 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
 /**
- * The encoder's shared buffer size from which a result is copied out, unless it fills over half the buffer. A mere view
- * would keep the whole buffer alive, and sending it to another thread would copy the whole buffer.
+ * The size at which the encoder's shared buffer counts as large. A result is copied out of a large buffer if it fills
+ * at most half of it. Otherwise a small result would keep the whole buffer alive, and carry all of it to other threads.
  */
 const SHARED_BYTES_MAX = 64 * 1024
 
@@ -87,8 +87,8 @@ export function readEntry(value: unknown): Entry {
 }
 
 /**
- * Returns the entry with `members`, the encoded metadata for merging its JSON fields, if given. The bytes are copied,
- * so that the entry does not keep a whole network message in memory.
+ * Attaches `members`, the encoded metadata for merging JSON fields, to an entry. Does nothing if it is undefined.
+ * Copies the bytes, so that the entry does not keep a whole network message in memory.
  */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry

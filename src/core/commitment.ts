@@ -35,7 +35,7 @@ export interface CommitPlace {
    * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
-  /** Frees this slot for a write awaiting acknowledgements. Call it instead of `wait` if nothing was written. */
+  /** Cancels this reservation to wait for acknowledgements. Call it instead of `wait` if nothing was written. */
   release(): void
 }
 

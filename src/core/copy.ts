@@ -73,7 +73,7 @@ function readOperation(pattern: string, json: string): Operation {
   }
 }
 
-/** Parses a JSON Patch operation's value as an entry, a bigint timestamp or plain JSON, by its target path. */
+/** Parses a JSON Patch operation's value. The target path decides its type: entry, bigint timestamp or JSON. */
 function readAt([, member, inner]: readonly string[], json: string): unknown {
   if (member === undefined) return readEntry(json)
   const isTime = inner === undefined && (member === 'created' || member === 'updated')

@@ -18,11 +18,12 @@ export interface Entry extends Author {
   /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * True if readers see this write at once, although its timestamp is in the future. Normally such a write stays hidden
-   * until its time. The flag is set when a write had to take a future timestamp to overwrite a future-dated version.
+   * True if readers see this version immediately, despite its future timestamp. Versions with future timestamps are
+   * normally hidden until that time. The flag is set on a write that overwrites such a version, and so needs an even
+   * later timestamp.
    */
   readonly overrules?: true
-  /** Per-member merge metadata, set once members were changed separately. Only `core/members` reads it. */
+  /** Metadata for merging writes field by field; set by field-level writes. Only `core/members` reads it. */
   readonly members?: Uint8Array
 }
 

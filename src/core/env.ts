@@ -47,8 +47,8 @@ export function elapsedMs(env: Pick<Env, 'monotonicMs' | 'sleptMs'>): number {
 }
 
 /**
- * Rethrows an error from a timer, so that it does not disturb the caller. A server logs it; in any other program it is
- * an uncaught exception.
+ * Throws `error` later, in a timer callback, so that the caller is not interrupted. A Skerry server logs the error.
+ * Other programs get an uncaught exception.
  */
 export function throwLater(env: Pick<Env, 'setTimer'>, error: unknown): void {
   env.setTimer(0, () => {

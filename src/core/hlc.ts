@@ -4,13 +4,12 @@ import { NS_PER_MS } from './env.ts'
 export const DEFAULT_MAX_CLOCK_DRIFT_MS = 60_000
 
 /**
- * A hybrid logical clock. Stamps are nanoseconds of wall time, but always above every stamp that
- * this node has minted, read or merged. So a write made after reading another wins over it,
- * whatever the wall clocks say.
+ * A hybrid logical clock. Its timestamps are wall time in nanoseconds, but always exceed every timestamp seen on this
+ * node. A write therefore wins over any version read before it, whatever the wall clocks say.
  *
- * Stamps too far in the future are ignored, or one bad clock would drag all nodes along. The limit
- * counts from the wall clock, corrected by the offset to the leader or the peers. A node whose own
- * clock is off by more than the limit mints by the corrected time.
+ * Timestamps too far in the future are ignored, so that one bad clock can't drag all nodes along. The limit is measured
+ * from the corrected time: the wall clock plus its offset to the leader or the peers. If the local clock is off by more
+ * than that limit, new timestamps use the corrected time too.
  *
  * After: Kulkarni et al., "Logical Physical Clocks" (2014).
  */
@@ -19,7 +18,7 @@ export class HybridClock {
   readonly #maxDrift: bigint
   #last: bigint
   #correction = 0n
-  /** The offset added to the wall clock: `#correction` if that exceeds the allowed clock drift, otherwise 0. */
+  /** The correction currently added to the wall clock. It is 0 while the clock is within the allowed drift. */
   #applied = 0n
 
   /**
@@ -82,7 +81,7 @@ export class HybridClock {
     if (mark < this.#last) this.#last = mark
   }
 
-  /** Raises the clock's highest issued timestamp to `mark`. Undoes `lower` if a timestamp correction fails. */
+  /** Raises the clock's last timestamp to at least `mark`. Used to undo `lower` when a clock correction fails. */
   raise(mark: bigint): void {
     if (mark > this.#last) this.#last = mark
   }

@@ -5,7 +5,7 @@ export const MAX_JOINED = 100
 
 const MAX_CHARACTERS = 64 * 1024
 
-/** Matches the header of a multi-text message: the texts' lengths. The bound of 100 prevents a stack overflow. */
+/** Matches the list of lengths that starts a batch of messages. Repeats are capped to avoid a stack overflow. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Batches several outgoing text messages into one socket message. */
@@ -40,8 +40,8 @@ export class Joining {
 }
 
 /**
- * Splits a message that packs several texts. A message with more than {@link MAX_JOINED} texts is returned unsplit, so
- * the caller fails to parse it.
+ * Splits a combined message into the texts packed in it. Above the limit of {@link MAX_JOINED} texts, returns the
+ * message unsplit; the caller then rejects it as malformed.
  */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]

@@ -10,7 +10,7 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
-/** Limit on a request's JSON fields and array elements outside `data`: 50 per write of the largest batch. */
+/** Limit on a request's JSON fields and array elements, excluding entry data. Allows 1,000 writes with 50 each. */
 const MAX_ENVELOPE_PARTS = 50_000
 
 interface JsonCounts {
@@ -39,10 +39,10 @@ export function scanningJson(text: string): Steps<void> {
 }
 
 /**
- * Validates the JSON of a request: an object with the field `data`, or an array of such objects. Limits the size of
- * everything outside `data`, so that the request is safe to split and parse. {@link scanData} limits `data` itself.
+ * Validates a request's JSON: an object with a `data` field, or an array of such objects. Limits the size of the other
+ * fields, so that parsing is safe. The size of `data` is checked by {@link scanData}.
  * @param tooLarge creates the error for a request with too many fields and elements
- * @throws SKERRY_JSON_INVALID; SKERRY_DATA_TOO_COMPLEX if the request is nested deeper than an entry's data may be
+ * @throws SKERRY_JSON_INVALID; SKERRY_DATA_TOO_COMPLEX if the nesting exceeds the limit for entry data
  */
 export function scanRequest(text: string, tooLarge = tooManyParts): void {
   new JsonScan(text, REQUEST_BOUNDS, tooLarge).advance()
@@ -84,7 +84,7 @@ export const LONG_RUN = 32
 const CHARACTERS = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}){0,1024}/y
 const TEXT = /"[ !#-[\]-\uffff]{0,256}"/.source
 const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
-/** Matches a run of scalar array elements with their commas. Skipping a run is fast, but leaves them uncounted. */
+/** Matches up to 256 numbers or strings in an array, with commas, to skip them fast without counting them. */
 const ELEMENTS = new RegExp(`(?:${SCALAR},){0,256}`, 'y')
 const MEMBERS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
 const BLANKS = /[ \t\r\n]*/y
@@ -124,7 +124,7 @@ class JsonScan {
   /** For each open object or array, the character that closes it. */
   readonly #open: number[] = []
   readonly #tooLarge: (() => SkerryError) | undefined
-  /** True directly after an opening bracket; undefined before the first value. */
+  /** True if the last token scanned was `{` or `[`. Undefined until the first JSON value is scanned. */
   #isOpened: boolean | undefined
   #isInData = false
   #envelopeParts = 0
@@ -176,7 +176,7 @@ class JsonScan {
     return true
   }
 
-  /** Counts the next JSON member or element outside the request's `data`. True if there are too many of them. */
+  /** Counts one JSON field or array element, unless it is inside `data`. True once the count exceeds the limit. */
   #exceedsEnvelope(close: number): boolean {
     const open = this.#open
     if (open.length <= (open[0] === CLOSE_ARRAY ? 2 : 1)) {

@@ -209,7 +209,7 @@ export function valueEnd(text: string, at: number): number {
   return at
 }
 
-/** Number of characters after a JSON escape that are scanned one by one, before `indexOf` takes over again. */
+/** How many characters after an escaped quote are scanned in a loop, which is faster than `indexOf` there. */
 const NEARBY = 8
 
 /** The end offset of the string that starts at `at` in valid JSON. */
@@ -256,7 +256,7 @@ const PARTS_IN_STEP = 128
 
 type Container = unknown[] | Record<string, unknown>
 
-/** Compares two valid JSON texts by value, with pauses. Not recursive, since peers may send any depth. */
+/** Tests two valid JSON texts for deep equality, yielding regularly. Avoids recursion, to handle any depth. */
 export function* comparing(left: string, right: string): Steps<boolean> {
   const pending = [yield* parsing(left, comparable), yield* parsing(right, comparable)]
   while (pending.length > 0) {

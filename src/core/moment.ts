@@ -4,8 +4,8 @@ const MOMENT =
 const DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
 
 /**
- * Normalises a typed ISO date or time for `Date.parse`, which would read a bare date as UTC and 30 February as 2
- * March. Without a zone it is local time. Undefined for impossible or ambiguous dates, such as 03/04/2026.
+ * Normalises a user's ISO date or time for `Date.parse`. Input without a time zone means local time, even a bare date.
+ * Returns undefined for an impossible date (30 February) or an ambiguous one (03/04/2026).
  */
 export function momentIn(text: string): string | undefined {
   const [, year, month, day, hour] = MOMENT.exec(text) ?? []

@@ -82,8 +82,8 @@ export function isSegment(text: string): boolean {
 }
 
 /**
- * True if servers of the Go library pivot and nodes of release 0.1.0 accept the path too: ASCII letters and digits,
- * `_`, `.`, `-` and `/`, with a letter or digit at both ends.
+ * True if the path is also valid for legacy servers (the Go library pivot and Skerry 0.1.0). They allow only ASCII
+ * letters, digits, `_`, `.`, `-` and `/`. The first and last character must be a letter or digit.
  */
 export function isNarrow(path: string): boolean {
   return NARROW.test(path)
@@ -203,8 +203,8 @@ export function covers(outer: string, inner: string): boolean {
 }
 
 /**
- * Intersects two nodes' lists of paths and globs, to find what both replicate. The result is sorted, and omits patterns
- * that another one covers. Both nodes compute the same list.
+ * Computes the paths and globs that two nodes both replicate. The result is sorted and has no redundant patterns. Both
+ * nodes compute the same list.
  */
 export function sharedKeys(mine: readonly string[], theirs: readonly string[]): string[] {
   const both = new Set<string>()

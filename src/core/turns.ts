@@ -22,7 +22,7 @@ export function atOnce<T>(steps: Steps<T>): T {
   }
 }
 
-/** True if a text scan should yield to the event loop after advancing from offset `from` to offset `to`. */
+/** True if a scan of a long text should pause now. `from` and `to` are its previous and current offsets. */
 export function endsStep(from: number, to: number): boolean {
   return (from ^ to) >= STEP_CHARACTERS
 }

@@ -57,7 +57,7 @@ export function jsonOf(value: unknown): string {
 /** The depth up to which {@link isPlain} checks a value. Deeper ones go through a slower `JSON.stringify` replacer. */
 const PLAIN_DEPTH = 32
 
-/** True if JSON can express the whole value as it is. False if that is not certain. */
+/** True if the value can be serialised as JSON without loss. May return false when unsure. */
 function isPlain(value: unknown, depth: number): boolean {
   if (typeof value !== 'object' || value === null) {
     return typeof value === 'number'

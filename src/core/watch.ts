@@ -66,7 +66,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return stop
   }
 
-  /** Calls the listener after each change, with no argument and no initial call, as React's stores need. */
+  /** Calls `listener` without arguments after each change, but not initially. Suits `useSyncExternalStore`. */
   listen(listener: () => void): () => void {
     if (this.#closed) return () => undefined
     const unsubscribe = this.#watched.subscribe(listener)

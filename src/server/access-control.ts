@@ -128,8 +128,8 @@ export class AccessControl {
 
   /**
    * Checks and authenticates a WebSocket upgrade.
-   * @param from `pages`: clients. `nodes`: peers; without a token, they sign each frame with the cluster secret, if
-   * set.
+   * @param from `pages` for a client, `nodes` for a peer. If a cluster secret is set, a peer may sign its frames with
+   * that secret instead of presenting a token.
    * @throws SKERRY_RATE_LIMITED, SKERRY_HOST_REFUSED, SKERRY_ORIGIN_REFUSED, SKERRY_UNAUTHENTICATED
    */
   async admit(request: IncomingMessage, from: 'pages' | 'nodes'): Promise<Principal> {
@@ -166,8 +166,8 @@ export class AccessControl {
   }
 
   /**
-   * True if a peer may connect without a token. It then proves the cluster secret by signing its frames. With
-   * authentication off, a listed IP address is enough too.
+   * True if a peer may connect without a token. Such a peer must sign its frames with the cluster secret instead. If
+   * authentication is off, a peer with an allow-listed IP address may also connect.
    */
   #needsNoToken({ headers, socket }: IncomingMessage): boolean {
     if (this.#authentication === undefined) {

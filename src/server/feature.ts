@@ -107,9 +107,9 @@ export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 
 /** An additional replication protocol, for peers that don't speak Skerry's own protocol. */
 export interface PeerProtocol {
-  /** A separate state that publishes the status of this protocol's peers to clients, at `STATUS_PATH`. */
+  /** A separate data store with the status of this protocol's peers. Clients read the status at `STATUS_PATH`. */
   readonly board: State
-  /** Adapts the native replication options to this peer protocol. `linked` lists the natively connected peers. */
+  /** Adjusts Skerry's replication options for this protocol. `linked` lists the peers on Skerry's own protocol. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
   /** Called before each REST read, so that this protocol can start a background pull. The read is not delayed. */
   beforeRead(pattern: string): void

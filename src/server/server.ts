@@ -50,7 +50,7 @@ const DRAIN_MS = 5000
 /** Timeout for each step of a server shutdown, such as the closing handshake of WebSockets. */
 const CLOSE_MS = 2000
 
-/** The time limit for a shutdown before the store is closed. The next constant includes closing the store. */
+/** Time limit for a server shutdown, excluding the final step of closing the store. */
 const STOP_MS = 9000
 const STOP_WITH_STORE_MS = 10_000
 

@@ -8,7 +8,7 @@ import { silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
 
-/** Heap bytes budgeted per character of a watched list: for its objects and JSON, with headroom. */
+/** The heap bytes to budget per character of a watched list. Covers parsed objects, JSON text and a margin. */
 const HEAP_PER_WATCHED_CHARACTER = 12
 
 /** Creates the state of a node. Errors of its hooks and listeners are logged. */
@@ -38,7 +38,7 @@ export function stateOn(
   )
 }
 
-/** Warns of retention limits with `order: 'asc'`: Skerry evicts the newest entries, Go's ooo the oldest. */
+/** Warns of retention limits with `order: 'asc'`. They evict the newest entries; legacy Go evicted the oldest. */
 function warnOfOrder({ filters, logger }: ResolvedOptions): void {
   for (const [pattern, filter] of Object.entries(filters)) {
     const { order, keep } = filter?.limit ?? {}

@@ -4,7 +4,7 @@ import type { Change } from '../store/entry-store.ts'
 import { Backlog, weightOf } from './live/backlog.ts'
 import type { Rules } from './rules/rules.ts'
 
-/** The backlog of changes, in characters, above which `onChange` hooks stop yielding and so block writers. */
+/** Limit on the changes queued for `onChange` hooks, in characters. Above it, the hooks block further writes. */
 const MAX_WAITING = 32 * 1024 * 1024
 
 /** Makes a commit listener that runs the `onChange` hooks in order. Large commits yield to the event loop. */

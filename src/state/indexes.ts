@@ -10,16 +10,16 @@ import type { EntryStore } from '../store/entry-store.ts'
 export interface SecondaryIndexes {
   /** Enforces unique constraints on JSON fields; undefined if no index declares one. */
   readonly uniqueness: Uniqueness | undefined
-  /** True if the query can use an index: on a JSON field in its conditions or, with a limit, on its sort field. */
+  /** True if an index covers a field that the query filters on. With a limit, the sort field also qualifies. */
   serves(glob: string, query: Query): boolean
-  /** Visits a query's candidate entries up to the sort position `selection.last`, set once the page is full. */
+  /** Visits a query's candidate entries. The caller can set `selection.last` to skip those that sort after it. */
   select(
     glob: string,
     query: Query,
     selection: { readonly last: Place | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
-  /** Visits each index row that may match a query. Passes the fields named in `members` or in the conditions. */
+  /** Calls `visitor` for each possible match of a query, with the fields that `members` or the query names. */
   each(
     glob: string,
     query: Query,
@@ -31,7 +31,8 @@ export interface SecondaryIndexes {
 /** Enforces unique constraints on JSON fields. Every write to the store must go through this interface. */
 export interface Uniqueness extends Pick<EntryStore, 'write' | 'deliver'> {
   /**
-   * Reserves the values that `data` has in unique fields for `path`. Call it in the write's `decide` callback.
+   * Reserves the values of the unique fields in `data`, so that only the entry at `path` may use them. Must be called
+   * inside the `decide` callback of a store write.
    * @throws SKERRY_VALUE_TAKEN, SKERRY_INDEX_UNAVAILABLE
    */
   claim(path: string, data: string): void

@@ -117,9 +117,9 @@ export class State extends Queries {
   }
 
   /**
-   * True if the operation `verb` (read, write or delete) is allowed at a path or glob. Always true unless the node has
-   * the option `static`. With that option, a single filter must allow the operation for the whole pattern. Reads and
-   * writes make this check themselves.
+   * True if the operation `verb` is allowed on a path or glob. By default, every operation is allowed. With the option
+   * `static`, the node denies an operation unless one user-defined filter covers the whole pattern. Reads and writes
+   * already include this check.
    */
   isOpen(pattern: string, verb: StateVerb): boolean {
     return this.#rules.isOpen(pattern, verb)
@@ -197,8 +197,9 @@ export class State extends Queries {
   }
 
   /**
-   * Performs one write, and resolves once it is durable locally. Await the result's `commitment` for replication.
-   * @param turns splits a large write into time slices; later writes may then finish first
+   * Performs one write, and resolves once it is durable on this node. To wait for replication, await the result's
+   * `commitment`.
+   * @param turns lets a large write yield to the event loop, so later writes may overtake it
    */
   perform(
     request: WriteRequest,
@@ -241,8 +242,8 @@ export class State extends Queries {
   }
 
   /**
-   * Returns, as JSON, the increments that this node has applied for `client` to the counters changed by `items`. The
-   * client sends that list with later increments, so that any node can apply each increment exactly once.
+   * Returns JSON receipts for an offline client's counter increments, covering the counters in `items`. The client
+   * attaches the receipts to later increments, so that any node can apply each increment exactly once.
    */
   receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
     return receiptsOf(this.parts.store, client, items)

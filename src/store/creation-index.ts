@@ -13,7 +13,7 @@ export interface CreationRange {
 
 /** Lists the entries of globs in the order of creation, so that a page need not go through all entries. */
 export interface CreationIndex {
-  /** True if this index can list the glob's entries now. A glob that is not covered may become covered later. */
+  /** True if this index can currently list the glob's entries. A false result may turn true later. */
   covers(glob: string): boolean
   /** Lists the visible entries of an indexed glob by creation time. Ties are in no particular order. */
   entries(glob: string, range: CreationRange): AsyncIterable<Entry>

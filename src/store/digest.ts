@@ -29,7 +29,7 @@ export type DigestScope = 'all' | 'live'
 export class Digest {
   readonly #hash: Hash
   readonly #live = newSums()
-  /** Hash sums of tombstones, allocated on first use. Kept apart, as nodes purge tombstones at different times. */
+  /** Hash sums of tombstones, allocated lazily. Separate from live entries, since nodes purge at different times. */
   #deleted: Uint32Array | undefined
 
   constructor(hash: Hash) {

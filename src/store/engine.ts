@@ -81,7 +81,7 @@ export interface Engine {
 /** The most items in a chunk. */
 export const SCAN_CHUNK = 1000
 
-/** Reads all items of a short scan or walk. */
+/** Collects all chunks of a scan into one array. Use it only for short scans. */
 export async function allOf<Item>(chunks: AsyncIterable<readonly Item[]>): Promise<Item[]> {
   const items: Item[] = []
   for await (const chunk of chunks) items.push(...chunk)

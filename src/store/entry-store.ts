@@ -37,13 +37,14 @@ export interface Write {
   /** The path to write, or a function that generates it from a timestamp. The function is retried on a collision. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
-  /** Precomputes the slow part of `decide`, with pauses for the event loop. A store need not call it. */
+  /** An optional warm-up for the callback `decide`. Does the slow work in advance, yielding to the event loop. */
   readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
   /** Returns the JSON fields that the write changes, for a field-by-field merge. Default: the whole entry is replaced. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
-   * Marks an automatic delete, such as expiry. The tombstone reuses the deleted version's timestamp and origin, so it
-   * is identical on all nodes and loses to any newer write. Paths with a future-dated version are skipped.
+   * Marks an automatic delete, such as an expiry. The tombstone copies the timestamp and origin of the deleted version.
+   * All nodes thus create the same tombstone, and any newer write beats it. A path with a future-dated version is not
+   * deleted.
    */
   readonly inferred?: true
   /** True to rewrite unchanged data with a new timestamp, so that it wins on peers. Adds no history version. */
@@ -67,19 +68,19 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   readonly path: string
   readonly stamp: bigint
   readonly decide: Decide
-  /** Computes the data to record in the history if the write loses to a newer version. Default: nothing is recorded. */
+  /** Computes the data to keep in the history if a newer version beats this write. By default none is kept. */
   readonly lost?: Decide
-  /** For a counter increment: the client's earlier increments, as last confirmed by a node. */
+  /** The client's earlier increments of this entry's counters, as confirmed by a node. Set only for increments. */
   readonly receipts?: Receipts | undefined
-  /** The write's position in the offline client's queue. Survives a change of client id. Older clients omit it. */
+  /** The write's position in the offline client's queue. Stable across client id changes. Old clients omit it. */
   readonly place?: OutboxPlace | undefined
 }
 
 /** The position of a write or batch in an offline client's queue of writes, used to detect duplicates. */
 export interface OutboxPlace {
-  /** The id that the offline client had when it first sent the write. The client's id may have changed since. */
+  /** The offline client's id when it first sent the write. The client may have a different id now. */
   readonly outbox: string
-  /** The write's timestamp range: from the client's previous unconfirmed write (or 0) to its own last stamp. */
+  /** The timestamps that this write covers. `after` is that of the client's previous unconfirmed write, or 0. */
   readonly span: readonly [after: bigint, last: bigint]
 }
 
@@ -104,9 +105,9 @@ export interface Change {
   readonly entry: Entry
   readonly before: Entry | undefined
   readonly after: Entry | undefined
-  /** The peer that sent the change; empty for a local write, `+` for a local merge of two versions. */
+  /** The id of the peer that sent the change. Empty for a local write; `+` if this node merged two versions. */
   readonly from: string
-  /** The range delete that produced this tombstone. The entry has been hidden since that delete. */
+  /** The earlier range delete for which this tombstone was written. Readers already see the entry as deleted. */
   readonly range?: RangeDelete
   /** The principal that made the write, if known. Neither stored nor replicated. */
   readonly by?: Writer | undefined
@@ -117,13 +118,13 @@ export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
-  /** Set if the store missed intermediate versions. A change's previous entry (`before`) may then be wrong. */
+  /** Set if this commit skips intermediate versions. The `before` field of its changes may then be wrong. */
   readonly summarized?: true
-  /** Globs whose entries were all deleted before this commit's `changes`. The tombstones follow in later commits. */
+  /** Globs that this commit deletes before it applies its other changes. Later commits write the tombstones. */
   readonly deleted?: readonly string[]
   /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
   readonly bulk?: Bulk
-  /** Set if these changes are one part of a large commit, which `bulk` announced earlier and readers already see. */
+  /** True for a delayed part of a large commit. That commit is already readable, and was announced with `bulk`. */
   readonly late?: true
   /** Set if the store has lost data and can't tell which entries changed. Listeners must reload cached entries. */
   readonly rewound?: true

@@ -1,20 +1,20 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * The timestamps of a path's overwritten versions or purged tombstone. When a clock error is corrected, the current
- * version's new timestamp must stay above these. Otherwise an older version could win on a peer.
+ * The timestamps of a path's earlier versions, including a purged tombstone. Correcting a clock error gives the current
+ * version a new timestamp. That timestamp must exceed these, or an earlier version could win on a peer.
  */
 export interface Replaced {
   /** The highest timestamp among the path's overwritten versions that reached a peer; 0 if there are none. */
   readonly known: bigint
   /**
-   * Describes the local writes that were overwritten before any peer acknowledged them: their lowest sequence number
-   * and highest timestamp.
+   * A summary of the local writes that were overwritten before any peer acknowledged them. `seq` is their lowest
+   * sequence number, and `stamp` is their highest timestamp.
    */
   readonly own?: { readonly seq: number; readonly stamp: bigint }
 }
 
-/** A placeholder for the sending peer's id. It marks a version made here by merging two, which no peer has yet. */
+/** Stored instead of a source peer's id when this node created a version by merging two others. */
 export const JOINED = '+'
 
 /** The stored record of a path. */

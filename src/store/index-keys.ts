@@ -30,8 +30,8 @@ export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] 
 }
 
 /**
- * Returns a record's keys in the creation-time index: one for the visible version, and one for a
- * future-dated version.
+ * Returns a record's keys in the creation-time index. A record has two keys if it holds both a visible version and a
+ * newer one, hidden because its timestamp is in the future.
  */
 export function creationKeys({ entry, visibleEntry }: Held): string[] {
   const listed = [...(entry.data === null ? [] : [entry]), ...(visibleEntry ? [visibleEntry] : [])]

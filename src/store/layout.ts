@@ -19,7 +19,7 @@ import type { Held, Replaced } from './held.ts'
  * characters. Two more prefixes are taken: `m` for the store's own metadata, and `e` for entries in backups.
  */
 export const KIND = {
-  /** Prefix of keys `<stamp><path>`, which hold future-dated versions overwritten before they became visible. */
+  /** Key prefix for future-dated versions that were overwritten while still hidden. `<stamp><path>` follows it. */
   overruled: 'o',
   /** Prefix of keys `<peer> <path or glob>`, which record how far this node has merged the peer's change feed. */
   checkpoint: 'c',
@@ -39,7 +39,7 @@ export const KIND = {
   history: 'u',
   /** `<path> <position>`: one version in a path's history. */
   earlierVersion: 'v',
-  /** Key prefix, followed by `<stamp><path>`, of an index of deleted paths that have only their history left. */
+  /** Prefix of the keys `<timestamp><path>`. They index deleted paths of which only the history remains. */
   gonePath: 'y',
 } as const
 
@@ -146,7 +146,7 @@ export function patternRange(pattern: string): EngineRange {
   return prefixRange(prefix)
 }
 
-/** Marks a stored record whose newest version is not future-dated. It fills the slot of `visibleEntry`. */
+/** The placeholder for an absent `visibleEntry` field in the encoded tuple of a record. */
 const NOT_DEFERRED = false
 
 export function packHeld({ entry, seq, from, visibleEntry, replaced }: Held): Uint8Array {

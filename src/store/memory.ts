@@ -28,8 +28,8 @@ const INDEXED: readonly Order[] = [
 ]
 
 /**
- * An engine in memory, for `--memory` nodes, tests and the simulator. A scan reads a clone of its tree, which costs
- * nothing until the tree is written to.
+ * An in-memory storage engine for `--memory` nodes, tests and the simulator. Each scan reads a cheap copy-on-write
+ * clone of the engine's B-tree.
  */
 export class MemoryEngine implements StoreEngine {
   readonly durable: boolean = false

@@ -14,13 +14,13 @@ export interface RangeDelete {
   readonly by?: string | undefined
 }
 
-/** Finds the oldest range delete that matches the record's path and came after the record was written. */
+/** Finds the oldest range delete that applies to a stored record. Deletes older than the record don't apply. */
 export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDelete | undefined {
   const { path } = held.entry
   return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))
 }
 
-/** Finds the pending glob delete that covers a stored entry. Ignores entries that readers can't see anyway. */
+/** Returns the unfinished glob delete that removes `held`, if any. Skips entries already hidden from readers. */
 export function deletedBy(
   held: Held | undefined,
   deletes: readonly RangeDelete[],

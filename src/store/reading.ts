@@ -1,7 +1,7 @@
 import type { EntryStore, FeedPage } from './entry-store.ts'
 import type { Store } from './store.ts'
 
-/** Yields pages of the change feed, from the sequence number `after` to at least the feed's end at the start. */
+/** Yields change-feed pages after sequence number `after`. Covers all changes made before the iteration began. */
 export async function* feedPages(
   store: Pick<EntryStore, 'seq' | 'changesAfter'>,
   after: number,

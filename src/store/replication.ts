@@ -10,8 +10,8 @@ export interface Position {
 }
 
 /**
- * A reserved key for the checkpoint that records the furthest position ever seen in a peer's change feed. That position
- * reveals a rollback of the peer, so it is kept even when the local feed starts a new epoch.
+ * The reserved key of a special checkpoint: the furthest position ever seen in a peer's change feed. This checkpoint is
+ * used to detect a rollback of the peer. Unlike other checkpoints, it survives a new epoch of the local store.
  */
 export const HIGH_WATERMARK = ''
 
@@ -22,29 +22,29 @@ export interface Checkpoint {
   readonly key: string
   readonly position: Position
   /**
-   * The epoch (change-feed id) of this store when replication from the peer began. A new epoch voids the checkpoint,
-   * since data merged from the peer may have been lost.
+   * The id (epoch) of this store's change feed when replication from the peer began. The id changes after data loss,
+   * which invalidates this checkpoint.
    */
   readonly ownEpoch: string
 }
 
-/** A peer's acknowledged position in this store's change feed. Kept per replicated glob and peer feed identity. */
+/** A record of how far a peer has acknowledged this store's changes, for one replicated path or glob. */
 export interface Acknowledgement {
   readonly peer: string
   readonly key: string
   readonly epoch: string
   /**
-   * The highest sequence number acknowledged by the peer that is safe for tombstone collection. It is safe once this
-   * store has all changes that the peer made before acknowledging.
+   * Tombstones up to this sequence number are safe to purge as far as this peer is concerned. The peer has acknowledged
+   * them, and this store has received all the changes that the peer made before that.
    */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number
-  /** This store's epoch id when the peer's acknowledgement arrived. Data loss changes the id, voiding the record. */
+  /** This store's epoch id when the acknowledgement arrived. After data loss, a new id invalidates this record. */
   readonly ownEpoch: string
 }
 
-/** A range of this store's sequence numbers (`after` < seq ≤ `upTo`) that a peer acknowledged for a shared key. */
+/** The changes that a peer has acknowledged for one replicated path or glob: `after` < seq ≤ `upTo`. */
 export interface AckRange {
   readonly peer: string
   readonly peerRun?: string | undefined
@@ -63,16 +63,16 @@ export interface MergeSource {
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
   /**
-   * Paths whose incoming entry may undo a delete, because the tombstone may have been purged. Such an entry is held for
-   * an operator's decision if this store lacks the path and has purged tombstones at least as new.
+   * Paths at which an incoming entry might undo a delete. The entry is quarantined for an operator's review if two
+   * conditions hold. This store lacks the path, and the entry is no newer than the newest purged tombstone.
    */
   readonly doubted?: ReadonlySet<string>
   /**
-   * Paths that this store is known to have held. An incoming entry at such a path may undo a delete whose tombstone is
-   * purged. In that case the entry is deleted again, without asking an operator.
+   * Paths that this store is known to have had in the past. Their tombstones may have been purged. If an incoming entry
+   * would resurrect such a path, the entry is deleted again without asking an operator.
    */
   readonly deleted?: ReadonlySet<string>
-  /** True if the entries come from anti-entropy repair. A repair never releases entries held for operator review. */
+  /** True if the entries come from anti-entropy repair. Such a merge leaves quarantined entries in quarantine. */
   readonly repair?: boolean
 }
 
@@ -82,7 +82,7 @@ export interface StoredConflict {
   readonly loser: Entry
   /** The JSON fields in which the losing version was overwritten; absent if it lost the conflict as a whole. */
   readonly members?: readonly string[]
-  /** Set if per-field metadata proves that the two writes were concurrent, whatever the peer has acknowledged. */
+  /** Set if per-field metadata proves that the two writes were concurrent. Acknowledgements then don't matter. */
   readonly isCertain?: true
   /** The sequence number of the locally written version. */
   readonly seq: number
@@ -107,12 +107,11 @@ export interface Beaten {
 /** The garbage-collection horizon: how far tombstones have been removed under a replicated path or glob. */
 export interface Horizon {
   readonly key: string
-  /** The timestamp of the newest tombstone purged by this node, or by a peer that it has resynchronised from. */
+  /** The timestamp of the newest purged tombstone. It may have been adopted from a peer during a resync. */
   readonly stamp: bigint
   /**
-   * The highest sequence number of a garbage-collected tombstone. A peer that has not replicated this far may have
-   * missed a delete. If this node adopts a peer's garbage-collection state, the value becomes the store's next sequence
-   * number.
+   * The highest sequence number of any purged tombstone. A peer that has not replicated this far may have missed a
+   * delete. Adopting a peer's horizon sets this field to the store's next sequence number.
    */
   readonly seq: number
 }
@@ -139,7 +138,7 @@ export interface HashedPage {
 export interface OrderedReads {
   /** Streams the entries of {@link EntryStore.list} in chunks, with backpressure. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
-  /** Reads a page of entries and tombstones under the path or glob `key`, starting after the cursor `mark`. */
+  /** Reads a page of entries and tombstones. `key` is a path or glob, and `mark` is the paging cursor. */
   after(key: string, mark: string): Promise<OrderedPage>
 }
 
@@ -150,12 +149,12 @@ export interface OrderedPage {
   readonly mark: string
 }
 
-/** Limit on a store's list of future-dated versions that were overwritten while hidden. The oldest are dropped. */
+/** Maximum number of overwritten future-dated versions that a store keeps on record. The oldest are dropped. */
 export const MAX_OVERRULED = 1000
 
 /** The part of a store that replication needs: epochs, digests, checkpoints and tombstone collection. */
 export interface ReplicationStore {
-  /** The earlier epochs (identities) of the store's change feed that ended without data loss, newest first. */
+  /** The previous ids (epochs) of this store's change feed, newest first. Omits epochs that ended in data loss. */
   readonly formerly: readonly string[]
   /** Paged reads of entries in their order on disk. Absent if the store can't scan cheaply in any order. */
   readonly pages?: OrderedReads
@@ -177,25 +176,25 @@ export interface ReplicationStore {
   acknowledged(peer: string, key: string): Acknowledgement | undefined
   /** True if any peer has ever acknowledged the change to `path` with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean
-  /** Records a peer's acknowledgement in memory, so that `wasAcknowledged` reflects it before it reaches disk. */
+  /** Records a peer's acknowledgement in memory only. `wasAcknowledged` takes it into account immediately. */
   hear(heard: AckRange): void
   /** Stores how far peers have acknowledged the feed. The stored positions may be out of date, but never too high. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
-  /** True if this store has reached the feed position. An unknown position in one of its own epochs proves a rollback. */
+  /** True if `position` is in the history of this store's change feed. Used to detect a rollback of the store. */
   knows(position: Position): boolean
-  /** True if the store still records the startup that issued this feed position. Only then can a peer resume. */
+  /** True if this store still remembers the process run that issued `position`. Resuming from it requires that. */
   remembers(position: Position): boolean
   /**
-   * Gives the change feed a new epoch (identity) after data loss, so that peers compare all entries again. Drops all
-   * replication checkpoints except {@link HIGH_WATERMARK}. Changes made before the store was opened are assumed to have
-   * reached peers.
+   * Gives the change feed a new epoch (identity) after data loss, so that peers compare all entries again. Deletes the
+   * replication checkpoints, but keeps the furthest position seen in each peer's feed ({@link HIGH_WATERMARK}). Treats
+   * all changes from before this startup as replicated.
    */
   renewEpoch(): Promise<void>
-  /** Purges a batch of tombstones as `rule` allows, and atomically records how far each key has been purged. */
+  /** Purges a batch of the tombstones that `rule` selects, and saves the purge's progress in the same commit. */
   collect(rule: CollectionRule): Promise<number>
   /** The garbage-collection horizons: how far tombstones have been removed, per replicated key. */
   horizons(): readonly Horizon[]
-  /** Adopts a peer's tombstone purge timestamps after anti-entropy. A timestamp of 0 only starts tracking `key`. */
+  /** Raises the timestamps up to which tombstones count as purged, to a peer's. A `stamp` of 0 only adds `key`. */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
    * Lists the versions withheld for an operator's decision, in path order.
@@ -209,13 +208,13 @@ export interface ReplicationStore {
    * accepts them. `drop` deletes them on all nodes, by tombstones with the same timestamps.
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
-  /** Sets the clock offset: the leader's time minus this node's. It is applied only if it exceeds the allowed drift. */
+  /** Reports how far the leader's clock is ahead of this node's. Offsets within the allowed drift are ignored. */
   correctClock(offsetNs: bigint): void
-  /** Corrects the timestamps of local writes made under a wrong clock, in order. Skips those a peer acknowledged. */
+  /** Corrects the timestamps of unacknowledged local writes made while the clock was wrong. Keeps their order. */
   restamp(): Promise<number>
   /** Versions hidden because their timestamps are in the future, soonest due first. */
   aside(limit: number): Promise<Entry[]>
-  /** Lists future-dated versions overwritten while hidden, oldest first. The last {@link MAX_OVERRULED} are kept. */
+  /** Lists the last {@link MAX_OVERRULED} future-dated versions overwritten before being visible, oldest first. */
   overruled(limit: number): Promise<Entry[]>
 }
 
@@ -234,12 +233,12 @@ export interface CollectionRule {
   readonly expired: bigint
   /** Returns true if a connected peer still awaits the tombstone at `path`. It is then kept even after expiry. */
   readonly isOwed?: (path: string, seq: number) => boolean
-  /** True if deletes at the path must reach another node, so local tombstones stay until a peer acknowledges. */
+  /** Returns true if a locally written tombstone at `path` must be kept until some peer acknowledges it. */
   readonly isAwaited?: (path: string) => boolean
-  /** True to keep a path's tombstone even after it expires, since a send-only peer would resurrect the entry. */
+  /** Returns true to keep the path's tombstone past its expiry. A send-only peer could otherwise undo the delete. */
   readonly stays?: (path: string) => Promise<boolean>
   /** The replicated paths and globs. For each one, the store records how far its tombstones have been purged. */
   readonly keys: readonly string[]
-  /** False if no other node can have the deleted entries. The timestamps of purged tombstones are then not kept. */
+  /** True if other nodes may hold copies of the entries. Only then are the timestamps of purged tombstones kept. */
   readonly linked: boolean
 }

@@ -46,7 +46,7 @@ export async function openEngine(
   }
 }
 
-/** Opens the target of a conversion or restore. Its writes fail at once on a full or failing disk. */
+/** Opens the destination database for a migration or restore. Writes fail at once if the disk is full or bad. */
 export async function openForCopy(dir: string): Promise<StoreEngine> {
   const engine = await openEngine(dir)
   engine.watchTrouble?.(() => void engine.close())

@@ -47,7 +47,10 @@ export interface StoreEngine extends Engine {
   indexingByHash?(hash: Hash): Steps<void> | undefined
   /** Streams the records of paths in chunks, from a snapshot taken when this method is called. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
-  /** @param turns splits a long write into time slices; readers see no change until `shown` is called */
+  /**
+   * Applies the steps atomically, and calls `shown` when they become visible to readers.
+   * @param turns lets a long write yield to the event loop
+   */
   write(steps: readonly StoreStep[], shown?: () => void, turns?: Turns): Promise<void>
 }
 

@@ -5,7 +5,7 @@ import type { Link } from './link/link.ts'
 import type { SyncOptions } from './options.ts'
 import { ClockOffsets } from './clock/offsets.ts'
 
-/** Fraction of the allowed drift below which a clock counts as right again. The gap keeps the warning from flapping. */
+/** A clock warning clears below this fraction of the allowed drift. This hysteresis prevents flapping. */
 const STEADY_SHARE = 0.5
 
 /** Corrects the store's clock by the peers' clocks, and reports those that drift. */
@@ -22,7 +22,7 @@ export class PeerClocks {
     this.#emit = emit
   }
 
-  /** Records the peer's clock offset as measured on a link, and corrects the local store's clock. */
+  /** Records a peer's measured clock offset, and updates the correction applied to this node's clock. */
   note({ peer, leads, clockOffsetNs }: Link): void {
     if (peer === undefined || clockOffsetNs === undefined) return
     // The other peers' offsets were measured before any local clock jump.

@@ -12,8 +12,8 @@ import type { Secrets } from './trust/secrets.ts'
 export const DEFAULT_REPAIR_INTERVAL_MS = 600_000
 
 /**
- * The minimum of `tombstoneTtlMs`. Tombstones must outlast the timeout of a silent link, since a peer is checked for
- * missed deletes only when it links again.
+ * The lowest allowed `tombstoneTtlMs`. It must exceed the time needed to detect a dead connection, because a peer is
+ * checked for missed deletes only when it reconnects.
  */
 export const MIN_TOMBSTONE_TTL_MS = 60_000
 
@@ -35,17 +35,17 @@ export interface SyncOptions {
   readonly otherLeaders?: readonly string[]
   /** The keys shared with the leader. Default: `keys`. */
   readonly leaderKeys?: readonly string[]
-  /** Further leaders, each with the keys that it leads. */
+  /** Additional leaders. Each has a URL, and the paths or globs for which it is this node's leader. */
   readonly branches?: readonly { readonly url: string; readonly keys: readonly string[] }[]
-  /** Keys that replicate in one direction only between this node and its leaders. Default: none. */
+  /** The paths and globs that this node only pushes to its leaders, or only pulls from them. Default: none. */
   readonly directions?: Directions
   /** Addresses of further nodes to link with. */
   readonly peers?: readonly string[]
   /** Secrets that encrypt and authenticate links. Default: links are not sealed. */
   readonly secrets?: Secrets
   /**
-   * Hosts allowed to receive this node's token if the leader changes address, besides the configured leader hosts.
-   * `*.example.com` matches subdomains. Default: this node sends no token.
+   * Additional hosts that may receive this node's token when the leader moves. The configured leader hosts are always
+   * allowed. `*.example.com` matches subdomains. Default: this node sends no token.
    */
   readonly tokenHosts?: readonly string[]
   /** Interval between repairs of all keys, with ±50% jitter. Default 600,000 ms. */
@@ -58,8 +58,8 @@ export interface SyncOptions {
    */
   readonly tombstoneTtlMs?: number
   /**
-   * Paths and globs where the leader's data wins if a peer has missed deletes whose tombstones are already purged.
-   * Default: an operator decides whether to keep such a peer's entries.
+   * Paths and globs where the leader's data wins over a peer that has missed deletes. This applies only once the
+   * tombstones of those deletes are purged. Default: an operator decides whether to keep the peer's entries.
    */
   readonly leaderWins?: readonly string[]
   /**

@@ -35,8 +35,8 @@ export interface LinkStatus {
   readonly unrepaired: readonly string[]
   readonly repairing: RepairProgress | undefined
   /**
-   * Replicated keys for which this node may have missed deletes, since the peer has purged their tombstones. Until a
-   * repair finishes, the peer quarantines this node's old versions under these keys for an operator's review.
+   * The replicated paths and globs where this node may have missed deletes. The peer has already purged the tombstones.
+   * Until anti-entropy repair finishes, the peer quarantines old versions from this node for an operator's review.
    */
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured with each ping; undefined before the first pong. */
@@ -45,14 +45,14 @@ export interface LinkStatus {
   readonly compressed: boolean
   /** True if either side pays for the link by the byte. */
   readonly metered: boolean
-  /** Keys that replicate before all others, named by either side. */
+  /** The paths and globs that replicate before all others. Either of the two nodes may request this priority. */
   readonly first: readonly string[]
   readonly bytesSent: number
   readonly bytesReceived: number
   readonly refused: { readonly count: number; readonly named: readonly RefusedEntry[] }
   /**
-   * Versions from this node that could undo deletes, so the peer hides them until an operator decides. Gives their
-   * number and the first paths.
+   * The number and first paths of this node's versions that the peer has quarantined. These versions could undo
+   * deletes, so the peer hides them until an operator decides.
    */
   readonly unaccepted: WithheldFromPeer
   /** Entries not sent to the peer because they exceed the size limit of its software version. */
@@ -85,7 +85,7 @@ export interface PeerStatus {
   /** The end of the last link, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined
   readonly keys: readonly string[]
-  /** The peer's last measured lag per path or glob. Empty if it is declared gone, or diskless and disconnected. */
+  /** The peer's replication lag per path or glob. Empty for a removed peer, or a disconnected in-memory peer. */
   readonly lag: readonly KeyLag[]
   /** Number of the peer's writes quarantined here for an operator's review, as they may revive deleted entries. */
   readonly withheld: number

@@ -58,7 +58,7 @@ export class Sync {
   readonly #extensions: SyncExtension[] = []
   readonly #options: SyncOptions
   readonly #keys: readonly string[]
-  /** All links, also during their handshake, each with its dialer. */
+  /** Maps each peer connection to its dialer (undefined if incoming). Includes connections still handshaking. */
   readonly #links = new Map<Link, Dialer | undefined>()
   readonly #admitted = new Map<string, Link>()
   readonly #clocks: PeerClocks
@@ -68,7 +68,7 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #admission: Admission
-  /** The counts from the latest `withheld` and `unaccepted` events of each peer, to report only increases. */
+  /** The last reported number of quarantined versions, per peer and direction. Only increases are reported. */
   readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
   /** The epoch (identity) of the store's change feed at the last check, to detect a new one. */
@@ -222,20 +222,21 @@ export class Sync {
   }
 
   /**
-   * Declares a node gone on all nodes, so that tombstones and commits no longer wait for it. If it returns, an operator
-   * decides on its old versions, since they may undo deletes. A pivot peer (`pivot:host:port`) is forgotten only here,
-   * until its next contact.
+   * Removes a node from the whole cluster, so that tombstone collection and commits no longer wait for it. If the node
+   * returns, an operator must review its old versions, since they may undo deletes. A peer on the pivot HTTP protocol
+   * (`pivot:host:port`) is removed only on this node, and only until its next contact.
    * @throws SKERRY_PEER_UNKNOWN if the id is unknown
-   * @throws SKERRY_PEER_LINKED if the node is linked: stop it first
+   * @throws SKERRY_PEER_LINKED if the node is connected: stop it first
    */
   forget(nodeId: string): Promise<void> {
     return this.fleet.forget(nodeId)
   }
 
   /**
-   * Reserves capacity for a write that waits for replicas to acknowledge it. The replicas are this node and all peers
-   * that store the path on disk, even unreachable ones. Each configured address that has never answered also counts as
-   * one. Peers on the pivot HTTP protocol and nodes removed by an operator don't count.
+   * Reserves a place among the writes that wait for acknowledgements from replicas.
+   *
+   * This node counts as a replica, and so does every peer that stores the path on disk, reachable or not. A configured
+   * address counts even if it has never answered. Removed nodes and peers on the pivot HTTP protocol don't count.
    * @throws SKERRY_COMMITS_TOO_MANY if too many writes wait
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {

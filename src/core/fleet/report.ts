@@ -7,7 +7,7 @@ const MAX_REPORT_CHARACTERS = 256 * 1024
 export const LOSS_WINDOW_MS = 900_000
 
 export interface DiskReport {
-  /** `full`: only deletes are accepted; `failed`: no writes are. */
+  /** The writes that the disk accepts: all (`ok`), only deletes (`full`), or none (`failed`). */
   readonly state: 'ok' | 'full' | 'failed'
   /** The time since which writes are refused, in milliseconds since the epoch. */
   readonly refusingSinceMs?: number | undefined
@@ -28,7 +28,7 @@ export interface PeerReport {
    * unknown.
    */
   readonly sinceMs?: number | undefined
-  /** The end of the previous link with the peer, in milliseconds since the epoch. */
+  /** The time at which the previous connection to the peer closed, in Unix milliseconds. */
   readonly endedMs?: number | undefined
   /** True if the peer is the leader of the reporting node. */
   readonly leads?: boolean | undefined

@@ -119,7 +119,7 @@ export function unpackMembers(entry: Entry): Version {
   return { whole, members }
 }
 
-/** Restores an object's field order: `placed` fields go to their positions, and `unchanged` ones fill the gaps. */
+/** Rebuilds an object's fields in order. Fields in `placed` have fixed positions; `unchanged` fills the rest. */
 function interleaved(
   unchanged: ReadonlyMap<string, string>,
   placed: ReadonlyMap<number, [string, string]>,
@@ -133,7 +133,7 @@ function interleaved(
   return all
 }
 
-/** Decodes an entry's per-field merge metadata, where timestamps are stored as ages and authors as indexes. */
+/** Decodes an entry's per-field merge metadata. Expands relative timestamps and references to the author list. */
 class MemberReader {
   readonly #stamp: bigint
   readonly #authors: readonly Signature[]

@@ -30,16 +30,16 @@ export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
 /** The author and timestamp of a field-level write, with settings for storing its counter increments. */
 export interface Editor extends Stamped {
-  /** Selects the subtotal that receives this writer's increments of a counter; see {@link Tally.slot}. */
+  /** The id of the CRDT counter subtotal to which this writer's increments are added. See {@link Tally.slot}. */
   readonly slot: number
-  /** Returns how many of the writer's earlier increments of the counter `name` are stored singly, not as a sum. */
+  /** Returns how many of this writer's increments of the counter `name` to keep separate. Older ones are summed. */
   readonly steps: (name: string) => number
 }
 
-/** The increments that a node has confirmed to an offline client, for each counter field of one entry. */
+/** A map from each counter field of an entry to an offline client's increments, as confirmed by a node. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** The CRDT counter slot of offline clients. It is fixed, so all nodes add a client's increments to one sum. */
+/** The id of an offline client's subtotal in a CRDT counter. It is constant, so all nodes use the same one. */
 export const CLIENT_SLOT = 0
 
 /** A counter keeps a subtotal (tally) per writer. Above this many subtotals, the old ones are compacted. */
@@ -69,8 +69,8 @@ export function isSame(a: string | undefined, b: string | undefined): boolean {
 }
 
 /**
- * Returns the timestamp that a change of a JSON field must exceed to take effect. An increment need not be newer than
- * other writers' increments. So one writer's fast clock does not push everybody's timestamps ahead.
+ * Returns the timestamp that a change to a JSON field must exceed to take effect. For an increment, other writers'
+ * increments are ignored. This keeps one fast clock from pushing every writer's timestamps ahead.
  */
 export function floorFor(
   { whole, members }: Version,
@@ -83,7 +83,7 @@ export function floorFor(
   return own === undefined ? (member.assignment ?? whole).stamp : lastStamp(own)
 }
 
-/** Applies edits of JSON fields by merging them into the stored version, so late edits obey the merge rules. */
+/** Merges edits of JSON fields into the stored version. A delayed edit thus can't overwrite a newer one. */
 export function edited(held: Version, changes: Changes, editor: Editor): Version {
   const members = new Map<string, Member>()
   for (const [name, change] of changes) {
@@ -119,7 +119,7 @@ function talliesOf(
   return new Map([[tallyKey(tally), tally]])
 }
 
-/** Folds a counter's old increments into its base value, to forget inactive writers. Undefined if not yet due. */
+/** Sums a counter's old increments into a new base value. Returns undefined if no compaction is needed yet. */
 function settlement(version: Version, name: string): Assignment | undefined {
   const { tallies } = version.members.get(name) ?? UNCHANGED
   if (tallies.size <= MAX_UNSETTLED_TALLIES) return undefined
@@ -130,12 +130,12 @@ function settlement(version: Version, name: string): Assignment | undefined {
   return { stamp, author: { origin: '' }, text: sumUpTo(version, name, stamp), knew: stamp }
 }
 
-/** True if a counter's assigned value is the compacted sum of old increments. Such a value has no author. */
+/** True if a counter's base value came from compacting old increments, rather than from a user's write. */
 export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
 
-/** Adds a counter's increments up to time `stamp` to its base value; undefined if no increment is that old. */
+/** Computes the value of the counter `name` at time `stamp`. Returns undefined if it had no increments by then. */
 export function sumUpTo(
   { whole, members }: Version,
   name: string,
@@ -148,7 +148,10 @@ export function sumUpTo(
   return plus(start, sumOf(old))
 }
 
-/** Merges in counter increments that an offline client sent to other nodes, so later increments build on them. */
+/**
+ * Adds an offline client's confirmed counter increments to `held`. Other nodes may have received those increments, and
+ * the client's next increments must build on them.
+ */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()
   for (const [name, receipt] of receipts) {

@@ -9,11 +9,14 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // it, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** Limits on an entry's merge metadata. Larger metadata is dropped; with counters, the write is refused. */
+/**
+ * Limits on an entry's per-field merge metadata. Metadata above the limits is dropped. If the entry has counters, an
+ * oversized write is refused instead.
+ */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/** Size limit of an entry's merge metadata with counters. Higher than for writes, as merges can't be refused. */
+/** Size limit of a peer's merge metadata. Higher than for local writes, since a merge can't be refused. */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
@@ -24,7 +27,7 @@ const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
-/** Caches decoded merge metadata by writer id, oldest first. Links, commits and history decode the same entry. */
+/** Cache of decoded merge metadata, keyed by writer id, oldest first. One entry is often decoded many times. */
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
@@ -86,7 +89,7 @@ export function isMergedOrigin(origin: string): boolean {
   return MERGED_ORIGIN.test(origin)
 }
 
-/** Merges two versions of an entry field by field. Returns an input (`held` on a tie) if it has all changes. */
+/** Merges two versions of an entry field by field. If one version already has all changes, returns that one. */
 export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
   const isNewer = compareVersions(offered, held, hash) > 0
   const newer = isNewer ? offered : held
@@ -105,7 +108,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** True if `entry` is a write that replaced all data; false if it is an old copy of `merged` without metadata. */
+/** True if `entry` is a full overwrite, rather than an earlier copy of `merged` that lost its merge metadata. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -130,14 +133,14 @@ export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }
 
-/** Returns the id of the writer that issued the entry's timestamp, or a synthetic `merged.…` id for a merge. */
+/** Returns the id of the writer that set the entry's timestamp, or a synthetic `merged.…` id if a merge set it. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))
   return stamp === stampOf(entry) ? author.origin : entry.origin
 }
 
-/** Validates the member metadata of a peer's entry with valid data. Returns the reason if it is invalid. */
+/** Returns why a received entry's per-field merge metadata is invalid; undefined if it is valid. */
 export function membersFault(entry: Entry): string | undefined {
   if (entry.members === undefined) return undefined
   if (entry.members.length > MAX_COUNTED_BYTES) return 'its members are too large'

@@ -11,8 +11,8 @@ export interface Loss {
 }
 
 /**
- * Finds the part of the version `entry` that a merge overwrote; `result` is the merged version. Returns undefined if
- * nothing was overwritten, or if the later writer had seen the overwritten values.
+ * Finds the data that `entry` lost when it was merged into `result`. Returns undefined if nothing was lost. A value
+ * does not count as lost if its overwriter had already seen it.
  */
 export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   if (entry === result) return undefined
@@ -37,7 +37,10 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
-/** Lists the JSON fields of `entry` that lost in a merge; undefined unless node `nodeId` accepted a lost write. */
+/**
+ * Lists the JSON fields of `entry` that lost in a merge. Returns undefined if none of the losing writes was made
+ * through the node `nodeId`.
+ */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,
@@ -59,7 +62,7 @@ export function ownLossOf(
   return [...new Set([...lost, ...miscounted])]
 }
 
-/** Yields the counters whose increments an overwrite lost unintentionally, with that overwrite's timestamp. */
+/** Yields each counter that lost increments to a stale overwrite: its name, and the overwrite's timestamp. */
 function* miscounts(before: Version, after: Version): Generator<[name: string, stamp: bigint]> {
   let carried: ReadonlyMap<string, string> | undefined
   for (const [name, { assignment, tallies }] of before.members) {
@@ -75,9 +78,9 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * Finds the fields with equal values in the whole-entry writes of `before` and `after`. A stale read-modify-write
- * copies values in this way. An absent field counts as 0. Finds none if both writes have identical data, since that may
- * be a deliberate reset.
+ * Finds the fields that a stale read-modify-write may have copied from `before` into `after`. These fields have the
+ * same value in the last full overwrite of each version. An absent field counts as 0. If the two overwrites are
+ * identical, returns no fields, since that may be a deliberate reset.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

@@ -3,9 +3,10 @@ import type { Step } from './tally.ts'
 import { lastWrite, type Member, type Version } from './version.ts'
 
 /**
- * Corrects a version's timestamps after a node's clock was wrong. The newest timestamp is set to `right`. Other
- * timestamps above `floor` shift by the same amount, but stay in order and above `floor`. So the merged data is
- * unchanged.
+ * Corrects the timestamps that a wrong clock put into an entry's version. All corrected timestamps keep their order, so
+ * the entry's data is unchanged.
+ * @param floor only timestamps above this one are corrected, and they stay above it
+ * @param right the correct time of the newest write
  */
 export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
   const shift = right - lastWrite(version).stamp

@@ -11,28 +11,28 @@ export type Step = readonly [stamp: bigint, amount: bigint]
 
 /** One writer's increments of one counter. Only that writer adds to it, so a newer copy includes older ones. */
 export interface Tally {
-  /** The author of the most recent increment of this counter by this writer. */
+  /** The author of the latest increment in this tally. */
   readonly author: Signature
-  /** Distinguishes a writer's running sums of one counter, so that it does not reuse an old sum after data loss. */
+  /** The id of this subtotal among its writer's subtotals. After data loss, a writer starts one with a new id. */
   readonly slot: number
-  /** Version of one writer's counter: the latest increment's original timestamp plus the number of increments. */
+  /** The version number of this tally, used to pick the newer of two copies. It grows with each increment. */
   readonly serial: bigint
-  /** One writer's counter increments, oldest first. Their timestamps decide which survive a concurrent overwrite. */
+  /** This writer's increments, oldest first. Their timestamps order them against overwrites of the counter. */
   readonly steps: readonly Step[]
 }
 
-/** How many of a writer's counter increments stay separate while peers are in sync. Older ones are summed. */
+/** Increments kept separately per writer and counter while peers are in sync. Older increments are summed up. */
 export const STEPS_IN_TOUCH = 8
 
-/** Maximum increments per writer and counter that keep separate timestamps while peers' acks are outstanding. */
+/** How many of a writer's counter increments are stored individually while peers lag. Older ones are summed. */
 export const STEPS_CUT_OFF = 128
 
-/** Maximum unconfirmed increments of an offline client that keep separate timestamps, to detect duplicates. */
+/** Limit on the unconfirmed counter increments kept per offline client. They are kept to detect duplicates. */
 export const STEPS_UNCONFIRMED = 1024
 
 /**
- * Log2 of the length of a compaction period: 2^52 ns, or 52 days. Counter increments from different periods are never
- * summed into one.
+ * Counter increments are compacted into sums only within one time window. A window lasts 2^PERIOD_BITS nanoseconds,
+ * about 52 days.
  */
 const PERIOD_BITS = 52n
 
@@ -52,7 +52,7 @@ export function sumOf(steps: readonly Step[]): bigint {
   return steps.reduce((sum, [, amount]) => sum + amount, 0n)
 }
 
-/** Keeps only one writer's counter increments with timestamps after `floor`; undefined if none remain. */
+/** Drops a writer's counter increments with timestamps up to `floor`. Returns undefined if none remain. */
 export function above(tally: Tally, floor: bigint): Tally | undefined {
   if (tally.steps[0]![0] > floor) return tally
   const steps = tally.steps.filter(([stamp]) => stamp > floor)
@@ -60,16 +60,17 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
 }
 
 /**
- * True if `a` is a newer copy of one writer's counter increments than `b`. The copy with more increments is newer. On a
- * tie, the copy with the lower last timestamp is newer, since a clock correction has lowered it.
+ * True if `a` is newer than `b`. Both are copies of one writer's counter increments. The copy with more increments is
+ * newer. On a tie, the lower final timestamp is newer, because clock corrections lower timestamps.
  */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }
 
 /**
- * Adds an increment to one writer's increments of a counter. Sorts them by timestamp, since a retry may come late.
- * @param most how many earlier increments keep their own timestamps; the others are summed
+ * Adds an increment to one writer's share of a CRDT counter. Keeps the increments sorted by timestamp, since a retried
+ * increment may arrive late.
+ * @param most the number of earlier increments to store individually; the others are merged into sums
  */
 export function extended(
   tally: Tally | undefined,
@@ -81,7 +82,10 @@ export function extended(
   return { steps, serial: steps.at(-1)![0] + additions + 1n }
 }
 
-/** Merges adjacent increments of a counter until `most` remain, plus one per extra 52-day period they span. */
+/**
+ * Shortens a counter's history to `most` increments by summing neighbours. Time is divided into 52-day periods, and
+ * sums never cross them. Each period after the first allows one more increment.
+ */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps
   const kept = [...steps]

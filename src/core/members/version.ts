@@ -11,7 +11,7 @@ export interface Stamped {
   readonly author: Signature
 }
 
-/** A write that replaces all data of an entry; a null `text` is a delete. */
+/** A write that overwrites an entry's whole value. If `text` is null, the write deletes the entry. */
 export interface Whole extends Stamped {
   readonly created: bigint
   readonly text: string | null
@@ -20,7 +20,10 @@ export interface Whole extends Stamped {
 /** A write of one member of an entry's data; an undefined `text` removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /** Timestamp of others' last write to this field, as known to the author when writing, or 0. Shows conflicts. */
+  /**
+   * The timestamp of the last write to this field by another writer, as far as this write's author knew; 0 if none.
+   * Used to detect conflicts.
+   */
   readonly knew: bigint
 }
 
@@ -124,7 +127,7 @@ function compareWrites(a: Stamped, b: Stamped): number {
   return compare(a.stamp, b.stamp) || compare(a.author.origin, b.author.origin)
 }
 
-/** Orders two writes of a whole entry: by stamp, then a delete last, then by origin. */
+/** Orders two whole-entry writes by timestamp. On a tie, a delete sorts last. Writer ids break other ties. */
 export function compareWholes(a: Whole, b: Whole): number {
   return (
     compare(a.stamp, b.stamp) || compare(a.text === null, b.text === null) || compareWrites(a, b)

@@ -10,7 +10,7 @@ export const MAX_KEY_CHARACTERS = 1024
 /** The pseudo field name by which a query filters or sorts on an entry's path. */
 export const PATH = '$path'
 
-/** Matches a member name: up to eight parts, separated by dots, without the operator characters of URL conditions. */
+/** Matches a JSON field name in a query: up to eight dot-separated parts, without any of `:<>=!`. */
 export const MEMBER = /^[^.:<>=!]{1,128}(\.[^.:<>=!]{1,128}){0,7}$/
 
 /** Returns the value of a member of one entry, by a name such as `address.city`. */

@@ -6,7 +6,7 @@ import type { Place, QueryOptions, Refuse } from './query.ts'
 /** The most characters of a query's options as JSON. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The maximum nesting depth of a query's JSON options. It just fits the values of an `in` condition. */
+/** The maximum nesting depth of a query's JSON options. An `in` condition's list is the deepest valid case. */
 const MAX_DEPTH = 4
 
 const NAMES = [
@@ -41,7 +41,7 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   return { ...options, from: asTime(from), to: asTime(to), after: place }
 }
 
-/** Returns a paging cursor's sort value in comparable form: its path if sorted by path, else its `key`. */
+/** Returns the value by which a paging cursor sorts: `path` when ordering by path, otherwise `key`. */
 export function keyAt({ path, key }: Place, orderBy: string | undefined): Key {
   return orderBy === PATH ? path : keyOf(key)
 }

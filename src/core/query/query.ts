@@ -16,7 +16,7 @@ const MAX_VALUES = 1000
 export interface Place {
   readonly path: string
   readonly created: bigint
-  /** The value of the member that the list is ordered by. */
+  /** The entry's value in the JSON field by which the list is sorted. */
   readonly key?: Key
 }
 
@@ -47,7 +47,7 @@ type Operator = readonly [takes: readonly string[], test?: (key: Key, operand: K
 
 const ORDERED = ['string', 'number', 'bigint']
 
-/** Defines the query operators `eq` and `in`. They need no test function: operands are looked up in a set. */
+/** The definition shared by the operators `eq` and `in`. It has no test function, since both use a set lookup. */
 const ONE_OF: Operator = [[...ORDERED, 'boolean', 'null']]
 
 function comparison(holds: (sign: number) => boolean): Operator {

@@ -16,7 +16,7 @@ export function patternOf(target: string): string {
   return target.split('\n{', 1)[0]!
 }
 
-/** Returns the options with the entry in `after` reduced to a paging cursor: path, creation time and sort key. */
+/** Replaces the entry in the option `after` by a paging cursor: the entry's path, creation time and sort key. */
 export function withPlace(options: ListOptions): ListOptions {
   const { after, orderBy } = options
   if (!after) return options

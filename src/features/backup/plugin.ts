@@ -48,7 +48,7 @@ export const backup: Plugin = {
   },
 }
 
-/** Throws if a backup request names another data directory than this node's, so no wrong node is backed up. */
+/** Throws if the directory `named` in a backup request is not this node's. Prevents backing up the wrong node. */
 async function assertSameData(named: string | undefined, data: string | undefined): Promise<void> {
   if (named === undefined) return
   const [theirs, ours] = await Promise.all([named, data ?? ''].map(realPath))

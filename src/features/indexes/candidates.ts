@@ -6,7 +6,7 @@ import type { Row, Rows } from './rows.ts'
 /** The extra index rows to sort beyond a query's limit, since some may fail a condition on an unindexed field. */
 const SPARE_PLACES = 64
 
-/** Lists a query's possible matches from an index. Sorts them if the query has a limit, to save entry reads. */
+/** Finds a query's candidate entries in an index. Sorts them for a query with a limit, so fewer are read. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
@@ -20,7 +20,7 @@ export function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Yields index matches in query order, sorting ever larger batches lazily. Yields undefined to allow pauses. */
+/** Yields index matches in the query's order, sorting them on demand. A yielded undefined marks a pause point. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
@@ -35,7 +35,7 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Plac
   }
 }
 
-/** Yields the index rows that match the query's indexed conditions, and undefined for others to allow pauses. */
+/** Filters index rows by the query's indexed conditions. Yields undefined for a rejected row, to allow a pause. */
 export function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
   const clauses = query.clauses.filter(({ member }) => rows.has(member))
   for (const row of candidates) {

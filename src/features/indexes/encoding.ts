@@ -28,7 +28,7 @@ const TAGS = new Map<Key, number>([
 ])
 const CONSTANTS = new Map<number, Key>([...TAGS].map(([key, tag]) => [tag, key]))
 
-/** Marks a two-byte UTF-16 code unit in an encoded string. Small units take one byte (unit + 1); 0 is the end. */
+/** The escape byte in an encoded string. It precedes each UTF-16 code unit that is too large for one byte. */
 const WIDE = 255
 
 const SIGN_BIT = 1 << 31

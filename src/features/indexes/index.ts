@@ -45,7 +45,7 @@ export interface IndexStatus {
 export interface IndexContext {
   readonly store: EntryStore
   readonly env: Env
-  /** Saves indexes across restarts. Default: queries wait for a scan at each start. */
+  /** Options for saving indexes to disk. Without them, queries must wait for an index rebuild after each start. */
   readonly snapshots?: SnapshotOptions | undefined
 }
 
@@ -60,7 +60,7 @@ export class Index {
   readonly definition: IndexDefinition
   readonly snapshot: IndexSnapshot | undefined
   state: IndexStatus['state'] = 'building'
-  /** The index rows that queries read. They may include deleted entries while `state` is `checking`. */
+  /** The index rows that queries read. During a rebuild (state `checking`), they may include deleted entries. */
   rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean

@@ -119,7 +119,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Finds an index on a JSON field in the query's conditions. With a limit, the sort field qualifies too. */
+  /** Finds an index on a field that the query filters by. If the query has a limit, its sort field also counts. */
   #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
     const members = clauses.map(({ member }) => member)
     if (orderBy !== undefined && limit < Infinity) members.push(orderBy)
@@ -127,7 +127,7 @@ export class Indexes implements SecondaryIndexes {
     return members.some((member) => index?.rows.has(member)) ? index : undefined
   }
 
-  /** Picks the index on the most of the given JSON fields, among the indexes that cover the glob. */
+  /** Picks an index that covers the glob. Prefers the index containing the most JSON fields from `members`. */
   #best(glob: string, members: readonly string[]): Index | undefined {
     const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
     return this.#all

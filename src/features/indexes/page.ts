@@ -1,6 +1,6 @@
 import { RecordReader, type RecordWriter } from './encoding.ts'
 
-/** Bit position of a record's end offset in its 32-bit descriptor. Below it are the key length, then `FRESH`. */
+/** Layout of a record's 32-bit slot: bit 0 is `FRESH`, bits 1–11 the key length, bits 12–31 the end offset. */
 const END_SHIFT = 12
 const KEY_MASK = 0x7ff
 
@@ -49,7 +49,7 @@ export class Page {
     return this.#compare(at, other.words, other.start(otherAt), other.keyLength(otherAt))
   }
 
-  /** Compares a record with a key; 0 if the record begins with the key. */
+  /** Compares record number `at` with a search key. Returns 0 if the record begins with that key. */
   compareTo(at: number, { words, keyLength }: RecordWriter): number {
     return this.#compare(at, words, 0, keyLength)
   }
@@ -73,7 +73,7 @@ export class Page {
     target.set(words.subarray(words.length - count), offset + this.start(count))
   }
 
-  /** Compares record `at` with a key stored in `key`. One `length` suffices: no key is a prefix of another. */
+  /** Compares the key of record number `at` with the `length` words of `key` that start at offset `from`. */
   #compare(at: number, key: Int32Array, from: number, length: number): number {
     const { words } = this
     const start = this.start(at)

@@ -47,7 +47,7 @@ interface Walk {
   readonly spans: readonly Span[]
   readonly isDescending?: boolean
   readonly after?: Place | undefined
-  /** True if each scanned row needs the values of all indexed fields, not only that of `member`. */
+  /** True to return all indexed fields of each row; false to return only the field named by `member`. */
   readonly needsAllKeys?: boolean
 }
 
@@ -61,7 +61,7 @@ export interface Candidates {
 
 /** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed member. */
 export class Rows {
-  /** The index's trees. The first is sorted by path and has all values; each other is sorted by one field. */
+  /** The index's trees: first one sorted by path, then one per indexed field. The first holds all indexed values. */
   readonly trees: readonly RecordTree[]
   size = 0
   /** The values that violate uniqueness, by the name of each JSON field declared unique. */
@@ -132,9 +132,9 @@ export class Rows {
   }
 
   /**
-   * Chooses the index tree to scan for a query. Prefers the most selective field, or the sort field if no field is
-   * selective.
-   * @param wanted further fields whose values the returned rows must include
+   * Finds the index rows that may match a query. Scans the tree of the most selective field. If no field is selective,
+   * prefers the tree of the sort field.
+   * @param wanted extra fields to include in the returned rows
    */
   candidates(query: Query, wanted: readonly string[] = []): Candidates {
     const { clauses, options, limit, isDescending } = query

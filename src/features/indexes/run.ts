@@ -89,7 +89,7 @@ export class Cursor {
 export class MergedCursor {
   page!: Page
   at = 0
-  /** {@link FRESH} if the oldest merged record of the current key is flagged as absent from older runs; else 0. */
+  /** {@link FRESH} if the current key is known to be absent from all LSM runs older than these; otherwise 0. */
   freshness = 0
   #cursors: Cursor[]
   readonly #step: 1 | -1

@@ -16,18 +16,18 @@ const FORMAT = 2
 /** Minimum number of store changes since an index's last snapshot before a new snapshot is saved. */
 const MIN_CHANGES = 1000
 
-/** The ratio of unsaved changes to index rows at which a running node saves a new snapshot of the index. */
+/** A running node saves a new snapshot of an index once the unsaved changes reach this fraction of its rows. */
 export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
-/** The ratio of later changes to rows above which an index snapshot is ignored, since a full scan is faster. */
+/** An index is rebuilt rather than loaded if its snapshot lacks more changes than this fraction of its rows. */
 const LAG_USELESS = 1 / 4
 
-/** The pause between snapshots of an index, per row. It limits saving to about 1 % of the time under any load. */
+/** Each index row adds this much to the pause between snapshots, to keep saving at about 1 % of the time. */
 const PAUSE_MS_PER_ROW = 0.03
 const MIN_PAUSE_MS = 1000
 
-/** The most deferred (future-stamped) versions that a snapshot lists. With more, none is saved or restored. */
+/** Limit on the future-dated versions in a store. Above it, index snapshots are neither saved nor restored. */
 const MAX_DEFERRED = 10_000
 
 const CHUNK_PAGES = 64
@@ -52,7 +52,7 @@ export interface SnapshotOptions {
   readonly failed: (error: unknown) => void
 }
 
-/** The part of an index that is saved in a snapshot. Importing the class `Index` would make an import cycle. */
+/** The parts of an index that a snapshot needs. Declared here to avoid an import cycle with the class `Index`. */
 interface Source {
   readonly definition: { readonly pattern: string; readonly members: readonly string[] }
   readonly rows: Rows
@@ -68,7 +68,7 @@ interface Header {
   readonly size: number
   /** The total size of all pages in 32-bit words, to detect a truncated file. */
   readonly words: number
-  /** The paths that have a future-dated version. Such a version appears later without a change-feed record. */
+  /** The paths with a future-dated version. The change feed does not report when such a version becomes visible. */
   readonly deferred: readonly string[]
 }
 
@@ -95,9 +95,9 @@ export class IndexSnapshot {
   }
 
   /**
-   * Loads the index rows from the snapshot file, and applies the later changes from the store's change feed.
-   * @param attach receives the loaded rows. It must apply new commits to them, and return a growing set of the paths
-   * changed by those commits.
+   * Loads the index from the snapshot file, and catches up from the store's change feed.
+   * @param attach a callback that starts applying new commits to the loaded rows. It returns a set, and keeps adding
+   * each changed path to that set.
    * @returns false if no saved snapshot matches the store
    */
   async restore(attach: (rows: Rows) => ReadonlySet<string>): Promise<boolean> {
@@ -215,7 +215,7 @@ function wordsOf(trees: readonly RecordTree[]): number {
   return trees.reduce((sum, { words }) => sum + words, 0)
 }
 
-/** Serializes an index: the header, then the pages, each after its tree number, run number, record count and length. */
+/** Serializes an index as a header followed by its pages. Each page is prefixed with its location and size. */
 function* chunksOf(header: Header, { trees }: Rows): Generator<Uint8Array> {
   yield pack([header.epoch, header.run, header.seq, header.size, header.words, header.deferred])
   const pages = trees.flatMap((each, tree) =>

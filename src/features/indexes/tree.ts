@@ -15,13 +15,14 @@ const SIZE_RATIO = 3
 /** The weight of a tombstone, in records, when deciding on a full compaction. Tombstones slow down reads. */
 const TOMBSTONE_WEIGHT = 8
 
-/** Records that a compaction merges for each record flushed. A full write buffer thus costs about 1 ms. */
+/** The number of records to compact per record flushed from the write buffer. A full flush takes about 1 ms. */
 const MERGE_SPEED = 24
 const MIN_MERGE_STEP = 1024
 
 /**
- * A log-structured merge tree in memory. A write appends to a buffer, and merges read and write in sequence. A B-tree
- * of a million keys would wait for main memory a dozen times in each write. A read searches each of the few runs.
+ * An in-memory log-structured merge tree. Writes append to a buffer, and compactions access memory sequentially. By
+ * contrast, a B-tree of a million keys would cause a dozen cache misses per write. A read searches all sorted runs, of
+ * which there are few.
  */
 export class RecordTree {
   /** The sorted runs of the LSM tree, oldest first. */
@@ -41,7 +42,7 @@ export class RecordTree {
     return words
   }
 
-  /** Flushes the write buffer and returns the sorted runs. They are immutable, so a new tree of them is a snapshot. */
+  /** Flushes the write buffer and returns the LSM tree's sorted runs. Runs are immutable, so they can be shared. */
   runs(): readonly Run[] {
     this.#flush()
     return this.#runs
@@ -77,7 +78,7 @@ export class RecordTree {
     return this.runs().reduce((sum, run) => sum + run.rank(key, isInclusive), 0)
   }
 
-  /** Iterates over the records from a key on, ascending or descending. The key may be a prefix of records. */
+  /** Iterates over the records in either direction, starting at `key`. A key prefix is also a valid start. */
   *from(key: RecordWriter, isDescending: boolean): Generator<RecordReader> {
     const cursors = this.runs().map((run) => run.seek(key, isDescending))
     const cursor = new MergedCursor(cursors, isDescending ? -1 : 1)

@@ -25,8 +25,8 @@ interface Claim {
 }
 
 /**
- * The unique values that one atomic batch of writes has reserved so far, by path. The index is outdated for these
- * paths, so later writes of the batch are checked against this map instead.
+ * Maps each path written so far in an atomic batch to its values of unique fields. The index does not yet contain these
+ * values, so the batch's later writes are checked against this map.
  */
 type Call = Map<string, readonly Claim[]>
 
@@ -34,7 +34,7 @@ type Call = Map<string, readonly Claim[]>
 interface Decision {
   readonly call: Call
   held?: Entry | undefined
-  /** The path of the entry being written, once the write has reserved its values of unique fields. */
+  /** The path of the entry being written. Set once the values of the entry's unique fields are reserved. */
   path?: string
 }
 
@@ -111,7 +111,7 @@ export class UniqueMembers implements Uniqueness {
     )
   }
 
-  /** Submits writes once the indexes are up to date, and resolves once the indexes contain those writes. */
+  /** Waits for the indexes to catch up, calls `submit`, then waits until the new writes are indexed too. */
   async #submitWhenCurrent<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()

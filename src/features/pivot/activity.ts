@@ -9,30 +9,34 @@ import { feedPages, readNote } from '../../store/reading.ts'
 const PAGE = 1000
 
 /**
- * Limit on how far a write's timestamp may be in the future and still become the last-change time of a replicated path.
- * Followers poll the last-change time, so a far-future value would make them miss later changes.
+ * The furthest that a write's timestamp may lie in the future and still be published as the time of the last change.
+ * Followers poll that time to detect changes, so a far-future value would hide later writes.
  */
 const MAX_AHEAD_NS = 300_000_000_000n
 
-/** The time of the latest change under a replicated glob. `go` omits entries that Go followers can't accept. */
+/**
+ * The time of the latest change under a replicated glob. `all` covers every entry. `go` covers only the entries that
+ * legacy Go followers can accept.
+ */
 export interface Last {
   readonly all: bigint
   readonly go: bigint
 }
 
 /**
- * Tracks a key's last-change time (`lastEntry`), which followers poll to detect changes. Each change raises the time to
- * its own timestamp, and at least by 1 ns, so changes under a slow clock are noticed too. The time is saved before it
- * is reported, and never decreases.
+ * Tracks when the data under a replicated path or glob last changed. Followers poll this time to detect changes.
  *
- * Go followers get a separate value that ignores entries they can't accept. Otherwise they would fetch the whole list
- * on every read.
+ * The time is saved before it is reported, and never decreases. Each change advances it by at least 1 ns, so that a
+ * change with an old timestamp is noticed too.
+ *
+ * Followers written in Go get a separate time that ignores entries they can't accept. Otherwise they would refetch all
+ * entries on every read.
  */
 export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
   #last: Last = { all: 0n, go: 0n }
-  /** The change feed's sequence number up to which changes are included in `#last`, the latest change time. */
+  /** The change feed's sequence number of the last change processed to compute the last-change times. */
   #seq = 0
   #saved: Last = { all: 0n, go: 0n }
   #saving = Promise.resolve()
@@ -45,8 +49,8 @@ export class Activity {
   }
 
   /**
-   * Loads the key's last activity times, and catches up with the change feed. Start passing new changes to the method
-   * `note` before calling this.
+   * Loads the saved time of the last change to a replicated path or glob, and updates it from the change feed. The
+   * caller must already be passing new changes to the method `note`.
    */
   async open(): Promise<void> {
     const { store } = this.#key
@@ -77,8 +81,8 @@ export class Activity {
   }
 
   /**
-   * Raises the last-change time of a replicated key without a write. Followers poll that time, so this makes them pull
-   * again.
+   * Advances the last-change time of a replicated path or glob, without writing data. Followers poll that time, and
+   * fetch the entries again when it changes.
    * @param above a timestamp that the new last-change time must exceed
    */
   bump(above = 0n): void {

@@ -37,8 +37,8 @@ export interface PivotOptions
   /** The HTTP client for calling leaders. Their addresses come from the configuration. */
   readonly leaderHttp: HttpClient
   /**
-   * Returns the path patterns replicated with a WebSocket peer. A follower registered through that peer may write only
-   * to those patterns. Default: none.
+   * Returns the path patterns that this node replicates with a WebSocket peer. If that peer registers an HTTP follower,
+   * the follower may write only to these patterns. Default: none.
    */
   readonly sharedWith?: (peer: string) => readonly string[]
   /**
@@ -165,8 +165,8 @@ export class Pivot {
   }
 
   /**
-   * Starts following the leader at `url` by the pivot HTTP protocol, or stops because a WebSocket
-   * link has taken over.
+   * Turns HTTP replication from the leader at `url` on or off, according to `byPivot`. It is turned off when a
+   * WebSocket connection takes over.
    */
   async follow(url: string, byPivot: boolean): Promise<void> {
     const follower = this.#followers.find((one) => one.url === url)
@@ -179,9 +179,9 @@ export class Pivot {
   }
 
   /**
-   * Starts replicating the changes of a store, and returns a function that stops it. All stores are
-   * attached at startup; call this only to set `afterWrite`.
-   * @throws SKERRY_STORE_UNUSED if no key names the store
+   * Starts replicating a store's changes, and returns a function that detaches the store. Every store is attached
+   * automatically at startup, so call this only to set the `afterWrite` callback.
+   * @throws SKERRY_STORE_UNUSED if no replicated path is configured to use the store
    */
   attach(store: Store, { afterWrite }: AttachOptions = {}): () => void {
     if (!this.#removed.has(store)) throw skerryError('STORE_UNUSED')
@@ -215,7 +215,7 @@ export class Pivot {
   }
 
   /**
-   * Answers a follower's poll with the key's last-change time: `GET /activity/{base}`.
+   * Answers `GET /activity/{base}`, by which a follower polls the time of the last change under the path `base`.
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
   async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
@@ -234,8 +234,8 @@ export class Pivot {
   }
 
   /**
-   * Returns the shared key for a base path, such as `users/*` for `users`; undefined if there is
-   * none.
+   * Returns the replicated path or glob that a follower polls as `base`, such as `users/*` for `users`. Returns
+   * undefined if there is none.
    */
   keyOfBase(base: string): string | undefined {
     return polledKey(this.#options.keys, base)?.path

@@ -91,14 +91,14 @@ export function newClient(given: RedisOptions): Client {
   return new Redis(common)
 }
 
-/** An abort signal that never fires. It makes Node handle every error of a TLS socket; see {@link guarded}. */
+/** An abort signal that never fires. Passing it to a TLS socket keeps socket errors from crashing the process. */
 const NEVER_ABORTED = new AbortController().signal
 setMaxListeners(0, NEVER_ABORTED)
 
 /**
- * Adds an abort signal that never fires to the TLS options, which makes Node handle every error of the socket. ioredis
- * handles only the first, so a second one would crash the process. We can't add a listener ourselves, since ioredis
- * hides its sockets for sentinels and subscribers.
+ * Keeps repeated TLS socket errors from crashing the process. ioredis handles only a socket's first error, and hides
+ * some sockets, so we can't add our own listener. As a workaround, this function adds an abort signal that never fires.
+ * Node handles every error of a socket with such a signal.
  */
 function guarded(tls: true | ConnectionOptions): ConnectionOptions & { signal?: AbortSignal } {
   return { signal: NEVER_ABORTED, ...(tls === true ? {} : tls) }
@@ -138,10 +138,9 @@ export async function connect(
 }
 
 /**
- * Subscribes to a channel, and again after each reconnect. ioredis's own resubscription would end
- * the process with an unhandled rejection if the connection broke meanwhile.
- *
- * @param resubscribed called after each later subscription, since messages were missed before it
+ * Subscribes to a Redis channel, and resubscribes after each reconnect. This replaces the automatic resubscription of
+ * ioredis, which can crash the process if the connection breaks again.
+ * @param resubscribed called after each resubscription, since messages may have been missed
  */
 export async function subscribe(
   client: Client,

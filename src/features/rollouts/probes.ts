@@ -2,10 +2,10 @@ import type { Env } from '../../core/env.ts'
 import { UNANSWERED_MS } from '../../sync/fleet/fleet.ts'
 import type { Link } from '../../sync/link/link.ts'
 
-/** Time without traffic after which a peer is pinged. Only metered links, which ping rarely, get that quiet. */
+/** The minimum idle time before a peer gets an extra ping. Only links billed by the byte stay idle this long. */
 const QUIET_MS = 20_000
 
-/** Timeout of a ping. It is slightly longer than the status waits before showing a silent peer as unreachable. */
+/** Timeout of a ping. It is just long enough for a silent peer to be reported as unreachable. */
 const PROBE_MS = UNANSWERED_MS + 100
 
 /**
@@ -16,8 +16,8 @@ const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000
 
 /**
- * Pings quiet peers before a setting's rollout status is shown, since a metered connection may have been dead for
- * minutes. A token bucket limits the pings caused by an open dashboard.
+ * Pings silent peers, so that the rollout status of a setting shows which peers are reachable. A metered connection may
+ * otherwise be dead for minutes unnoticed. The pings are rate-limited by a token bucket.
  */
 export class Probes {
   readonly #env: Env

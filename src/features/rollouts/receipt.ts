@@ -24,7 +24,7 @@ function labelOf({ data }: Entry): string | undefined {
   return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
 }
 
-/** Resolves the setting version that a node reports. An old one gets an empty id, to never count as applied. */
+/** Identifies the setting version that a program reports. Any version but the current one gets an empty id. */
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
@@ -52,8 +52,8 @@ export function assertApplied(given: unknown): asserts given is Applied {
 }
 
 /**
- * Updates the record of which version of a setting a node has applied or refused. A repeated report keeps the time of
- * the first report. A refusal keeps any other version applied earlier on record.
+ * Records a node's report that it has applied or refused a version of a setting. Repeating a report does not change the
+ * recorded time. Refusing a new version does not erase the previously applied version.
  */
 export function amended(
   { path, applied }: Receipt,

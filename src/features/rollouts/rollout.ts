@@ -1,6 +1,6 @@
 /**
- * The states of a setting's version at a node. Replication reports `received`; the node's program reports the later
- * ones.
+ * The stages of rolling out a setting to one node. Skerry sets `received` once the setting is replicated. The
+ * application on that node reports `refused`, `applied` and `in use`.
  */
 export const ROLLOUT_STATES = ['waiting', 'received', 'refused', 'applied', 'in use'] as const
 export type RolloutState = (typeof ROLLOUT_STATES)[number]

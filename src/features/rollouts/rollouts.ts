@@ -24,7 +24,7 @@ import { Receipts } from './receipts.ts'
 import type { Rollout, RolloutNode } from './rollout.ts'
 import { Trials } from './trials.ts'
 
-/** Age up to which a setting's version is still rolling out. Until then, pings to peers have no rate limit. */
+/** How long a new version of a setting counts as rolling out. During that time, pings are not rate-limited. */
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
@@ -124,8 +124,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Lists the rollout state of all settings from stored reports, without pinging peers first. A disconnected peer may
-   * still appear connected for minutes if its connection was metered.
+   * Lists the rollout state of all settings from stored reports, without pinging peers first. The result may be stale:
+   * the loss of a metered connection can go unnoticed for minutes.
    */
   async lastKnown(): Promise<Rollout[]> {
     await this.#load()
@@ -140,7 +140,7 @@ export class Rollouts implements SyncExtension {
     return this.#rollout(path)
   }
 
-  /** The first 100 setting paths with a rollout report from any node. Omits temporary canary-release entries. */
+  /** The paths of up to 100 settings that some node has applied or refused. Omits per-node canary overrides. */
   get #reportedPaths(): string[] {
     const isOfTrial = (path: string) =>
       path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))

@@ -15,8 +15,8 @@ interface Plan {
 }
 
 /**
- * Runs trials (canary releases): each chosen node gets the new data as a separate entry. A trial is recorded as running
- * before those entries are written and until they are deleted, so a crash leaves no orphans.
+ * Runs canary releases. Each canary node gets the new data in a separate entry. A release is saved as running for as
+ * long as those entries may exist, so they can be cleaned up after a crash.
  */
 export class Trials {
   readonly #store: Store

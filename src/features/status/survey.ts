@@ -1,6 +1,6 @@
 import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
 
-/** An in-memory node is no longer listed after this absence, since its data is presumed lost. */
+/** How long an in-memory node may be unreachable before the status omits it. Its data is then presumed lost. */
 const GONE_MS = 3_600_000
 
 /** Replication lag below this age is normal, so the node does not count as behind. */
@@ -116,7 +116,7 @@ export interface FleetNode {
   readonly atLeast: boolean
   /** The time at which the node's previous replication connection ended, in milliseconds since the epoch. */
   readonly endedMs: number | undefined
-  /** The next hop on the route from this row's node to the node that serves the status; undefined for the latter. */
+  /** The id of the next hop from the described node towards the local node. Undefined for the local node itself. */
   readonly via: string | undefined
   readonly missing: number | undefined
   /** True if the node may lack more changes than the field `missing` counts. */
@@ -217,7 +217,7 @@ interface Route {
   /** The id of the previous hop on the route to node `id`; undefined for the queried node, where routes start. */
   readonly by: string | undefined
   readonly peer: PeerReport | undefined
-  /** The node's clock minus that of the queried node. */
+  /** The offset of this route's destination clock from the local node's clock, in milliseconds. */
   readonly offsetMs: number | undefined
 }
 
@@ -258,7 +258,7 @@ class Routes {
     if (!this.#routes.has(route.id)) this.#routes.set(route.id, route)
   }
 
-  /** Surveys the peers in each known node's report, breadth first. With `linked`, only connected peers count. */
+  /** Adds the peers named in the nodes' health reports, breadth first. State `linked` skips disconnected peers. */
   #follow(state: 'linked' | 'far'): void {
     for (const [by, { offsetMs: base }] of this.#routes) {
       const report = this.#reports.get(by)
@@ -307,8 +307,8 @@ class Routes {
 }
 
 /**
- * Computes the offset of the fleet's reference clock from this node's clock. The reference is the median
- * of all clocks. With two nodes it is the leader's clock, or else this node's.
+ * Computes how far the cluster's reference clock is from this node's clock. With three or more connected nodes, the
+ * reference is the median clock. With fewer, it is the leader's clock, or this node's if no leader is connected.
  */
 function referenceOffset(self: NodeReport, routes: Routes): number {
   const offsets = routes.all.flatMap(({ state, offsetMs }) => {
@@ -333,7 +333,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** Blank lag and clock values, shown for a node whose status is stale because the relaying node is unreachable. */
+/** Empty lag and clock-offset values. Shown for a node that is known only through a now unreachable peer. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {

@@ -196,7 +196,7 @@ function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
   ]
 }
 
-/** Reports versions deferred because their stamps lie in the future. */
+/** Builds a status warning about versions that stay hidden because their timestamps are in the future. */
 function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
   if (deferred === 0) return []
   const hides = `hides ${counted(deferred, 'version')} until ${deferred === 1 ? 'its' : 'their'} time has come`

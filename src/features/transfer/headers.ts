@@ -1,4 +1,4 @@
-/** HTTP header with an upper bound on an export's entry count. It includes tombstones, which are not exported. */
+/** HTTP header with an upper bound on the number of exported entries. The bound also counts deleted entries. */
 export const TOTAL_HEADER = 'x-skerry-total'
 
 /** The number of entries missing from an export because they are damaged on disk. */

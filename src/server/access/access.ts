@@ -31,7 +31,7 @@ export interface Principal {
   readonly nodes?: readonly string[] | undefined
   /** True if the verb is allowed on every path that the pattern can match. */
   may(verb: Verb, pattern: string): boolean
-  /** Lists the paths and globs on which `verb` is allowed. Only tokens have this method; else use {@link may}. */
+  /** Lists the paths and globs on which `verb` is allowed. Present only on principals that come from a token. */
   paths?(verb: Verb): readonly string[]
 }
 
@@ -44,8 +44,8 @@ export const EVERYONE: Principal = Object.freeze({
 })
 
 /**
- * The principal of all callers if the node has no tokens and serves only allow-listed paths (option `static`). It has
- * every right except `admin` and `monitor`.
+ * The identity given to every caller on a node without access tokens, if the option `static` (deny by default) is set.
+ * This identity has every right except `admin` and `monitor`.
  */
 const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
@@ -69,7 +69,7 @@ export interface Open {
   readonly end: (reason: string) => void
 }
 
-/** A socket or link that a token has opened. */
+/** A client's WebSocket or a peer's replication connection, authenticated by a token. */
 export interface Session {
   /** Replaces the session's token. @throws SKERRY_UNAUTHENTICATED if the new one has another user or fewer rights */
   renew(token: string): Promise<void>
@@ -147,7 +147,7 @@ export function principalOfRequest(request: IncomingMessage): Principal | undefi
 class OpenRoutes {
   /** The first URL segment of each route that needs no token. */
   readonly #heads = new Set<string>()
-  /** True if the first URL segment of some route without authentication is a parameter or a wildcard. */
+  /** True if any public route (one that needs no token) starts with a URL parameter or a wildcard. */
   #anyHead = false
 
   constructor(app: FastifyInstance) {
@@ -159,7 +159,7 @@ class OpenRoutes {
     })
   }
 
-  /** True if the request's route needs no authentication. False for other spellings, such as percent-encoding. */
+  /** True if the request needs no authentication. Percent-encoded spellings of a route's URL don't count. */
   has(request: FastifyRequest): boolean {
     if (!this.#anyHead && !this.#heads.has(headOf(request.raw.url!))) return false
     return isOpen(request.routeOptions.config)

@@ -12,13 +12,13 @@ import { Shares } from './shares.ts'
 /** Requests and responses below this size need no memory reservation. */
 export const SMALL_BYTES = 64 * 1024
 
-/** Writes of this size or more run one at a time, so a small write waits for at most one of them. */
+/** Size from which a write counts as large. Large writes run one at a time, to limit the delay for small ones. */
 const LARGE_BYTES = 1024 * 1024
 
-/** Writes below this size skip admission control: even a socket's full queue of them can't block the event loop. */
+/** Size below which a write skips admission control. Even a burst of such writes can't block the event loop. */
 const TINY_BYTES = 1024
 
-/** Size limit for all small writes between two yields to the event loop. A patch counts four times its size. */
+/** The bytes of small writes to process before yielding to the event loop. A patch's bytes count four times. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
 const PATCH_COST = 4
 
@@ -29,14 +29,14 @@ export interface Load {
   readonly patched?: string | undefined
 }
 
-/** A function that performs a write. If given the time slicer `turns`, it yields to the event loop at times. */
+/** A function that performs a write. If `turns` is given, the write uses it to yield to the event loop. */
 type Perform<T> = (turns?: Turns) => Promise<T>
 
-/** Fraction of the heap for the large requests of all callers together. Large responses get as much again. */
+/** The fraction of the heap that all large requests may use together. Large responses have an equal budget. */
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
-/** Size limit of one WebSocket message in characters, as a fraction of the heap size in bytes. */
+/** Multiplied by the heap size in bytes, this gives the maximum characters in one WebSocket message. */
 const ONE_MESSAGE = 1 / 12
 
 /** The number of copies of a request body in memory: as bytes, as text, and encoded for the store. */
@@ -58,8 +58,8 @@ export class Capacity {
   /** The memory budget, in bytes, for the requests that are being received or executed. */
   readonly requests: Shares
   /**
-   * The memory budget for patches and responses, in characters. To avoid deadlock, never wait for {@link requests}
-   * while holding part of this budget.
+   * The memory budget for patches and responses, in characters. Code that holds part of this budget must not wait for
+   * the {@link requests} budget, or it could deadlock.
    */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
@@ -67,7 +67,7 @@ export class Capacity {
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** For each caller that has just read a large entry: a promise that delays its next read by one event-loop turn. */
+  /** The pending pause of each client. After reading a large entry, a client must wait one event-loop turn. */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
@@ -100,7 +100,7 @@ export class Capacity {
     })
   }
 
-  /** Reserves memory for a large HTTP response of size `characters`. Frees the memory once the response is sent. */
+  /** Reserves memory for a large HTTP response until it has been sent. `characters` is the response's length. */
   async hold({ request, raw }: FastifyReply, characters: number): Promise<void> {
     if (characters < SMALL_BYTES || this.#holding.has(raw)) return
     this.#holding.add(raw)
@@ -149,7 +149,7 @@ export class Capacity {
     return load.weight < SMALL_BYTES && this.#unslicedBytes + costOf(load) <= MAX_UNSLICED_BYTES
   }
 
-  /** Runs a write: if small, at the end of this event-loop turn; if large, in time slices with reserved memory. */
+  /** Schedules a write. Small writes run at the end of this event-loop turn; large writes run in time slices. */
   write<T>(client: () => string, load: Load, perform: Perform<T>): Promise<T> {
     if (!this.isLight(load)) return this.#writeInTurns(client(), load, perform)
     const done = turnEnd().then(perform as () => Promise<T>)
@@ -194,7 +194,7 @@ export class Capacity {
     return bytes < SMALL_BYTES ? atOnce(steps) : (await this.#ownTurns()).run(steps)
   }
 
-  /** Creates a time slicer for a long task. All slicers share a queue, so one slice runs per event-loop turn. */
+  /** Creates a scheduler that runs a long task in time slices. Tasks take turns, one slice per event-loop turn. */
   async #ownTurns(): Promise<Turns> {
     const turns = new Turns({
       monotonicMs: () => performance.now(),

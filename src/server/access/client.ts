@@ -52,7 +52,7 @@ export class ClientCounts {
 /** The callbacks to run when a socket closes, by socket. */
 const endings = new WeakMap<Socket, Connection['ended']>()
 
-/** Returns a request's caller and its socket's close callbacks. Behind a proxy, callers may share a socket. */
+/** Describes a request's connection: the caller's id, and the callbacks to run when the socket closes. */
 export function connectionOf({ principal, ip, raw }: FastifyRequest): Connection {
   let ended = endings.get(raw.socket)
   if (ended === undefined) {

@@ -67,7 +67,7 @@ export class Limits {
     return found.isAllowed || !found.isExceeded ? 0 : Math.max(1, found.ttlInSeconds)
   }
 
-  /** Drops connections above the limits at once: there is no request to answer yet. */
+  /** Limits the number of connections, in total and per address. Excess ones are closed without a response. */
   #boundConnections(server: Server): void {
     const { maxConnections, maxConnectionsPerAddress } = this.#options
     server.maxConnections = maxConnections

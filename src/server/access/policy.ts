@@ -27,7 +27,7 @@ export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 /** A pseudo-path: a token with the right `admin` on it may open a replication link. */
 export const LINK_RIGHT = 'link'
 
-/** Requires these verbs on the path or glob in the request's URL. */
+/** Builds an access rule: the caller needs the permissions `verbs` on the path or glob in the request's URL. */
 export function onTarget(...verbs: readonly Verb[]): Access {
   return ({ raw }) => verbs.map((verb) => [verb, targetPath(raw.url!)])
 }
@@ -94,7 +94,7 @@ declare module 'fastify' {
     readonly routeAccess?: Access
   }
   interface FastifyContextConfig {
-    /** The right that the route asks for. Default for routes of an application: `identity`. */
+    /** The access rule for this route. An application's routes default to `identity`, which admits any principal. */
     access?: Access
   }
 }

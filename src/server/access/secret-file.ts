@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../../core/text.ts'
 import { type Logger, silent } from '../log.ts'
 
-/** The error codes to expect if a secret was given in place of a file name. */
+/** The error codes that mean "no such file". They also occur if a user gives a secret instead of its file name. */
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**

@@ -77,7 +77,7 @@ export class Shares {
     }
   }
 
-  /** Finds the first waiting caller whose next request keeps it within the per-caller quota `each`. */
+  /** Finds the first waiting caller whose next request fits its quota. `each` is the quota per caller. */
   #next(each: number): [string, Caller] | undefined {
     for (const found of this.#callers) {
       const [, { held, waiting }] = found

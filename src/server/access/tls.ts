@@ -19,7 +19,7 @@ export interface TlsOptions {
   readonly key: string
   /** The CAs for client certificates. They are also trusted when this node calls others. Default: those of Node. */
   readonly ca?: string
-  /** Refuses clients that show no certificate from one of these authorities (mTLS). Default false. */
+  /** Requires clients to present a certificate signed by a CA in the option `ca` (mutual TLS). Default false. */
   readonly requestClientCertificate?: boolean
 }
 

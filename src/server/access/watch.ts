@@ -5,7 +5,7 @@ import type { Logger } from '../log.ts'
 
 const POLL_INTERVAL_MS = 1000
 
-/** Texts about reloading files: log lines for success (`read`) and failure (`unread`), and an error prefix. */
+/** Messages for a file reload. `read` is logged on success, `unread` on failure. `label` prefixes errors. */
 interface ReloadWords {
   readonly read: string
   readonly unread: string

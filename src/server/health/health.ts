@@ -57,7 +57,7 @@ const MAX_DAMAGED = 20
 
 /**
  * Returns the part of a node's status that describes its store.
- * @param besides the damage found in the data directory's other databases
+ * @param besides corruption found in the node's auxiliary databases, such as the event log
  */
 export function storeStatus(
   { epoch, run, seq, durable, disk }: Store,

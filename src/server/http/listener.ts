@@ -13,7 +13,7 @@ export interface ListenerOptions {
   readonly around: (handle: RequestListener) => RequestListener
 }
 
-/** Creates the HTTP server for Fastify. Wrapping the handler here is cheaper than a Fastify hook. */
+/** Returns a factory for Fastify's HTTP server. Applies `around` to the handler, as a Fastify hook costs more. */
 export function listenerFactory({ http, tls, failed, around }: ListenerOptions) {
   return (handle: RequestListener, { keepAliveTimeout }: FastifyServerOptions): Server => {
     const listener = around(handle)

@@ -1,10 +1,10 @@
 /**
- * Orders one client's writes. Writes to the same path apply in arrival order, and a write to a glob is a barrier. All
- * others run concurrently and share an fsync.
+ * Orders one client's writes. Writes to the same path run in arrival order. A write to a glob runs alone, after all
+ * earlier writes. Writes to different paths run concurrently and share an fsync.
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of pending writes whose ordering is left to the store. A multi-path write waits until it is 0. */
+  /** The number of pending writes that the store itself keeps in order. Multi-path writes wait for them. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */
@@ -19,7 +19,7 @@ export class WriteOrder {
 
   /**
    * Runs a write after all earlier writes to the same path.
-   * @param isHandedOver true if `write` reaches the store in the same event-loop turn in which it is called
+   * @param isHandedOver true if `write` passes its data to the store without yielding to the event loop
    */
   run<T>(path: string, write: () => Promise<T>, isHandedOver: boolean): Promise<T> {
     const turn = this.#last.get(path) ?? this.#barrier
@@ -54,7 +54,7 @@ export class WriteOrder {
     if (--this.#open === 0) this.#noneOpen()
   }
 
-  /** Resolves once all pending writes whose ordering was left to the store have finished. */
+  /** Waits for all pending writes that were passed straight to the store, without being queued in this class. */
   #allFinished(): Promise<void> {
     if (this.#open === 0) return Promise.resolve()
     return new Promise((resolve) => (this.#noneOpen = resolve))

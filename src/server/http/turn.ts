@@ -1,9 +1,9 @@
 let end: Promise<void> | undefined
 
 /**
- * Resolves after the event loop's poll phase. Requests that await it are processed and answered together, so writes
- * share a group commit and clients wake less often. Under load this saves a third to a half per request; a lone
- * request hardly waits.
+ * Resolves after the event loop's poll phase. Awaiting this promise batches concurrent requests, so that their writes
+ * share a group commit. Under load, batching cuts the cost per request by a third to a half. A lone request is hardly
+ * delayed.
  */
 export function turnEnd(): Promise<void> {
   end ??= new Promise((resolve) => {

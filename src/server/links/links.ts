@@ -51,18 +51,18 @@ export class Links {
     if (this.#running) this.#sync.fleet.look()
   }
 
-  /** The number of future-dated versions that the store hides, capped at 1,000. `measureLag` updates it. */
+  /** The number of versions hidden for their future timestamps, as last measured. Capped at 1,000. */
   get deferred(): number {
     return this.#deferred
   }
 
-  /** Counts the future-dated versions and, if this server runs the links, measures the replication lag of the peers. */
+  /** Recounts the future-dated versions. If this server runs replication, also measures each peer's lag. */
   async measureLag(): Promise<void> {
     this.#deferred = (await this.#store.aside(MAX_DEFERRED)).length
     if (this.#running) await this.#sync.measureLag()
   }
 
-  /** Starts the links: at once, or on a shared store whenever this server holds the lease. */
+  /** Starts replication. If several servers share the store, only the current lease holder replicates. */
   start(): void {
     if (this.#store.lead === undefined) this.#run()
     else this.#unwatch = this.#store.lead((leads) => (leads ? this.#run() : this.#end()))
@@ -93,8 +93,9 @@ export class Links {
   }
 
   /**
-   * Adds a protocol extension. A new one is made whenever the links restart, as when this server regains the lease.
-   * @returns a getter of the current extension, which throws SKERRY_LEASE_LOST if another server runs the links
+   * Adds an extension to the replication protocol. `make` is called again whenever replication restarts.
+   * @returns a getter of the current extension. It throws SKERRY_LEASE_LOST if another server of the shared store runs
+   * replication.
    */
   extend<T extends SyncExtension>(make: (sync: Sync) => T): () => T {
     let extension: T
@@ -112,8 +113,8 @@ export class Links {
   }
 
   /**
-   * Admits one more write that waits for acknowledgements from other nodes. The number of such writes is limited.
-   * @throws SKERRY_LEASE_LOST if another server of the shared store runs replication, and so gets the acknowledgements
+   * Reserves a slot for a write that will wait for acknowledgements from other nodes. The slots are limited.
+   * @throws SKERRY_LEASE_LOST if the store is shared and another server holds the replication lease
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
     this.#assertNoOtherServer()

@@ -100,7 +100,7 @@ function repairOf({ peer, repairing }: RepairStatus): [string, RepairProgress][]
   return peer === undefined || repairing === undefined ? [] : [[peer, repairing]]
 }
 
-/** True if a connection to the peer with the id `of` is open, and has finished anti-entropy repair of `key`. */
+/** True if the given link is open, leads to the peer `of`, and has finished anti-entropy repair of `key`. */
 function isRepaired({ peer, open, unrepaired }: RepairStatus, of: string, key: string): boolean {
   return peer === of && open && !unrepaired.includes(key)
 }

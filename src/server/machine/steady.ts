@@ -1,6 +1,9 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
-/** Maximum time to ignore a wall-clock jump while waiting for a comparison with peers' clocks (due every 10 s). */
+/**
+ * Maximum time for which a jump of the wall clock is ignored. The jump normally takes effect sooner, at the next
+ * comparison with the peers' clocks (every 10 s).
+ */
 const MEASURED_MS = 30_000
 
 interface Moment {

@@ -4,9 +4,9 @@ const TICKS = 20_000
 let warmed: Promise<void> | undefined
 
 /**
- * Calls `process.nextTick` many times at startup, so that V8 optimises `nextTick` before Node's async id counter.
- * Otherwise the id's number representation changes, and V8 deoptimises `nextTick` for good. In Node 20 that would cost
- * a sixth of a REST read's time, since each request calls `nextTick` about six times.
+ * Calls `process.nextTick` many times at startup, so that V8 optimises it early. If V8 optimised Node's async id
+ * counter first, `nextTick` would be deoptimised for good. In Node 20 that would cost a sixth of a REST read's time,
+ * since each request calls `nextTick` about six times.
  */
 export function warmUp(): Promise<void> {
   warmed ??= ticks()
@@ -14,8 +14,9 @@ export function warmUp(): Promise<void> {
 }
 
 /**
- * Calls `process.nextTick` repeatedly, one call at a time. With many calls pending, V8 could start allocating tick
- * objects in the old generation. Each would then keep its request alive until a full GC, making minor GCs very costly.
+ * Warms up `process.nextTick` by calling it repeatedly. Only one call is pending at a time, or V8 might start
+ * allocating tick objects in the old generation. Those objects would keep HTTP requests alive until a full GC, and make
+ * minor GCs very costly.
  */
 function ticks(): Promise<void> {
   return new Promise((resolve) => {

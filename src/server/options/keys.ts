@@ -5,7 +5,7 @@ import type { Direction, Directions } from '../../sync/protocol/sharing.ts'
 import { keyLeaderUrl } from './addresses.ts'
 import { invalid, object, oneOf, orText, pattern, toggle, value } from './kinds.ts'
 
-/** A shared key with options. */
+/** A path or glob to replicate, with its replication options. */
 export interface KeyOptions {
   /** A path, a glob, or `**` for everything. */
   readonly path: string
@@ -83,7 +83,7 @@ function resolveKey(
   return { path, store, leader: address === undefined ? undefined : httpUrl(address), direction }
 }
 
-/** Checks that overlapping keys agree on store, leader and direction. */
+/** Throws if two overlapping paths or globs differ in their store, leader or replication direction. */
 function assertOverlapsAgree(keys: readonly ResolvedKey[]): void {
   for (const [i, a] of keys.entries()) {
     for (const b of keys.slice(i + 1)) {

@@ -66,7 +66,7 @@ export function whole(
   }
 }
 
-/** Defines an option type for a non-empty string. The config schema includes `rule` only if it is a RegExp. */
+/** Defines an option type for non-empty strings that satisfy `rule`. A RegExp also goes into the JSON Schema. */
 export function text(
   placeholder: string,
   expected = 'a text that is not empty',
@@ -136,7 +136,7 @@ export function byPath<In, Out>(
   }
 }
 
-/** Parses `path=value` flags. If a path is repeated, list values are concatenated; for others the last one wins. */
+/** Parses `path=value` flags. For a repeated path, the last value wins, except that lists are concatenated. */
 function parsePairs(pairs: readonly string[], each: Kind): [string, unknown][] {
   const values = new Map<string, unknown>()
   for (const pair of pairs) {
@@ -196,7 +196,7 @@ export function nested<T>(): Kind<T, T> {
   return { ...value<T>('an object with options', isObject), schema: { type: 'object' } }
 }
 
-/** An object, or a string as shorthand for its main member. */
+/** Makes a parser for an object option that also accepts a string. A string `s` stands for `{ [member]: s }`. */
 export function orText<T>(
   full: Kind<T, T>,
   member: keyof T,

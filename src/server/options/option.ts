@@ -13,8 +13,8 @@ export interface Option {
   /** A description of the option's default for the help text, if the default value does not explain itself. */
   readonly unset?: string
   /**
-   * The name of the CLI flag and environment variable, if it differs from the option's name. Config files and code
-   * accept both names. False if the option has no flag.
+   * An alternative name for the option, used for its CLI flag and environment variable. Config files and code accept
+   * either name. False means that the option has no flag.
    */
   readonly flag?: string | false
   /** The nested config field that receives this option's value, as a dotted path such as `tls.cert`. */

@@ -116,8 +116,8 @@ function filtersOf({ filters, open, openRead }: AllOptions): Filters {
 }
 
 /**
- * Returns the number of old versions to keep, by path or glob. Pull-only keys default to one, so that a local version
- * overwritten by the leader can be recovered.
+ * Returns how many old versions to keep for each path or glob. Paths that are only pulled from the leader keep one by
+ * default. This lets a user recover local data that the leader has overwritten.
  */
 function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions): HistoryCounts {
   const named = Object.keys(history)

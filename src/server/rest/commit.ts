@@ -59,8 +59,8 @@ function single(query: URLSearchParams, name: string): string | undefined {
 }
 
 /**
- * Waits until enough nodes have stored a write for its commit level. If too few do, sets HTTP status 202 and returns
- * which nodes have and lack the write. That result is redacted according to the caller's rights.
+ * Waits for a write to reach its commit level, such as QUORUM. If the level is not reached, sets HTTP status 202. It
+ * then returns the nodes with and without the write, redacted according to the caller's rights.
  */
 export async function commitShortfall(
   reply: FastifyReply,

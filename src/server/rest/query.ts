@@ -7,8 +7,8 @@ import { AFTER, placeOf } from './paging.ts'
 const WHOLE = /^\d{1,19}$/
 
 /**
- * The range of the glob's list that a query asks for: `where`, `orderBy`, `order`, `limit`, `after`, `from` and `to`.
- * Other parameters are left alone.
+ * Parses the URL parameters for listing a glob: `where`, `orderBy`, `order`, `limit`, `after`, `from` and `to`. Ignores
+ * other parameters.
  * @throws SKERRY_RANGE_INVALID
  */
 export function rangeOf(glob: string, query: URLSearchParams): Range {

@@ -116,13 +116,13 @@ class LiveSocket {
   /** The remote address, saved because a closed stream no longer has it. */
   readonly #remote: string | undefined
   readonly #connection: Connection
-  /** The leader state last sent to this client, as JSON. */
+  /** The status of replication from this node's leader, as last sent to this client in JSON. */
   #sentLeader: string | undefined
   /** Messages waiting to be parsed; the first is in progress. */
   readonly #received: Buffer[] = []
   /** Parsed requests that have not started. */
   readonly #waiting: LiveRequest[] = []
-  /** Releases the memory reservations of responses that are still buffered. */
+  /** One callback per buffered response, to free the memory reserved for that response. */
   readonly #releases: (() => void)[] = []
   /** A lock that each large response holds until the client has read the response, to bound memory. */
   readonly #longAnswers = new Line()

@@ -48,13 +48,13 @@ export interface LiveRequest {
   readonly version: string | undefined
   /** For `deliver`: the id of the writing client. */
   readonly client: string
-  /** For `deliver` requests: the JSON proofs, issued by nodes, of the client's earlier counter increments. */
+  /** For `deliver` requests: JSON records of the client's earlier counter increments, as confirmed by nodes. */
   readonly receipts?: string | undefined
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions
 }
 
-/** Matches the start of a simple request from Skerry's client: no commit level, and no escapes in the path. */
+/** Matches the start of a common client request, for fast parsing: one with no commit level or escaped path. */
 const PLAIN =
   /^\{"id":(\d{1,15}),"op":"(get|set|push|patch|add)","path":"([ !#-[\]-~]*)"(?:,"data":(?!\}$)|(?=\}$))/
 
@@ -144,7 +144,7 @@ function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   }
 }
 
-/** Parses a scalar field of a request. Returns `{}` for an object or array, which is invalid and slow to parse. */
+/** Parses a request field that must be a scalar. An object or array gives `{}`, to avoid parsing invalid input. */
 function scalarOf(json: string): unknown {
   return json[0] === '{' || json[0] === '[' ? {} : JSON.parse(json)
 }
@@ -253,12 +253,12 @@ async function list(target: string, performer: Performer): Promise<string> {
   }
 }
 
-/** Returns a write's commit options with the client's connection, so a disconnect ends the wait for replicas. */
+/** Builds a write's commit options. Adds the connection, so that a disconnect ends the wait for replicas. */
 function commitOf({ commit }: LiveRequest, { connection }: Performer): CommitOptions {
   return commit.commit === undefined ? commit : { ...commit, from: connection }
 }
 
-/** True if the request has no commit level, so its write reaches the store without waiting for admission. */
+/** True if the request does not ask to wait for replication. Such a write goes straight to the store. */
 function isPlain({ commit }: LiveRequest): boolean {
   return commit.commit === undefined
 }
@@ -273,7 +273,7 @@ function written(result: WriteResult): string {
   return `{"path":${pathJson(path)},"index":${pathJson(lastSegment(path))}}`
 }
 
-/** Applies a client's offline writes with their own stamps. The result has an element for each write. */
+/** Applies a client's offline writes, keeping the client's timestamps. Returns one result per write or batch. */
 async function deliver(
   { data, client, receipts }: LiveRequest,
   performer: Performer,

@@ -56,7 +56,7 @@ export class Outbox {
     this.#answers.add(text)
   }
 
-  /** Sends a frame with a request id in front. Other sockets can still share the frame's encoded bytes. */
+  /** Sends a message prefixed with a request id. The message body is still encoded only once for all sockets. */
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()

@@ -1,12 +1,12 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** Maximum number of clients' reports of refused writes listed in the node status. The count includes all. */
+/** Limit on how many clients with refused writes the node status lists. Unlisted clients are still counted. */
 const MAX_NAMED = 20
 
 /** The maximum length of a path or error code in a client's report of its refused writes, in characters. */
 const MAX_TEXT = 1024
 
-/** Size limit of a client's report of refused writes, in characters. A fully escaped path and error code fit. */
+/** Maximum characters in a client's report of its refused writes. Leaves room for JSON escaping. */
 const MAX_REPORT = 16 * MAX_TEXT
 
 /** A client's report of the refused writes that it still keeps. */

@@ -16,7 +16,7 @@ import { Outbox } from './outbox.ts'
 
 const CLOCK_TICK_MS = 1000
 
-/** The size of a socket's send buffer above which a subscriber to the server's time is sent no updates. */
+/** Clock updates to a subscriber are skipped while its socket has more than this many unsent bytes. */
 const MAX_CLOCK_BYTES = 4096
 
 /** The close code and reason for each way that a subscription can end. */

@@ -44,7 +44,7 @@ function headersOf(headersFor: PeerHeaders, address: string): Readonly<Record<st
   }
 }
 
-/** Opens a WebSocket to a peer. Calls `renewable` with the socket if the peer supports token renewal on it. */
+/** Opens a WebSocket to a peer. If the peer supports token renewal, passes the socket to `renewable`. */
 function open(
   url: string,
   address: string,

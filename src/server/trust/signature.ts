@@ -45,8 +45,8 @@ export const CALLED_HEADER = 'x-skerry-called'
 const CALLED_FORM = /^(\S{1,300}) ([0-9a-f]{64})$/
 
 /**
- * Signs a request's destination address, so that the receiver can't replay the request to another node. The result goes
- * in its own header, {@link CALLED_HEADER}, which older nodes can ignore.
+ * Signs a request's destination address, so that the receiver can't replay the request to another node. The signature
+ * is sent in a separate header, {@link CALLED_HEADER}, so that older nodes can ignore it.
  */
 export function calledSignature(secret: Secret, authorization: string, address: string): string {
   return `${address} ${macOf(secret, ['called', authorization, address])}`
@@ -56,7 +56,7 @@ export function calledSignature(secret: Secret, authorization: string, address: 
 export class SignatureCheck {
   readonly #secrets: Secrets
   readonly #nowMs: () => number
-  /** Nonces of the current period and the previous one. */
+  /** The nonces of recently verified requests, kept to detect replays. This set periodically replaces `#older`. */
   #recent = new Set<string>()
   #older = new Set<string>()
   #rotatedMs = -Infinity
@@ -87,7 +87,8 @@ export class SignatureCheck {
   }
 
   /**
-   * Verifies a request's signed destination header, and returns the address in that header.
+   * Returns the address to which a request was sent. Reads the address from a signed header, and verifies the
+   * signature.
    * @returns undefined if the header is missing, as in requests from older nodes
    * @throws SKERRY_UNAUTHENTICATED if the header's signature is invalid
    */

@@ -23,8 +23,8 @@ export class ClusterPrincipal implements Principal {
   }
 
   /**
-   * Grants every right to a request signed with the cluster secret.
-   * @throws SKERRY_UNAUTHENTICATED if the request may have been signed for another node
+   * Always returns true, since a request signed with the cluster secret has every right.
+   * @throws SKERRY_UNAUTHENTICATED if this node can't confirm that it is the request's intended recipient
    */
   may(): boolean {
     if (this.#destinationFault !== undefined)

@@ -8,7 +8,7 @@ import type { Changes } from './contents.ts'
 /** Applies the user's read filters to the initial entries of a live view, and to its changes. */
 export class ViewFilter {
   readonly reader: ReadFilter
-  /** The view's entries before filtering, by path. Kept only for a `readList` filter, which compares entries. */
+  /** The unfiltered entries, by path. Only filled if a `readList` filter applies, since it needs the whole list. */
   readonly #stored = new Map<string, Entry>()
   #shown = new Map<string, Entry>()
 
@@ -25,7 +25,7 @@ export class ViewFilter {
     return shown
   }
 
-  /** Returns the changes that readers see. Under a `readList` filter, one change may show or hide other entries. */
+  /** Converts stored changes to those that readers see. With a `readList` filter, other entries may change too. */
   *changes(changes: Changes): Steps<Changes> {
     const { reader } = this
     const seen = new Map<string, Entry | undefined>()

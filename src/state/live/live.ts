@@ -32,7 +32,7 @@ const RESERVE = 32
 /** The highest `limit` allowed for a live query, since sorting its results blocks the event loop. */
 const MAX_LIMIT = 10_000
 
-/** Limit on the watched globs that are matched synchronously in each commit. The others are matched afterwards. */
+/** Maximum number of watched globs to match during a commit. Any further globs are matched after the commit. */
 const MAX_DIRECT_GLOBS = 128
 
 /** Limit on queued changes, in characters. Above it, live queries are reloaded instead of being updated. */
@@ -49,17 +49,20 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /** Live views updated asynchronously after a commit: queries, filtered reads, and globs beyond the glob limit. */
+  /**
+   * The live views that are updated asynchronously after a commit. These are views with a query or a read filter, and
+   * glob views in excess of {@link MAX_DIRECT_GLOBS}.
+   */
   readonly #byQuery = new Map<string, View>()
   readonly #backlog: Backlog
   readonly #router = new Router()
-  /** The tail of each queue of live-view loads. Each promise resolves to the time slice shared by its queue. */
+  /** Queues that load live queries one at a time. Each value is a promise that resolves when its last load ends. */
   readonly #loadQueues = new Map<string, Promise<Turns>>()
   /** The views without subscribers, each with the timer that drops it. */
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
   readonly #versionSuffix: string
-  /** True while the commit backlog has overflowed. Live queries then skip commits, and are all reloaded later. */
+  /** True if live queries have fallen too far behind the commits. They then ignore commits and reload later. */
   #isOverrun = false
   #lastVersion = 0n
 
@@ -303,7 +306,7 @@ export class Live {
     if (view.invalidate()) void this.#load(view)
   }
 
-  /** Updates a live view for commit effects without a path list: store rollbacks, range deletes, bulk writes. */
+  /** Applies a commit's rollback, range deletes or bulk write to a live view. These list no individual paths. */
   *#applyWithoutPaths(view: View, { rewound, bulk, deleted = [] }: Commit): Steps<void> {
     if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#reload(view)
     for (const glob of deleted) {

@@ -5,15 +5,15 @@ import type { Key } from '../../core/query/key.ts'
 import { isEquality, type Query } from '../../core/query/query.ts'
 import type { View } from './view.ts'
 
-/** An index of the watched queries on one glob, keyed by the value that they require in one JSON field. */
+/** A lookup table for live queries of the form `field = value` on one glob. Maps each value to its queries. */
 interface Table {
   readonly glob: string
-  /** The JSON field that all queries in this table test for equality; undefined if they have no equality test. */
+  /** The name of the JSON field that this table indexes. Undefined for queries without an equality condition. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
 }
 
-/** Finds the live queries that an entry matches. One look-up covers all equality conditions on a JSON field. */
+/** Finds the live queries that an entry matches. Queries are indexed by their equality conditions, for speed. */
 export class Router {
   readonly #tables = new Map<string, Table>()
   readonly #routes = new Map<

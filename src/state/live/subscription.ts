@@ -1,6 +1,9 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** Limit on a subscriber's unsent bytes, snapshots excluded. Above it, a later snapshot replaces the patches. */
+/**
+ * Limit on the bytes of patches buffered for a subscriber. Beyond it, patches are skipped and a snapshot is sent once
+ * the buffer has drained.
+ */
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The time after which a subscriber is dropped if its overfull buffer does not shrink. */
@@ -26,7 +29,7 @@ export interface Subscriber {
   ended(reason: EndReason): void
 }
 
-/** The callbacks by which a subscription notifies the manager of the watched data. */
+/** The callbacks by which a subscription reports events to its live view. */
 interface SubscriptionEvents {
   /** Asks the live view for a snapshot. The view delivers it through {@link Subscription.resume}. */
   needsSnapshot(): void
@@ -76,7 +79,7 @@ export class Subscription {
     this.#events.needsSnapshot()
   }
 
-  /** Resumes a subscription by sending `frames`: a snapshot, then the patches made while the snapshot was built. */
+  /** Resumes the subscription by sending `frames`. These are a snapshot, followed by any newer patches. */
   resume(frames: readonly Frame[]): void {
     if (this.#closed) return
     this.#awaitsSnapshot = false

@@ -30,7 +30,7 @@ export class View {
   /** The view's current entries; undefined until they are first loaded. */
   #contents: Contents | undefined
   #filter: ViewFilter | undefined
-  /** State of loading the view. `stale`: a range delete or a store rollback during the load forces a reload. */
+  /** Progress of loading the view. `stale` means that a range delete or rollback has invalidated the load. */
   #load: 'running' | 'stale' | 'done' = 'running'
   readonly #changesDuringLoad = new Map<string, { seq: number; entry: Entry | undefined }>()
   readonly #replay = new ReplayBuffer()
@@ -40,7 +40,7 @@ export class View {
   /** Subscriptions that are waiting for a large snapshot of this live view to be built. */
   readonly #waiting = new Set<Subscription>()
   #isBuilding = false
-  /** Patches made while a large snapshot is built; undefined once a new snapshot would be smaller than they are. */
+  /** Buffers the patches made while a large snapshot is being built. Discarded if they outgrow a snapshot. */
   #pending: { patches: Frame[]; characters: number } | undefined
 
   /** @param nextVersion returns a new version id, greater than every id issued before for any live view */

@@ -13,10 +13,10 @@ export class Window extends ListContents {
   /** The query's results, plus spare entries beyond its limit to refill the list. At most `#capacity` in all. */
   readonly #held: Timeline
   readonly #capacity: number
-  /** The sort position up to which every entry matching the query is in memory; undefined if all matches are. */
+  /** The sort position where the in-memory part of the query's results ends; undefined if all are in memory. */
   #last: Place | undefined
 
-  /** @param held the entries that match the query, in its order, with sort keys added by {@link admitted} */
+  /** @param held the query's matching entries, already sorted. Each must have its sort key from {@link admitted}. */
   constructor(query: Query, held: Timeline, capacity = Infinity, last?: Place) {
     super(visiblePart(query, held))
     this.#query = query
@@ -42,7 +42,7 @@ export class Window extends ListContents {
     return true
   }
 
-  /** Applies changes to all cached entries, and returns the changes to the visible ones: the first `limit`. */
+  /** Applies changes to the cached entries. Returns the resulting changes to the query's first `limit` entries. */
   #shift(changes: Changes): Changes {
     const held = this.#held
     const { limit } = this.#query

@@ -29,7 +29,10 @@ export interface PathVersion {
   readonly kind: 'current' | 'superseded' | 'overruled'
   /** The entry as of this version. Its `data` is null if this version is a delete. */
   readonly entry: Entry
-  /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
+  /**
+   * The id of the node that accepted the write. An offline client appears as `client.` followed by digits. Empty if the
+   * write came over the legacy pivot HTTP protocol.
+   */
   readonly writer: string
   /** The time when this node added the version to its history, in Unix nanoseconds; undefined if still current. */
   readonly keptAt: bigint | undefined
@@ -47,7 +50,7 @@ export interface MemberChange extends Author {
   readonly origin: string
 }
 
-/** A page of a path's versions, in the order in which they entered the history, newest first. */
+/** A page of a path's version history. The version most recently added to the history comes first. */
 export interface PathVersions {
   readonly versions: readonly PathVersion[]
   /** The value for the option `before` that reads the next page; absent on the last page. */
@@ -125,8 +128,8 @@ export class HistoryReader {
   }
 
   /**
-   * Applies the read filters to a page of a path's history. Returns undefined if they hide the current version.
-   * Tombstones are left out unless the page also has a visible version with data.
+   * Applies the read filters to a page of a path's history. Returns undefined if the filters hide the current version.
+   * Returns an empty page if only tombstones remain after filtering.
    */
   async #shown(
     path: string,

@@ -67,8 +67,8 @@ export class Queries {
   }
 
   /**
-   * Reads an entry like {@link Queries.get}, but returns or throws synchronously where possible. A remote store, a
-   * `beforeRead` filter, or a read filter on a long entry makes the result a promise.
+   * Reads an entry like {@link Queries.get}, but synchronously where possible. Returns a promise if the store is
+   * remote, or if a user-defined filter must run asynchronously.
    */
   read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
@@ -80,7 +80,7 @@ export class Queries {
     return this.#filtered(path, store.readNow(path))
   }
 
-  /** Reads the entries at `places` in batches, skipping those that were deleted or no longer match the query. */
+  /** Loads a query's results by path, in batches. Skips entries that were deleted or no longer match the query. */
   async *#fetch(glob: string, query: Query, places: Iterable<Place>): AsyncGenerator<Entry[]> {
     const reader = this.#rules.reader(glob)
     let piece: Entry[] = []
@@ -160,7 +160,7 @@ export class Queries {
     return this.#withExactCursor(glob, query)
   }
 
-  /** Restores a cursor's big-integer sort value if `JSON.parse` rounded it, so no page skips or repeats entries. */
+  /** Undoes rounding by `JSON.parse` in a paging cursor's sort value. Rounding would skip or repeat entries. */
   async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
@@ -185,7 +185,7 @@ export class Queries {
   }
 }
 
-/** Returns a getter for the entry. Creating it here keeps the caller's other closures from retaining the entry. */
+/** Wraps an entry in a getter. Being a separate function stops the caller's closures from retaining the entry. */
 function always(entry: Entry): () => Entry {
   return () => entry
 }

@@ -24,7 +24,7 @@ export function queryOf(range: Range): Query {
   return new Query({ ...range, after: query.placeOf(after, fields) }, invalidRange)
 }
 
-/** Makes a map key under which equivalent queries share one live view. Without options it is the pattern itself. */
+/** Builds a canonical cache key for a query, so that equivalent queries share one subscription result. */
 export function listName(pattern: string, { clauses, isDescending, options }: Query): string {
   const { orderBy, limit, from, to, after } = options
   const place = after && `${after.created} ${after.path}\n${keyJson(after.key)}`

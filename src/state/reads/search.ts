@@ -104,7 +104,7 @@ export class Search {
   }
 }
 
-/** The range of creation times that covers the query; it may include extra entries at its ends. */
+/** Returns the range of creation times to scan for a query. The range may be slightly wider than needed. */
 function creationRangeOf({ options, clauses, limit, isDescending }: Query): CreationRange {
   const { from = 0n, to = LAST_TIME, after } = options
   const first = after !== undefined && !isDescending && after.created > from ? after.created : from

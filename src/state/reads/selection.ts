@@ -18,7 +18,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The selected entries by sort key. Kept outside `#tree`, so that iterating the tree retains no entry data. */
+  /** The selected entries, by sort position. Kept apart from `#tree`, so that its iterators don't retain them. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 

@@ -102,7 +102,7 @@ export class Timeline {
     return positions
   }
 
-  /** Adds entries. Returns their list positions in ascending order, as a JSON Patch must insert them. */
+  /** Adds entries and returns their list positions. The result is sorted by position, for building a JSON Patch. */
   add(entries: readonly Entry[]): { entry: Entry; position: number }[] {
     for (const entry of entries) this.#byPath.set(entry.path, entry)
     if (entries.length <= FEW) {

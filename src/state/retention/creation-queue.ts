@@ -79,7 +79,7 @@ export class CreationQueue implements ExpiryQueue {
     this.#oldestFirst.set({ path, created }, undefined)
   }
 
-  /** Chooses `count` entries to evict because there are too many. Skips the first `expired`, which expire anyway. */
+  /** Picks `count` entries to evict over the count limit. `expired` is how many old entries a TTL already evicts. */
   #surplus(expired: number, count: number): Place[] {
     const { keep, order } = this.#limit
     const keepsOldest = keep === undefined ? order === 'asc' : keep === 'oldest'

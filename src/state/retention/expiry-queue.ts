@@ -30,9 +30,10 @@ export interface ExpiryQueue {
   changed(path: string, after: Entry | undefined): void
   evicted?(eviction: Eviction): void
   /**
-   * Lists the entries to evict in one commit. In the result, `more` is true if further entries are due. `advances` is
-   * true if calling this method again returns those further entries, even if these evictions fail.
+   * Lists the next batch of entries to evict.
    * @param count the most entries to keep
+   * @returns `more`: true if further entries are due. `advances`: true if the next call moves on to those entries, even
+   * if evicting this batch fails.
    */
   due(
     now: bigint,

@@ -2,7 +2,7 @@
 export interface Limit {
   /** The maximum number of entries to keep: an integer of at least 1. Default: no limit. */
   readonly count?: number
-  /** Returns the maximum number of entries to keep. Unlike the fixed `count`, it is evaluated at each check. */
+  /** A dynamic alternative to `count`: a function that returns the current maximum number of entries to keep. */
   readonly countOf?: () => number
   /** The maximum time since an entry's creation, in milliseconds. Default: no limit. */
   readonly maxAgeMs?: number

@@ -29,14 +29,14 @@ export interface RetentionRule {
   readonly part: keyof Retention
   readonly pattern: string
   readonly retention: Retention
-  /** Tests whether this retention rule applies to a path: false if a more specific filter overrides it. */
+  /** Returns true if this retention rule governs `path`, and false if a more specific rule takes precedence. */
   readonly holds: (path: string) => boolean
 }
 
 /**
- * Enforces a filter's `limit` or `ttlMs`: evicts surplus entries at once, and expired ones by a timer. An eviction is
- * a delete with the stamp and origin of the evicted entry, so all nodes derive the same tombstone. It reaches peers
- * and subscribers like any other change.
+ * Enforces a retention rule (`limit` or `ttlMs`). Deletes surplus entries at once, and expired entries on a timer. Each
+ * tombstone copies the timestamp and origin of the deleted entry, so all nodes create the same tombstone. The deletes
+ * reach peers and subscribers like any other change.
  */
 export class Evictor {
   readonly #context: RetentionContext
@@ -64,7 +64,7 @@ export class Evictor {
     void this.#sweep()
   }
 
-  /** Tracks a change of an entry, local or replicated, and schedules any sweep that it makes necessary. */
+  /** Updates the expiry queue after an entry has changed, and schedules an eviction if needed. */
   changed({ entry, before, after }: Change): void {
     if (!this.#rule.holds(entry.path)) return
     this.#queue.changed(entry.path, after)
@@ -91,7 +91,7 @@ export class Evictor {
     }
   }
 
-  /** Schedules eviction for the time `expiry`, but at least one interval from now, to evict entries in batches. */
+  /** Schedules an eviction pass for the time `expiry`. Waits at least the cleanup interval, to batch evictions. */
   #scheduleSweep(expiry: bigint | undefined): void {
     if (expiry === undefined || this.#closed) return
     const { env, store } = this.#context

@@ -1,10 +1,10 @@
 import { joinMembers, jsonKind, parsing, splitElements, splitMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
-/** The nesting depth up to which JSON values that a filter left unchanged keep their original text. */
+/** The maximum depth for preserving the original text of JSON values after a user's filter has run. */
 const MAX_DEPTH = 8
 
-/** The nesting depth up to which serialising can pause. `JSON.stringify` does the rest, and finds cycles. */
+/** The maximum depth for incremental serialisation. Deeper values go to `JSON.stringify`, which detects cycles. */
 const MAX_PRINTED_DEPTH = 128
 
 /** The number of JSON members and array elements to process before yielding to the event loop. */

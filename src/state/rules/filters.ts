@@ -33,7 +33,10 @@ export interface WriteContext {
  */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- only the filter's author knows the type of the data
 export interface Filter<T = any> {
-  /** True allows reads, writes and deletes on a deny-by-default (`static`) node, overriding broader filters. */
+  /**
+   * True allows reads, writes and deletes even if the node denies them by default (option `static`). Takes precedence
+   * over filters with broader patterns.
+   */
   readonly open?: boolean
   /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
   readonly write?: (path: string, data: T, context: WriteContext) => unknown
@@ -42,8 +45,8 @@ export interface Filter<T = any> {
   /** Shows, changes or hides an entry: returns it with the data to show, or undefined to hide it. */
   readonly read?: (path: string, entry: StateEntry<T>) => { readonly data: unknown } | undefined
   /**
-   * Called once per read with all its entries, even a single one. Returns the entries and data to show; their order
-   * is unchanged.
+   * Filters all entries of a read in one call, even if there is only one entry. Returns the entries to show, with their
+   * data. The filter can't reorder the entries.
    * @param path the path or glob that is read
    */
   readonly readList?: (

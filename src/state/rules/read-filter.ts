@@ -45,8 +45,9 @@ export class ReadFilter {
   }
 
   /**
-   * Applies the read filters to one stored entry. Returns undefined if they hide the entry.
-   * @param reread reads the entry again when filtering starts, so that queued reads don't hold large entries in memory
+   * Applies the user's read filters to one stored entry. Returns undefined if the filters hide the entry.
+   * @param reread fetches the entry when filtering starts. This keeps large entries out of memory while a read is
+   * queued.
    */
   single(
     entry: Entry,

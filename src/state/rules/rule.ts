@@ -12,10 +12,10 @@ export interface Rule {
   readonly filter: Filter
 }
 
-/** The name of a filter's setting, such as `write`. Each setting comes from the most specific filter with it. */
+/** The name of a filter property, such as `write`. For each property, the most specific filter setting it wins. */
 export type Kind = Exclude<keyof Filter, 'open'>
 
-/** The hooks that default to pass-through in a filter with `open: true`. */
+/** The hooks that a filter with `open: true` may omit. An omitted hook then allows every request. */
 const OPENED: readonly Kind[] = ['write', 'read', 'readList', 'delete']
 
 /**
@@ -42,7 +42,7 @@ export class RuleMatcher {
   /** All rules that this matcher chooses from, most specific path pattern first. */
   readonly all: readonly Rule[]
 
-  /** Keeps the rules that apply to the filter setting `kind`. `rules` must be sorted most specific first. */
+  /** Selects the rules for one kind of filter, such as `write`. `rules` must be sorted most specific first. */
   constructor(kind: Kind, rules: readonly Rule[]) {
     for (const rule of rules) {
       const { pattern, filter } = rule

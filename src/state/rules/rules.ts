@@ -30,7 +30,7 @@ export interface FilterDescription {
   readonly ttlMs?: number
 }
 
-/** The filter properties that permit each action on a deny-by-default (`static`) node. Any one is enough. */
+/** For each operation, the kinds of filter that allow it when the node denies by default. One filter is enough. */
 const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
   read: ['read', 'readList'],
   write: ['write', 'schema'],
@@ -43,7 +43,7 @@ const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 export interface Verdict {
   readonly data: string
   readonly schema: Schema | undefined
-  /** The path that was passed to the `write` filter; undefined if no such filter applies. */
+  /** The path with which the user's `write` filter was called. Undefined if the path has no such filter. */
   readonly filteredAt: string | undefined
   /** The data to store, as returned by the `write` filter. Undefined if the filter threw; see `error`. */
   readonly text?: string
@@ -61,7 +61,10 @@ export interface RulesOptions {
   readonly report: (failure: HookFailure) => void
 }
 
-/** All filters of a node. For each part of a filter, such as `read`, the most specific matching glob applies. */
+/**
+ * Holds a node's filters: validation rules and hooks, by glob. Each hook, such as `read`, is looked up separately. The
+ * most specific matching glob wins.
+ */
 export class Rules {
   readonly #rules: readonly Rule[]
   readonly #static: boolean
@@ -86,7 +89,7 @@ export class Rules {
     }
   }
 
-  /** True if `verb` is allowed. A deny-by-default (`static`) node needs one filter that allows all of `pattern`. */
+  /** True if `verb` is allowed on `pattern`. In deny-by-default mode, one filter must cover the whole pattern. */
   isOpen(pattern: string, verb: StateVerb): boolean {
     if (!this.#static) return true
     return this.#rules.some((rule) => opens(rule, verb) && covers(rule.pattern, pattern))
@@ -128,8 +131,8 @@ export class Rules {
   }
 
   /**
-   * Precomputes the write filter and schema check for {@link Rules.write}, with pauses for the event loop. If the path
-   * has a write filter, returns undefined in two cases: the data is short, or `path` is a glob, as in a push.
+   * Runs the write filter and schema check ahead of {@link Rules.write}, yielding to the event loop regularly. Skips a
+   * filtered path and returns undefined if the data is short or `path` is a glob.
    */
   *judging(
     path: string,

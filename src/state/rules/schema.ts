@@ -12,7 +12,7 @@ const OPTIONS: Options = {
   passContext: true,
 }
 
-/** Tests an array for JSON Schema's `uniqueItems`. Ajv passes this function to the keyword's code as `this`. */
+/** True if an array has no duplicates. Ajv passes this function as `this` to the `uniqueItems` validator. */
 type UniqueTest = (items: readonly unknown[]) => boolean
 
 const UNIQUE_ITEMS: FuncKeywordDefinition = {
@@ -89,9 +89,9 @@ export class Schema {
   }
 
   /**
-   * Finds the first schema violation like {@link Schema.faultOf}, but yields between steps. Ajv can't yield, so its
-   * first run assumes that `uniqueItems` holds. The arrays are checked afterwards, and Ajv runs again if one has
-   * duplicates.
+   * Finds the first schema violation like {@link Schema.faultOf}, but yields to the event loop between steps. The
+   * validator (Ajv) can't yield, so the slow `uniqueItems` checks run outside it. If they find duplicates, the
+   * validator runs a second time.
    */
   *checking(data: string): Steps<string | undefined> {
     if (data.length < STEP_CHARACTERS) return this.faultOf(data)

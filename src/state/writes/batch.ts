@@ -20,7 +20,7 @@ export function ofItem(item: number, error: unknown): unknown {
   return error instanceof SkerryError ? new BatchError(item, error, error) : error
 }
 
-/** The `decide` callback of an unconditional delete. It never throws, so batches need not wrap it for errors. */
+/** The `decide` callback of an unconditional delete. Returns null, which means "delete", and never throws. */
 export const DELETE = (): null => null
 
 /** Wraps a batch's write so that errors from its `decide` callback carry `item`, its index in the batch. */

@@ -15,7 +15,7 @@ const MAX_DELIVERED = 100
 
 /** A write from a client's outbox. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
-  /** The kind of write. An append (`push`) arrives as `set`; the client derives the path from its timestamp. */
+  /** The kind of write. A `push` arrives as a `set`, because the client has already generated the new path. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete'
   /** The path to write. It may be a glob only if `kind` is `delete`. */
   readonly path: string

@@ -20,8 +20,8 @@ const MAX_COMMIT_TIMEOUT_MS = 60_000
 /** The commit level that a write waits for, and the timeout. */
 export interface CommitOptions {
   /**
-   * The nodes on which the write (or a newer version) must be durable: one, more than half, or all. A node counts if
-   * it is known, shares the path and has a disk. Default: only this node.
+   * How many nodes must durably store the write or a newer version: one, a majority, or all. Only known nodes with a
+   * disk that replicate the path are counted. Default: only this node.
    */
   readonly commit?: CommitLevel | undefined
   /** How long a write waits for the consistency level in `commit`, in ms, from 1 to 60,000. Default 5,000. */

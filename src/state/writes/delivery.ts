@@ -71,7 +71,7 @@ export function writtenPaths(
   return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
-/** Returns JSON that lists, by path, a client's stored increments to the counters that `items` add to. */
+/** Lists the client's stored increments for each counter that `items` increment. Returns JSON, keyed by path. */
 export async function receiptsOf(
   store: EntryStore,
   client: string,

@@ -8,11 +8,11 @@ import { isCounted, isObject } from '../../core/members/version.ts'
 
 // Finds the members named by a patch, and applies the form `add`.
 
-/** Size limits of an entry for field-by-field merges, since each patch splits the entry's JSON several times. */
+/** Size limits of an entry that is merged field by field. Each patch parses the entry's JSON several times. */
 const MAX_TOP_MEMBERS = 10_000
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
-/** Weight of a JSON field with merge metadata, relative to a plain field, when estimating a patch's cost. */
+/** The cost of patching a JSON field that has conflict-resolution metadata. A plain field costs 1. */
 const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
@@ -54,8 +54,8 @@ export function applyAddition(data: string, patch: string): string {
 }
 
 /**
- * Lists the fields that a merge patch sets. Returns undefined if the result must replace the whole entry: the patch is
- * not an object, or has too many fields. The field limit does not apply here to entries with counters.
+ * Lists the fields that a merge patch sets. Returns undefined if the patch must be stored as a full overwrite. That is
+ * the case for a non-object patch, and for a patch with too many fields on an entry without counters.
  */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
@@ -79,9 +79,9 @@ function editSetting(names: readonly string[]): Edit {
 }
 
 /**
- * Checks that a patch keeps an entry's per-field merge metadata within its size limits. If the entry has counters, an
- * excessive patch is refused: dropping the metadata would lose the increments of disconnected nodes.
- * @returns the cost of the patch, in fields
+ * Checks that a patch does not make an entry's per-field merge metadata too large. An entry with counters can't simply
+ * drop that metadata, since increments made on disconnected nodes would be lost.
+ * @returns the cost of the patch, as a weighted count of JSON fields
  * @throws SKERRY_DATA_TOO_COMPLEX
  */
 export function checkEdit(held: Entry, patched: string, edit: Edit): number {
@@ -124,7 +124,7 @@ export function membersWeight(entry: Entry | undefined): number {
   return 8 * (entry?.members?.length ?? 0)
 }
 
-/** Estimates the cost of a field-by-field merged patch, as the length of an equally costly plain write. */
+/** Estimates the CPU cost of merging a patch per field. The unit is the cost of writing one character. */
 export function mergingWeight(patch: string, held: Entry | undefined): number {
   return 65_536 + 192 * patch.length + 24 * (held === undefined ? 0 : sizeOf(held))
 }

@@ -37,10 +37,10 @@ interface Merged<Text = string | undefined> {
 type Merge = (data: string, at: number, patch: Patch, pointer: string) => Steps<Merged>
 
 /**
- * Deep-merges an object into data: objects by member, and arrays by index if the patch has an object of indexes. Any
- * other value replaces the old one. Nothing is removed, so null is a value.
+ * Deep-merges the JSON object `patch` into `data`. Objects are merged field by field. An array is patched by an object
+ * with array indexes as keys. Any other value replaces the old one. Null is an ordinary value and removes nothing.
  *
- * This is the PATCH of the Go library ooo, except that a mismatched part is refused instead of ignored.
+ * This matches PATCH in the Go library ooo, except that a type mismatch is refused instead of ignored.
  * @param data valid JSON
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID

@@ -23,13 +23,13 @@ const MAX_OPERATIONS = 1000
 /** The most segments of a pointer. */
 const MAX_POINTER_DEPTH = 64
 
-/** Limit on the work of one JSON Patch, as a multiple of the cost of reading an entry of the maximum size. */
+/** The work budget of one JSON Patch, in passes over an entry of the maximum size. */
 const MAX_PASSES = 4
 
 /** The cost of comparing JSON by value, relative to reading it. */
 const COMPARE_COST = 32
 
-/** The number of shifted array elements that count as one character read, towards a JSON Patch's work limit. */
+/** For a JSON Patch's work limit, shifting this many array elements costs as much as reading one character. */
 const ELEMENTS_MOVED = 8
 
 /** A partly parsed JSON value: raw JSON text, or an array or object of such values. */
@@ -38,7 +38,7 @@ type Tree = string | Tree[] | Members
 /** A lazily parsed JSON object. Only the fields named by a JSON Patch are parsed; the rest stays raw text. */
 interface Members {
   [name: string]: Tree
-  /** The JSON object's contents in source order: names of parsed fields, and the unparsed text between them. */
+  /** The object's parts in their original order. Each part is a parsed field's name or a run of unparsed JSON. */
   [ORDER]?: readonly Part[]
 }
 
@@ -90,7 +90,7 @@ class Patching {
   readonly #names = new Set<string>()
   readonly #maxCharacters: number
   #copied = 0
-  /** The number of characters that the patch may still read. */
+  /** The remaining number of characters that this JSON Patch may read from the document. Limits its CPU cost. */
   #budget: number
 
   constructor(data: string, operations: readonly PatchOperation[], maxCharacters: number) {

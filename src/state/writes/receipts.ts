@@ -12,15 +12,15 @@ import { valuesOf } from '../../core/members/version.ts'
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
-/** Limit on the past increments of one counter that a client's request may list for duplicate detection. */
+/** Maximum number of past increments that a client may list per counter. The list prevents double counting. */
 const MAX_STEPS = 2 * STEPS_UNCONFIRMED
 
-/** Size limit, in characters, of the records of earlier counter increments that come with a client's writes. */
+/** Maximum characters of the receipts in one request. A receipt records a client's earlier counter increments. */
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
 const STEP = /^(\d{1,19}):(.+)$/
 
-/** Lists, as JSON, the increments that a client has made to each counter of an entry (the client's receipts). */
+/** Returns JSON that lists one client's increments to each counter of an entry. `origin` is the client's id. */
 export function receiptsJson(entry: Entry, origin: string): string {
   const version = versionIn(entry)
   const receipts = new Map<string, string>()
@@ -34,7 +34,8 @@ export function receiptsJson(entry: Entry, origin: string): string {
 }
 
 /**
- * Parses the proofs of earlier counter increments that an offline client sends, by path. `json` must be valid.
+ * Parses an offline client's receipts, by path. A receipt lists counter increments that a node has already applied.
+ * @param json must be valid JSON
  * @throws SKERRY_LIVE_MESSAGE_INVALID
  */
 export function* readingReceipts(json: string): Steps<Map<string, Receipts>> {

@@ -8,11 +8,11 @@ const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
 /**
- * Limits the data rewritten by a batch's patches. Each patch makes a full copy of its entry, which stays in memory
- * until the commit, so many small patches of a large entry are expensive.
+ * Limits how much data the patches in one write batch may rewrite. Each patch copies its whole entry, and the copy
+ * stays in memory until the commit. Many small patches of a large entry are therefore expensive.
  *
- * Patches are applied before the commit, with pauses between them. The commit only checks that the patched entries have
- * not changed since.
+ * The patches are applied ahead of the commit, yielding to the event loop in between. The commit then only checks that
+ * the entries have not changed meanwhile.
  */
 export class Rewriting {
   /** The number of entries matched so far by glob deletes in this batch of writes. `Planner` limits this number. */
@@ -37,7 +37,7 @@ export class Rewriting {
   }
 
   /**
-   * Adds a patch's input size to the batch's cost, and returns the JSON text that the patch will be applied to.
+   * Returns the JSON text that a patch of `path` will apply to, and adds the text's length to the batch's cost.
    * @param held returns the path's stored data, if available
    * @throws SKERRY_BATCH_TOO_HEAVY
    */
@@ -49,9 +49,9 @@ export class Rewriting {
   }
 
   /**
-   * Returns a callback that adds one patch's cost to the batch's total. The callback throws SKERRY_BATCH_TOO_HEAVY if a
-   * limit is exceeded. Calling it again replaces that patch's cost, since a shared store may retry the patch after a
-   * write conflict.
+   * Returns a callback that records one patch's cost in the total of its write batch. The callback throws
+   * SKERRY_BATCH_TOO_HEAVY if the total exceeds a limit. A repeated call replaces the earlier cost, because a patch may
+   * be retried after a write conflict.
    */
   counter(path: string): (characters: number, members: number) => void {
     let last = { characters: 0, members: 0 }

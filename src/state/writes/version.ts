@@ -21,8 +21,8 @@ export interface Condition {
 }
 
 /**
- * Makes version ids that are equal on every node: the stamp, and a digest that distinguishes writers with the same
- * stamp.
+ * Computes version ids, which are the same on every node. An id consists of the entry's timestamp and a hash. The hash
+ * tells apart different writers with the same timestamp.
  */
 export class Versions {
   readonly #hash: Hash
@@ -42,7 +42,7 @@ export class Versions {
     return this.shownOrigin(lastWrite(versionIn(entry)).author.origin)
   }
 
-  /** Returns a write's origin as readers may see it. A client id is secret, so it is replaced by its hash. */
+  /** Returns a writer's id in a form safe to show to readers. Client ids are secret, so they are hashed. */
   shownOrigin(origin: string): string {
     if (!origin.startsWith(CLIENT_ORIGIN)) return origin
     return CLIENT_ORIGIN + this.#digest({ origin, data: null })

@@ -88,7 +88,7 @@ export class Writer {
     })
   }
 
-  /** Applies writes to the store. If they ask for a consistency level, first reserves a slot to wait for it. */
+  /** Applies writes to the store. If they must await replicas, first reserves a place among the waiting writes. */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     writes: readonly Write[],

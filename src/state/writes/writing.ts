@@ -36,8 +36,8 @@ interface Authored {
 }
 
 /**
- * Limit on the entries that glob deletes remove one by one. A glob delete works that way if it is in a batch, comes
- * from an offline client, or waits for replicas.
+ * Limit on the entries matched by a glob delete that must list them individually. This applies to deletes in a batch,
+ * deletes from offline clients, and deletes that wait for replicas.
  */
 const MAX_LISTED_DELETES = 100_000
 
@@ -91,7 +91,7 @@ export interface PlannerOptions {
   readonly rules: Rules
   readonly uniqueness: Uniqueness | undefined
   readonly maxDataCharacters: number
-  /** The paths and globs whose patches merge member by member. */
+  /** The paths and globs where concurrent patches are merged per JSON field. */
   readonly merge?: readonly string[] | undefined
 }
 
@@ -114,7 +114,7 @@ export class Planner {
     return new Rewriting(this.#options.maxDataCharacters)
   }
 
-  /** Estimates a write's size in characters: the request's data, plus the stored entry for a patch. */
+  /** Estimates a write's size in characters. The size of a patch includes the stored entry being patched. */
   weightOf({ op, path, ...request }: WriteRequest): number {
     if (op === 'delete') return isGlob(path) ? LISTED_WEIGHT : 0
     const { data } = request as { data: string }
@@ -122,7 +122,7 @@ export class Planner {
     return data.length + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
-  /** Estimates the characters that a write processes, including the stored entry and any field-by-field merge. */
+  /** Estimates the CPU cost of a write, as a number of characters to process. */
   workOf(request: WriteRequest): number {
     const held = this.#heldAt(request.path)
     if (request.op !== 'patch') return this.weightOf(request) + (held?.data?.length ?? 0)
@@ -276,13 +276,16 @@ export class Planner {
     return { path, edit, decide }
   }
 
-  /** True if the patch merges per field. An entry never leaves that mode, or concurrent increments would be lost. */
+  /**
+   * True if the patch is merged field by field. Once an entry is merged this way, all its later patches are too.
+   * Otherwise concurrent increments would be lost.
+   */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
     return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
-  /** Applies a patch. Returns an error instead of throwing, since the commit must check preconditions first. */
+  /** Applies a patch to `base`. Returns errors as values, so that a failed precondition can be reported first. */
   *#patching(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },

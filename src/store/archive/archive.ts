@@ -14,7 +14,7 @@ import { type HistoryPolicy, MAX_GONE_PATHS } from './policy.ts'
 import { keptKey, pathOfGone, indexKey, stampOfGone, unpackKept, unpackIndex } from './record.ts'
 import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 
-/** Batch sizes per transaction: history versions cleared and (next line) deleted paths purged from history. */
+/** The number of old versions to remove per transaction when version histories are cleared. */
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
 
@@ -37,7 +37,10 @@ export class Archive {
   /** False if history is disabled and none is stored, so writes can skip the archive. */
   readonly active: boolean
 
-  /** @param holds true if the store already has old versions; they stay readable even if history is now disabled */
+  /**
+   * Creates the version history.
+   * @param holds true if the store already has old versions. They stay readable even if history is now disabled.
+   */
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
     this.#ledger = parts.ledger
@@ -96,8 +99,8 @@ export class Archive {
   }
 
   /**
-   * Clears the history of deleted paths whose tombstones are purged. A path is due if its delete is no newer than
-   * `expired`, or if too many such paths are kept.
+   * Clears the history of paths that were deleted at or before the timestamp `expired`. Also clears newer ones if too
+   * many deleted paths have a history. Affects only paths whose tombstones are already purged.
    */
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
@@ -134,7 +137,10 @@ export class Archive {
     if (batch.length > 0) yield batch
   }
 
-  /** Returns storage keys of the next deleted paths to lose their history, by age or by the limit on such paths. */
+  /**
+   * Returns the storage keys of deleted paths whose history should be purged next. A history is purged when it expires,
+   * or when too many deleted paths have one.
+   */
   async #due(expired: bigint): Promise<string[]> {
     const oldest: string[] = []
     let count = 0
@@ -166,7 +172,7 @@ export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly
   }
 }
 
-/** The visible entry, or else the tombstone in effect. */
+/** Returns the path's current version for its history: the entry visible to readers, or else its tombstone. */
 function currentOf(held: Held | undefined): HistoryPage['current'] {
   if (held === undefined) return undefined
   return visible(held) ?? (held.visibleEntry === undefined ? held.entry : undefined)

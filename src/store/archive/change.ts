@@ -8,15 +8,15 @@ export type HistoryChange =
       readonly path: string
       readonly entry: Entry
       readonly kind: KeptVersion['kind']
-      /** The newer or winning version, which displaced `entry` into the history. */
+      /** The version that replaced `entry`, or won a conflict against it. */
       readonly by: Entry
       /**
-       * Set if `entry` came from a peer and lost a conflict at once. The history records such a version only once,
-       * however often it arrives.
+       * Set if `entry` arrived from a peer and immediately lost to the stored version. If the same version arrives
+       * again, the history does not record it twice.
        */
       readonly offered?: true
     }
-  /** The path's tombstone was garbage-collected; only the history remains. */
+  /** Records that a deleted path's tombstone was garbage-collected. The path's earlier versions are kept. */
   | { readonly does: 'outlive'; readonly path: string; readonly tombstone: Entry }
   | { readonly does: 'clear'; readonly path: string }
   /** A deleted path was written again, after its tombstone had been garbage-collected. */

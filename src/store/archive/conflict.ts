@@ -6,8 +6,8 @@ import type { StoredConflict } from '../store.ts'
 /**
  * Finds conflicts between an incoming version and a locally written version. An ordinary overwrite is no conflict.
  * @param winner the result of merging the two versions: one of them, or a combination
- * @param nodeId this node's id; if set, a stored version from a peer is also checked for lost values and increments of
- * this node
+ * @param nodeId this node's id. If set, this node's changes are also checked for loss when the stored version came from
+ * a peer.
  */
 export function conflictsOf(
   offered: Entry,

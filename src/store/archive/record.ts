@@ -19,9 +19,9 @@ export interface HistoryIndex {
   /** The history position to assign to the next version. */
   readonly next: number
   readonly bytes: number
-  /** The timestamp of the path's tombstone, once that has been garbage-collected; otherwise 0. */
+  /** The time of the path's deletion. Set once the tombstone has been garbage-collected; 0 until then. */
   readonly gone: bigint
-  /** The origin and timestamp of each write known to this path's history, so that duplicates are skipped. */
+  /** The writer id and timestamp of each write already recorded in this path's history. Used to skip duplicates. */
   readonly seen: readonly Seen[]
 }
 

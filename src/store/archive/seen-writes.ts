@@ -6,7 +6,7 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/** Writes remembered per path to detect duplicates: at most this many with an origin node, and as many without. */
+/** Maximum writes remembered per path to detect duplicates. Writes of unknown origin have a second such quota. */
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {
@@ -16,7 +16,7 @@ export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {
   )
 }
 
-/** Records a write for duplicate detection. Writes with and without a named origin are capped separately. */
+/** Adds a write to the list used to detect duplicates. If the list is full, an old write is dropped. */
 export function withSeen(seen: readonly Seen[], entry: Entry): readonly Seen[] {
   if (wasSeen(seen, entry)) return seen
   const { origin } = entry

@@ -8,12 +8,12 @@ import { KIND, recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
 
-/** The longest timer set for a future-dated version. It is capped because the clock may be corrected meanwhile. */
+/** Maximum timer delay while waiting to reveal a future-dated version, as the clock may be corrected meanwhile. */
 const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000
 
-/** The number of additions between two trims of the stored list of overwritten future-dated versions. */
+/** The store logs overwritten future-dated versions. That log is trimmed after this many new records. */
 const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000

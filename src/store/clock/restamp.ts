@@ -48,7 +48,7 @@ export async function restamp(host: RestampHost): Promise<number> {
 
 /** Collects the paths with timestamps too far in the future, and tracks the highest acceptable timestamp. */
 export class DriftSurvey {
-  /** Paths that hold, or held, a version stamped too far ahead. */
+  /** The paths with a current or former version whose timestamp is too far in the future. */
   readonly ahead = new Set<string>()
   highest = 0n
   readonly #clock: HybridClock
@@ -74,8 +74,8 @@ export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): bool
 }
 
 /**
- * Corrects timestamps of unacknowledged local writes.
- * @param wrong paths written while the clock was wrong
+ * Corrects the timestamps of local writes that no peer has acknowledged, after a clock error.
+ * @param wrong the paths written while the clock was wrong
  */
 function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, group: Group) {
   const { clock, knowledge, written } = host
@@ -98,8 +98,8 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
 }
 
 /**
- * Estimates the true timestamp of a write made before this node restarted, by applying the current clock correction.
- * Returns undefined if the clock is not ahead, or if the estimate is still too far in the future.
+ * Corrects the timestamp of a write from before the last restart. Assumes that the clock had the same offset then as
+ * now. Returns undefined if the clock is not ahead, or if the result is still too far in the future.
  */
 function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
   const likely = stamp + clock.applied

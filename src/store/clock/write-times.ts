@@ -4,7 +4,7 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
 import { momentKey } from '../layout.ts'
 
-/** The initial interval between clock samples. Timestamps recomputed after a clock correction are this precise. */
+/** The initial interval between clock samples. Timestamps repaired after a clock error have this precision. */
 const STEP_MS = 1000
 
 /** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */
@@ -12,7 +12,7 @@ const MAX_MOMENTS = 4096
 
 /** A clock sample taken at a write, possibly before the last restart. */
 interface Moment {
-  /** The sequence number of the first write made at the time of this clock sample. */
+  /** The sequence number of the first write that this clock sample applies to. */
   readonly seq: number
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
@@ -47,7 +47,7 @@ export class WriteTimes {
     return this.#unsaved.splice(0)
   }
 
-  /** Records uptime and clock time if a sample is due. The sample dates the writes from sequence number `seq` on. */
+  /** Samples uptime and wall time if due. The samples tell when the writes from sequence number `seq` were made. */
   note(seq: number): void {
     const monotonicMs = this.#elapsedMs()
     const time = this.#clock.time()

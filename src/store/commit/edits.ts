@@ -21,7 +21,7 @@ import { ceilingOf } from './replaced.ts'
 
 // Makes the entries of writes that change single members.
 
-/** Once an entry's merge metadata exceeds this size, its counters keep fewer increments, to fit the size limit. */
+/** Size of an entry's merge metadata above which its counters keep a shorter history, to fit the size limit. */
 const CROWDED_BYTES = 64 * 1024
 
 /** Applies a local write to individual fields of the stored entry; undefined if the write replaces the whole entry. */
@@ -83,7 +83,7 @@ export function deliveredEntry(
   return successor(held, next, lastWrite(next).stamp, context)
 }
 
-/** Returns the fields that a write changes; undefined for a full overwrite, or if the entry is future-dated. */
+/** Returns the JSON fields that a write changes. Undefined for a full overwrite or a future-dated stored entry. */
 function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }
@@ -93,7 +93,7 @@ function stepsFor({ entry, seq, from }: Held, context: GroupContext): number {
   return from !== '' || context.acknowledged(entry.path, seq) ? STEPS_IN_TOUCH : STEPS_CUT_OFF
 }
 
-/** Builds the entry for `version`, with a timestamp above that of the stored record and at least `least`. */
+/** Builds the entry that replaces the stored record `held`. The new timestamp is higher, and at least `least`. */
 function successor(held: Held, version: Version, least: bigint, { clock }: GroupContext): Entry {
   const floor = ceilingOf(held)
   const entry = mergedEntry(held.entry.path, version, least > floor ? least : floor + 1n)
@@ -101,7 +101,10 @@ function successor(held: Held, version: Version, least: bigint, { clock }: Group
   return clock.isAhead(stampOf(entry)) ? { ...entry, overrules: true } : entry
 }
 
-/** Corrects per-field timestamps above `floor`; the newest becomes `stamp`. Undefined if the entry has none. */
+/**
+ * Corrects an entry's per-field timestamps after a clock error. The newest timestamp becomes `stamp`, and others above
+ * `floor` shift with it. Returns undefined if the entry has no per-field timestamps.
+ */
 export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
   if (entry.members === undefined) return undefined
   const version = restampedVersion(versionIn(entry), floor, stamp)

@@ -8,7 +8,7 @@ import type { WithholdingContext } from '../withheld/withholding.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
-  /** Returns the id under which this node records its increments in CRDT counters; see `PeerLedger.tallyScope`. */
+  /** Returns this node's writer id for CRDT counters. The node's increments are recorded under that id. */
   tallyScope(): string
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint

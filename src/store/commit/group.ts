@@ -107,7 +107,7 @@ export class Group extends Staging {
     return written
   }
 
-  /** True once the current write request has loaded more characters of stored data than `maxLoadedCharacters`. */
+  /** True if the current write request has read more stored data than the limit `maxLoadedCharacters` allows. */
   get #isOverloaded(): boolean {
     return this.loaded - this.loadedBefore > (this.#context.maxLoadedCharacters ?? Infinity)
   }
@@ -121,7 +121,7 @@ export class Group extends Staging {
     return mint(path, this.#context.clock, (minted) => this.held(minted) !== undefined)
   }
 
-  /** Applies a local write, stamped above everything that this node has seen. */
+  /** Applies a local write. Its timestamp is later than any timestamp that this node has seen. */
   write(write: Write, minted = this.#mint(write)): Written {
     this.by = write.by
     if (write.inferred) return this.#deleteByRule(write)
@@ -146,7 +146,7 @@ export class Group extends Staging {
     return { entry, changed: true, seq: this.seq }
   }
 
-  /** Builds the entry for a local write. Its timestamp is `next`, or higher if needed to supersede `held`. */
+  /** Builds the entry for a local write. Raises the proposed timestamp `next` if needed to beat the stored one. */
   #version(held: Held | undefined, { path, data, next, by }: Decided): Entry {
     // Peers may still have a tombstone that was collected here.
     const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
@@ -204,7 +204,7 @@ export class Group extends Staging {
     return 'overruled'
   }
 
-  /** Merges versions from a peer. The last write wins, per path or per JSON field. */
+  /** Merges entries from a peer by last-writer-wins. Conflicts are resolved per entry or per JSON field. */
   *merge(entries: Iterable<Entry>, source: MergeSource): Steps<Merged> {
     this.by = source.by
     const aside: string[] = []
@@ -243,7 +243,7 @@ export class Group extends Staging {
     return { changed, aside, contests, beaten }
   }
 
-  /** Quarantines or deletes an incoming version that could undo a purged delete. Returns false if safe to merge. */
+  /** Quarantines or deletes an incoming version if it may revive a deleted entry. Returns false if it is safe. */
   #withhold(entry: Entry, held: Held | undefined, source: MergeSource): boolean {
     const suspicion = suspicionOf(entry, held?.entry, source, this.#context)
     if (suspicion === 'withheld') return true
@@ -308,7 +308,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Gives a stored version a new timestamp, higher than that of any earlier version that peers may have.
+   * Gives a stored version a new timestamp. The timestamp is kept above those of the path's earlier versions, since
+   * peers may still have them.
    * @param at the desired timestamp; default: the clock's next timestamp
    */
   restamp(held: Held, at?: bigint): void {
@@ -323,8 +324,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Records the timestamp of a peer's version that lost a conflict. If a clock correction later lowers the timestamp of
-   * the local winner, it stays above the recorded one.
+   * Records the timestamp of a peer's version that lost a conflict. That timestamp becomes a lower bound for the
+   * winner's timestamp, so that a later clock correction can't reverse the outcome.
    */
   #raiseFloor(entry: Entry, held: Held): void {
     const { path } = entry
@@ -333,7 +334,10 @@ export class Group extends Staging {
     this.set(this.records, path, { ...held, replaced })
   }
 
-  /** Restamps the current version to beat an overwritten, future-dated local write that a peer has sent back. */
+  /**
+   * Handles a peer sending back a future-dated write that this node has already overwritten. Gives the current version
+   * a higher timestamp, so that it still wins. Returns false if `entry` is not such a write.
+   */
   #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false
@@ -364,7 +368,7 @@ export class Group extends Staging {
     return more
   }
 
-  /** Returns an upper bound on the timestamps of the path's purged tombstones, including this commit's purges. */
+  /** Returns a timestamp at least as high as any purged tombstone of the path. Includes purges in this commit. */
   #horizon(path: string): bigint {
     const horizon = this.#context.horizon(path)
     const collected = this.collected.get(path)

@@ -7,7 +7,7 @@ import type { Written } from '../store.ts'
 
 const MAX_MINTS = 1000
 
-/** Generates an unused path from a fresh timestamp, and returns both. */
+/** Generates an unused path from a new timestamp. Returns the path and the timestamp. */
 export function mint(
   path: (stamp: bigint) => string,
   clock: Pick<HybridClock, 'next'>,
@@ -30,7 +30,7 @@ export interface Hand extends AuthorFields {
 /** A local write that is ready to commit: its final data, and its proposed timestamp (`next`). */
 export type Decided = Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { readonly next: bigint }
 
-/** Builds a path's next version from `data`, or a tombstone if `data` is null. `seen` is the current entry. */
+/** Builds the version that replaces the current entry, `seen`. If `data` is null, builds a tombstone. */
 export function versionOf(
   path: string,
   seen: Pick<Entry, 'created'> | undefined,

@@ -9,8 +9,8 @@ export interface Knowledge {
 }
 
 /**
- * Summarises the timestamps of the versions that a new version overwrites; undefined if there is nothing to record.
- * @param horizon the highest possible timestamp of a purged tombstone; applies if the path has no record
+ * Summarises the timestamps of the versions that a new version overwrites. Undefined if there are none to record.
+ * @param horizon an upper bound on the timestamps of purged tombstones; used if the path has no stored version
  */
 export function replacing(
   { entry, from }: Pick<Held, 'entry' | 'from'>,
@@ -30,7 +30,7 @@ export function replacing(
   return { ...replaced, known: higher(known, stamp) }
 }
 
-/** Returns the timestamp of a purged tombstone if it is newer than `entry`. Later writes must exceed it. */
+/** Returns the timestamp that later writes must exceed, if `entry` is older than a purged tombstone. */
 function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
   return known > stampOf(entry) ? { known } : undefined
@@ -42,8 +42,8 @@ export function ceilingOf({ entry, replaced }: Held): bigint {
 }
 
 /**
- * Records the timestamp of `beaten`, the loser of a conflict with the local version `held`. A later clock correction
- * must keep `held` above that timestamp. Returns undefined if nothing changes.
+ * Computes new metadata for the local version `held` after it wins a conflict against `beaten`. The metadata keeps
+ * clock corrections from moving the winner's timestamp below the loser's. Returns undefined if no update is needed.
  */
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
@@ -57,7 +57,7 @@ function isUnacknowledged({ entry, seq, from }: Held, knowledge: Knowledge): boo
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
-/** Returns how far an entry's timestamp may be lowered: to that of the newest earlier version known to peers. */
+/** Returns the lower bound for correcting an entry's timestamp: the newest earlier timestamp that peers know. */
 export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint {
   if (replaced === undefined) return 0n
   const { known, own } = replaced
@@ -65,7 +65,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
   return higher(known, own.stamp)
 }
 
-/** True if this node wrote `entry` and later overwrote it with `held`, whichever has the higher timestamp. */
+/** True if this node wrote `entry` and later overwrote it with `held`, even if `entry` has a later timestamp. */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
   const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''

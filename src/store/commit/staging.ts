@@ -6,16 +6,16 @@ import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Withheld, Writer } from '../store.ts'
 
-/** Entries merged field by field are slow to build, so their size counts this many times in a commit's limit. */
+/** Size multiplier for entries with per-field merge metadata. They are slow to build, so fewer fit in a commit. */
 const MERGED_WEIGHT = 16
 
-/** The number of changes at which a group commit is full. `FULL_CHARACTERS` limits their paths and data. */
+/** The number of changes at which a group commit is full. */
 const FULL_CHANGES = 5000
 const FULL_CHARACTERS = 2 * 1024 * 1024
 
 /**
- * A group commit takes no further request once it has read this many characters of stored entries. The limit is high,
- * since reading costs memory but little time in commit listeners.
+ * A group commit is full once it has read this many characters of stored entries. The limit is generous, because reads
+ * use memory but barely slow down the commit's listeners.
  */
 const FULL_LOADED = 16 * 1024 * 1024
 
@@ -38,7 +38,7 @@ export class Staging {
   characters = 0
   /** The size of the stored entries that were read. They stay in memory until the commit ends. */
   loaded = 0
-  /** The size of the stored entries that this commit had already read when its current request began. */
+  /** The size of the entries read by the earlier requests of this group commit, excluding the current request. */
   protected loadedBefore = 0
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */

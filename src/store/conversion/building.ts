@@ -53,8 +53,8 @@ export async function keepOutOldReleases(dir: string): Promise<void> {
 }
 
 /**
- * Commits a data conversion or backup restore that was prepared in the subdirectory {@link BUILDING}. The commit is one
- * atomic rename over LevelDB's `CURRENT` file. It also keeps older releases from opening the directory.
+ * Commits a data conversion or backup restore, prepared in the subdirectory {@link BUILDING}. One atomic rename
+ * replaces LevelDB's `CURRENT` file. Older releases can then no longer open the data directory.
  */
 export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)

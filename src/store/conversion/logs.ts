@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readMark } from '../sqlite/files.ts'
 
-/** The file where older releases saved the last acknowledged sequence number, to detect LevelDB log truncation. */
+/** The file in which old LevelDB stores saved their last acknowledged sequence number, to detect data loss. */
 const MARK = 'acknowledged'
 
 const BLOCK_BYTES = 32 * 1024

@@ -50,7 +50,7 @@ class Matches {
   count = 0
   /** The paths that match the glob; undefined once their entries are too many or too large for one commit. */
   paths: Set<string> | undefined = new Set()
-  /** The error from the delete permission check, if it rejected an entry created while the matches were counted. */
+  /** The error thrown when permission to delete a newly created entry was denied; otherwise undefined. */
   refusal: { readonly error: unknown } | undefined
   readonly #glob: string
   readonly #allow: AllowDelete

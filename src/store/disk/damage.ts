@@ -88,7 +88,7 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Throws if the record of `path` could not be read (`held` is undefined) because it is corrupt on disk.
+   * Throws if a read of `path` found nothing because the record is corrupt on disk.
    * @throws SKERRY_ENTRY_DAMAGED
    */
   assertWhole(path: string, held: Held | undefined): void {
@@ -100,8 +100,8 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Exempts locally damaged paths from a merge's check for resurrected entries. A damaged entry looks deleted, so the
-   * check would reject a peer's intact copy.
+   * Lets a merge accept a peer's copies of locally damaged entries. A damaged entry looks deleted, so the merge would
+   * otherwise reject the copy for undoing a delete.
    */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source

@@ -19,7 +19,7 @@ export class Disk implements DiskHealth {
   readonly #listeners: TroubleListener[] = []
   #reported: Trouble | undefined
   #cancelPatience: CancelTimer | undefined
-  /** True once waiting for a failed disk has timed out, and the running commit was rejected as outcome unknown. */
+  /** True if a commit timed out waiting for the failed disk to recover. That commit's outcome is unknown. */
   #isAbandoned = false
   #onAbandoned: () => void = () => undefined
 

@@ -4,7 +4,7 @@ import type { Position } from '../store.ts'
 
 const RUNS_KEPT = 50
 
-/** Maximum number of former store identities (epochs) to remember. The next constant limits restarts per epoch. */
+/** Limits on the store's remembered past: the number of former epochs, and the number of restarts for each. */
 const FORMER_KEPT = 10
 const FORMER_RUNS_KEPT = 10
 
@@ -17,7 +17,7 @@ interface Run {
 
 export interface FormerEpoch {
   readonly epoch: string
-  /** The store's last startups in this epoch, and the epoch's final sequence number. Absent in older data. */
+  /** How this epoch ended: the store's last runs (start to stop) and final sequence number. Absent in old data. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
@@ -26,7 +26,7 @@ export interface Identity {
   readonly epoch: string
   readonly runs: readonly Run[]
   readonly formerly: readonly FormerEpoch[]
-  /** Peers are assumed to have local changes up to this sequence number, as their acknowledgements may be lost. */
+  /** Changes up to this sequence number count as replicated, since the record of acknowledgements may be lost. */
   readonly acknowledgedTo: number
 }
 
@@ -55,8 +55,8 @@ export function rewound(env: Env, identity: Identity, firstSeq: number): Identit
 }
 
 /**
- * True if `position` exists in the history of this store's change feed, whose latest sequence number is `seq`. Peers
- * only learn durable positions, so an unknown position from a peer proves that this store was rolled back.
+ * True if `position` is part of the history of this store's change feed. `seq` is the feed's latest sequence number. If
+ * a peer sends an unknown position, this store was rolled back, because peers learn only durable positions.
  */
 export function inHistory(identity: Identity, seq: number, position: Position): boolean {
   const { epoch, runs, formerly } = identity
@@ -74,7 +74,7 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/** True if the change feed position is from the store's current epoch, and from one of its recorded `runs`. */
+/** True if a change feed position belongs to the store's current epoch and to a known run (start to stop). */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

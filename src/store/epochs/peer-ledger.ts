@@ -17,7 +17,7 @@ export class PeerLedger {
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** Acknowledgements since startup, by peer and replicated key. The copy on disk lags by a few seconds. */
   readonly #recentAcks = new Map<string, AckRange>()
-  /** The sequence number up to which local changes count as replicated, even if no acknowledgement is recorded. */
+  /** Local changes up to this sequence number are assumed to have reached a peer, even if unacknowledged. */
   #floor: number
   #checkedScope: string | undefined
 
@@ -68,9 +68,9 @@ export class PeerLedger {
   }
 
   /**
-   * Returns this node's replica id for CRDT counters. Reusing an id after an unnoticed disk rollback would undo
-   * increments that peers have. So each start uses a temporary id until all known peers are in sync. The final id is
-   * derived from the peers' run ids, which change at each restart, since peers can be rolled back too.
+   * Returns this node's replica id for CRDT counters. After an unnoticed disk rollback, reusing an id would undo
+   * increments. So the node uses a temporary id after each start, until all known peers are in sync. Peers can be
+   * rolled back too, so the final id also changes whenever they restart.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
@@ -105,13 +105,13 @@ export class PeerLedger {
     }
   }
 
-  /** Preserves the highest sequence number ever acknowledged, even if the peer has since lost data. */
+  /** Returns `ack` with `ever` set to the highest sequence number that the peer has ever acknowledged. */
   #withHighestEver(ack: Acknowledgement): Acknowledgement {
     const before = this.#acknowledged.get(acknowledgementKey(ack.peer, ack.key))
     return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
   }
 
-  /** Lists the storage keys of the replication checkpoints to drop when the local change feed starts a new epoch. */
+  /** Lists the storage keys of the replication checkpoints that become invalid when this store gets a new epoch. */
   checkpointKeys(): string[] {
     return [...this.#checkpoints.keys()].filter(endsWithEpoch)
   }
@@ -122,8 +122,8 @@ export class PeerLedger {
 }
 
 /**
- * True if the replication checkpoint stored under `key` must be dropped when this store gets a new epoch id. Only each
- * peer's high-water mark (its furthest known position) survives.
+ * True if the replication checkpoint under `key` must be dropped when this store gets a new epoch id. False only for a
+ * high-water mark, which records the furthest position seen in a peer's change feed.
  */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK

@@ -4,18 +4,18 @@ import type { Group } from '../commit/group.ts'
 import type { Bulk } from '../entry-store.ts'
 import { visible } from '../held.ts'
 
-/** Limits on a commit's changes and overwritten characters. A larger commit is published over several ticks. */
+/** The most changes of a commit to announce in one event-loop turn. Larger commits take several turns. */
 const MAX_CHANGES = 15_000
 const MAX_CHARACTERS = 32 * 1024 * 1024
 
-/** Limit on the globs in a large commit's summary. Beyond it, paths of equal depth share one glob. */
+/** Limit on the globs that summarise a large commit's paths. Further paths are grouped only by their depth. */
 const MAX_PATTERNS = 64
 
 export function isBulk({ changes, loaded }: Group): boolean {
   return changes.length > MAX_CHANGES || loaded > MAX_CHARACTERS
 }
 
-/** Summarises a large commit as its written entries and globs: one glob per path depth and first segment. */
+/** Summarises a large commit as the entries written, plus a few globs that cover all changed paths. */
 export function* summarizing(group: Group): Steps<Bulk> {
   const patterns = new Map<string, string[]>()
   const written: Entry[] = []

@@ -8,15 +8,14 @@ import type { Delivered, Delivery } from '../store.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
- * Applies each write of an offline client exactly once, even if its entry was deleted since. Two records, committed
- * with the writes, detect duplicates:
+ * Applies each write of an offline client exactly once, even if the written entry has since been deleted. Duplicates
+ * are detected by two records, which are committed with the writes:
  *
- * - The high-water mark: the highest timestamp received under a client id. Clients send in order, so older writes are
- * skipped.
- * - The timestamp ranges of the client's completed writes, with a gap for each refused write.
+ * - The highest timestamp received from each client id. Clients send in order, so older writes are duplicates.
+ * - The timestamp ranges of the client's completed writes. Refused writes leave gaps.
  *
- * The ranges are needed because a client retries refused writes under a new id, without a high-water mark. If a
- * response was lost, those retries may include writes that were already applied.
+ * The first record is not enough, because a client retries refused writes under a new id. After a lost response, such a
+ * retry may include writes that were already applied.
  */
 export function* deliver(
   group: Group,

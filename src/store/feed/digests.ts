@@ -10,8 +10,8 @@ const CHANGES_AT_ONCE = 4096
 const CHARACTERS_AT_ONCE = 1024 * 1024
 
 /**
- * In-memory hash trees, one per replicated key, each built by a scan on first use. Commits during the scan apply at
- * once, since the sums are commutative.
+ * In-memory hash trees for anti-entropy, one per replicated path or glob. A scan builds each tree on first use. Commits
+ * can update a tree during its scan, because hashes can be added in any order.
  */
 export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>

@@ -57,7 +57,7 @@ export class Feed {
     }
   }
 
-  /** Notifies listeners of a large commit, without its changes. Returns a generator that sends those in parts. */
+  /** Announces a large commit to the listeners. The returned generator then delivers the changes in batches. */
   announce({ changes, ...commit }: Commit): Steps<void> {
     const listeners = [...this.#listeners]
     this.restart(commit.seq)
@@ -89,8 +89,8 @@ export class Feed {
   }
 
   /**
-   * A page of the changes after `seq`, only the newest per path; undefined if the buffer no longer reaches back that
-   * far.
+   * Returns a page of the changes after `seq`, with only the newest change of each path. Returns undefined if some
+   * changes after `seq` are no longer buffered.
    */
   after(seq: number, limit: number): FeedPage | undefined {
     if (seq + 1 < this.#first) return undefined

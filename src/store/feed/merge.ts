@@ -15,8 +15,8 @@ interface MergeParts {
 }
 
 /**
- * Merges incoming versions. If a peer's tombstones delete more data than one commit can hold in memory, the merge is
- * split into several commits, and the last saves the replication checkpoints. An import always uses one commit.
+ * Merges incoming versions into the store. A peer's batch is split into several commits if it deletes too much data to
+ * hold in memory. Only the last commit saves the replication checkpoints. An import is never split.
  */
 export async function merge(
   entries: readonly Entry[],

@@ -4,8 +4,8 @@ import { readStamp, readTuple, unpack } from '../../core/codec.ts'
 export type Span = readonly [after: bigint, last: bigint]
 
 /**
- * Maximum number of timestamp ranges in a list; the oldest is dropped. An offline client keeps up to 10,000 refused
- * writes, and each leaves a gap between two ranges.
+ * Maximum number of timestamp ranges in a list. Beyond it, the oldest range is dropped. The limit allows a gap for each
+ * of the 10,000 refused writes that an offline client may keep.
  */
 const MAX_SPANS = 10_001
 

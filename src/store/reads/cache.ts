@@ -66,10 +66,7 @@ export class ClockCache<Value> {
     }
   }
 
-  /**
-   * Removes a cached item, and moves the newest item into its slot in the CLOCK ring. After an eviction, the next sweep
-   * reaches that slot last.
-   */
+  /** Removes an item from the cache. The last item of the eviction ring fills the freed slot. */
   #remove(item: Item<Value>): void {
     this.#items.delete(item.key)
     this.#size -= item.size

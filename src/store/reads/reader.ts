@@ -16,7 +16,7 @@ import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 /** The most characters of paths and data that the cache holds, by default. */
 const CACHE_CHARACTERS = 32 * 1024 * 1024
 
-/** The size of a record in the cache besides its path and data. */
+/** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
 const OVERHEAD = 200
 
 /** A commit with at least this many records counts as a bulk load, and its new records are not cached. */
@@ -61,7 +61,7 @@ export class Reader implements OrderedReads, CreationIndex {
     return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined
   }
 
-  /** Reads a record. If a pending range delete covers it, its tombstone is written first. */
+  /** Reads a path's record. If an unfinished glob delete matches the path, first writes the path's tombstone. */
   async settled(path: string): Promise<Held | undefined> {
     if (this.isDeleted(path)) await this.#ranges.settle(path)
     return this.get(path)

@@ -14,7 +14,7 @@ import type { WriterThread } from './writer.ts'
 /** Pacing of the index check: the delay after startup, rows per batch, and the pause between batches. */
 const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 5 }
 
-/** SQL fragments for detecting corrupt indexes, by table. Each must find the table row `v` through one index. */
+/** For each table, SQL fragments that look up a row `v` through each index. A failed lookup reveals corruption. */
 const LOOKUPS = {
   versions: [
     'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path',

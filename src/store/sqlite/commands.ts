@@ -91,7 +91,7 @@ function rangeDeleteCommand(key: string, value: Uint8Array | undefined): Command
   return ['INSERT OR REPLACE INTO range_deletes VALUES (?, ?, ?, ?)', [key, glob, depth, seq]]
 }
 
-/** Returns a generator of SQL upserts for `table`. On a conflict on the column `key`, they update `columns`. */
+/** Builds a function that turns rows into SQL upserts. If a row's `key` exists, its `columns` are updated. */
 function upserts(table: string, parameters: string, key: string, columns: string) {
   const update = `ON CONFLICT (${key}) DO UPDATE SET ${columns.replace(/\w+/g, '$& = excluded.$&')}`
   return function* (rows: readonly Row[]): Generator<Command, void> {

@@ -60,8 +60,9 @@ export function openDatabase(path: string, readOnly = false): Database {
 }
 
 /**
- * Opens a database on the main thread, attached as `data`. The npm driver keeps a main database's files and locks
- * until its statements are garbage-collected, but closes a detached database at once.
+ * Opens a database file on the main thread, by attaching it to an in-memory database under the name `data`. Detaching
+ * releases the file and its locks at once. For a file opened directly, the npm driver would release them only after
+ * garbage collection.
  */
 export function connect(path: string, readOnly = false): Connection {
   const settings = `PRAGMA busy_timeout = 5000; PRAGMA fullfsync = ON; PRAGMA temp_store = MEMORY;
@@ -74,7 +75,7 @@ export function createDatabase(path: string): void {
   new Connection(openDatabase(path), `${SETTINGS} ${FOUNDATION} BEGIN; ${TABLES} COMMIT`).close()
 }
 
-/** A connection with a cache of prepared statements. The writer thread also evaluates this class's source. */
+/** A SQLite connection that caches prepared statements. Its source text is also run in the writer thread. */
 export class Connection {
   readonly database: Database
   readonly #statements = new Map<string, Statement>()

@@ -5,7 +5,7 @@ const NO_DATABASE = 26
 /** The extended codes of failed reads: `IOERR_READ`, `IOERR_SHORT_READ` and `IOERR_CORRUPTFS`. */
 const READ_ERRORS = [266, 522, 8458]
 
-/** Skerry's own error code: the database must be reopened, since the writer thread ended or the WAL was removed. */
+/** A non-SQLite error code that means "reopen the database". Used if the writer thread or the WAL file is gone. */
 export const MUST_REOPEN = -1
 
 /** Recognises corruption by message, because the npm driver omits the code on some read errors. */

@@ -48,7 +48,7 @@ export class Pages {
     if (this.#log !== undefined) closeSync(this.#log)
   }
 
-  /** Yields the readable rows of a SQLite page. Rows of a table without an `id` column are yielded empty. */
+  /** Yields the rows that can still be decoded from a SQLite page. Yields empty rows for tables without `id`. */
   *rows(number: number): Generator<Row, void> {
     const page = this.#page(number)
     const head = number === 1 ? 100 : 0
@@ -60,7 +60,7 @@ export class Pages {
     }
   }
 
-  /** Indexes the committed frames of the write-ahead log. Row checksums detect damaged pages later. */
+  /** Finds the committed pages in SQLite's write-ahead log. Does not verify them: rows have their own checksums. */
   #readLog(): void {
     const head = this.#log === undefined ? undefined : read(this.#log, 0, LOG_HEAD_BYTES)
     if (head === undefined) return

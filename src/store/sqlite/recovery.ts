@@ -15,10 +15,10 @@ const LONGEST_WAIT_MS = 2000
 
 const ROOM_CHECK_MS = 1000
 
-/** Disk space reserved for deletes on a full disk. Other writes resume once the same amount more is free. */
+/** Disk space reserved so that deletes work on a full disk. Other writes resume once twice this much is free. */
 const MARGIN_BYTES = 4 * MEBIBYTE
 
-/** Disk space to keep free, on top of the reserve for deletes, so that writes fit until the next space check. */
+/** Extra disk space kept free for the writes made between two checks of the free space. */
 const SPARE_BYTES = 2 * MEBIBYTE
 
 const FULL = 'no room is left on it'

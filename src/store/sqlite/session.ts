@@ -25,7 +25,7 @@ const MESSAGE_BYTES = 1024 * 1024
 /** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/** The write-ahead log size at which open cursors are spilled to files. At `WAITING_BYTES`, writes wait too. */
+/** The write-ahead log size above which open cursors move their unread rows to files, so the log can be reset. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 const WAITING_BYTES = 8 * LOG_BYTES
 
@@ -81,7 +81,7 @@ export class Session {
     this.writer = new WriterThread(dir)
   }
 
-  /** The in-memory index of rows by path hash. It is rebuilt once half of its rows may have been deleted. */
+  /** The in-memory index from path hashes to rows. It is rebuilt when deleted rows exceed half its size. */
   get hashes(): HashIndex {
     if (2 * this.#commands.removed > this.#hashes.size) {
       this.#hashes = new HashIndex()
@@ -114,8 +114,8 @@ export class Session {
   }
 
   /**
-   * Makes a test commit after a write has failed, and finds out whether that write was stored. The test commit also
-   * overwrites any remains of the write in the write-ahead log, so a crash can't replay them.
+   * Finds out whether a write that reported an error was stored anyway, by making a test commit. That commit also
+   * overwrites any partial data in the write-ahead log, so crash recovery can't replay it.
    */
   async probe(): Promise<void> {
     if (this.#isSuperseded) throw new Error(SUPERSEDED)

@@ -48,7 +48,7 @@ export class Snapshots {
     }
   }
 
-  /** The connection for a single read. Several reads in one tick share a transaction, which saves their file locks. */
+  /** Returns a connection for one read. Reads in one event-loop tick share a transaction, to lock files less. */
   forRead(): Connection {
     const reads = ++this.#tickReads
     if (reads === 1) process.nextTick(() => (this.#tickReads = 0))
@@ -92,7 +92,7 @@ export class Snapshots {
   }
 }
 
-/** Iterates over one snapshot in chunks. The first chunk is read eagerly, so a short result needs no open transaction. */
+/** Iterates over a database snapshot in chunks. A result of only one chunk keeps no transaction open. */
 export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
   readonly #snapshots: Snapshots
   readonly #explain: (error: unknown) => Error

@@ -101,7 +101,7 @@ function* inBatches(connection: Connection, range: string, values: Row): Generat
 const collecting = new WeakSet<Connection>()
 let batch = { rows: [] as Row[], characters: 0 }
 
-/** A SQL function that buffers a row. Returns 1 once the buffer is full, which makes the SELECT yield a result. */
+/** A user-defined SQL function that adds a row to the current batch. Returns 1 once the batch is full, else 0. */
 function collect(...row: Row): number {
   const data = row[4]
   if (typeof data === 'string') batch.characters += data.length

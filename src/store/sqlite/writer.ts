@@ -9,8 +9,8 @@ import { DATABASE, SETTINGS } from './schema.ts'
 export type Command = readonly [sql: string, values: Row]
 
 /**
- * Runs all writes and WAL checkpoints in a worker thread, so that fsync never blocks the event loop. The thread
- * evaluates this class's source text, which also works in a bundle. So the class must use no imports or static members.
+ * Runs all writes and WAL checkpoints in a worker thread, so that fsync never blocks the event loop. This class must
+ * use no imports or static members. The thread receives it as source text, so that bundled builds work too.
  */
 class Writer {
   readonly #connection: Connection
@@ -44,9 +44,9 @@ class Writer {
   }
 
   /**
-   * Runs the transaction's last statements and commits. Then saves `mark`, the database's write counter, to a separate
-   * file without fsync. The saved counter may lag behind the database, but never exceeds it.
-   * @returns the size of the write-ahead log; or `database` or `log` if that file was moved or deleted
+   * Runs the transaction's last statements and commits. Then saves the write count `mark` to a separate file, without
+   * fsync. That file may lag behind the database, but is never ahead.
+   * @returns the size of the write-ahead log. If a file was moved or deleted, returns which one: `database` or `log`.
    */
   commit(commands: readonly Command[], mark?: string): number | 'database' | 'log' {
     this.add(commands)

@@ -66,7 +66,7 @@ export class Collection {
     return due
   }
 
-  /** True if every required peer that replicates the path has acknowledged the change. */
+  /** True if a tombstone is acknowledged by all peers in `waitFor` that replicate its path. */
   #isAcknowledged(path: string, seq: number, { waitFor }: CollectionRule): boolean {
     return waitFor.every(({ peer, epoch, keys, takes }) => {
       const sharing = keys.filter((key) => matches(key, path))
@@ -78,7 +78,7 @@ export class Collection {
     })
   }
 
-  /** True if a locally made delete must reach another node, and no peer has acknowledged it yet. */
+  /** True if `held` is a local delete that still needs its first acknowledgement from a peer. */
   #isOnlyHere(held: Held | undefined, { isAwaited }: CollectionRule): boolean {
     if (held?.from !== '') return false
     const { path } = held.entry
@@ -110,8 +110,9 @@ export class Collection {
 }
 
 /**
- * Adopts a peer's GC horizons: the timestamps up to which the peer has purged tombstones. The purged deletes were never
- * in this node's change feed. So all nodes that have replicated from this node so far count as possibly missing them.
+ * Adopts a peer's GC horizons: the timestamps up to which the peer has purged tombstones. This node never received the
+ * purged deletes, so it never passed them on. Its existing replicas are therefore treated as possibly missing those
+ * deletes.
  */
 export function takeHorizonsOver(
   group: Group,

@@ -30,7 +30,7 @@ export class Horizons {
     return highest
   }
 
-  /** Computes a key's tombstone GC horizon after raising it to `stamp` and `seq`; undefined if it would not rise. */
+  /** Returns the tombstone GC horizon of `key`, raised to at least `stamp` and `seq`. Undefined if unchanged. */
   raised(key: string, stamp: bigint, seq: number): Horizon | undefined {
     const known = this.#horizons.get(key)
     if (known === undefined) return { key, stamp, seq }

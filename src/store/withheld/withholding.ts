@@ -13,11 +13,13 @@ export interface WithholdingContext {
 }
 
 /**
- * Checks whether a peer's version could resurrect an entry whose tombstone was purged.
+ * Checks whether a peer's version could resurrect a deleted entry whose tombstone was purged. Returns:
  *
- * - `withheld`: this version, or a newer one, is already hidden until an operator decides.
- * - `doubted`: hide the version until an operator decides, unless it is newer than the GC horizon.
- * - `deleted`: delete the entry again, unless the version is newer than the GC horizon.
+ * - `withheld`: the version, or a newer one, is already quarantined for an operator's review.
+ * - `doubted`: quarantine the version.
+ * - `deleted`: delete the entry again.
+ *
+ * The last two results apply only if the version is no newer than the newest purged tombstone.
  */
 export function suspicionOf(
   entry: Entry,
@@ -40,7 +42,10 @@ export function suspicionOf(
   return doubted?.has(entry.path) ? 'doubted' : undefined
 }
 
-/** Builds the operations that store each path's newest quarantined version, unless `records` supersedes it. */
+/**
+ * Builds the storage operations that save the quarantined versions in `added`, keeping the newest per path. A
+ * quarantined version is dropped if a write in `records` supersedes it.
+ */
 export function withholdingOps(
   added: readonly Withheld[],
   records: ReadonlyMap<string, Held>,

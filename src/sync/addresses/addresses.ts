@@ -9,7 +9,7 @@ import { DurableMap } from '../protocol/records.ts'
 /** The name of the stored flag that marks the first sync as complete. */
 const SYNCED = 'synced'
 
-/** Codec for the stored id of the node last reached at an address. Older releases stored no id: it reads as ''. */
+/** Codec for the id of the node last reached at an address. Records of older releases have no id, and give ''. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),
@@ -19,12 +19,12 @@ const FOUND_NODE: Field<string> = {
 export class Addresses {
   readonly #context: SyncContext
   readonly #leadership: Leadership
-  /** The node last found at each address. The key is the hash of the address, which may have any characters. */
+  /** Maps the hash of each address to the id of the node last found there. Hashing makes the keys safe to store. */
   readonly #nodesByAddress: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /**
-   * Ids of peers whose inbound connection has triggered a redial of this node's never-reached addresses. Each peer
-   * triggers only one redial; otherwise two nodes could make each other redial forever.
+   * Ids of the peers whose incoming connection has already made this node retry its unanswered addresses. Each peer
+   * causes only one retry, so that two nodes can't trigger each other forever.
    */
   readonly #redialedFor = new Set<string>()
   #hasSynced = false
@@ -83,8 +83,8 @@ export class Addresses {
   }
 
   /**
-   * Redials the configured addresses that were never reached, since a newly connected peer may be at one of them. Until
-   * the peer is matched to its address, a quorum counts the two as separate nodes.
+   * Redials the configured addresses that have never answered, to find the address of the newly connected peer
+   * `nodeId`. Otherwise quorums would count the peer and its address as two nodes.
    */
   async seek(nodeId: string): Promise<void> {
     if (this.#dialers.length === 0 || this.#redialedFor.has(nodeId)) return
@@ -116,8 +116,8 @@ export class Addresses {
   }
 
   /**
-   * True once this node has ever completed a sync with its leader. A node without a leader may sync with any peer. Also
-   * true if this node is not configured to connect to any peer.
+   * True if this node has completed its initial sync, or has no configured peers. The initial sync must be with the
+   * leader, if one is configured.
    */
   async hasSynced(): Promise<boolean> {
     const { store, admitted } = this.#context

@@ -11,7 +11,7 @@ export interface ClockSample {
 /** Number of samples kept: 80 s at one ping every 10 s. */
 const MAX_SAMPLES = 8
 
-/** Round trip above which packets were queued, usually in one direction. Such a sample only bounds the clock offset. */
+/** The round-trip time above which a ping gives only bounds for the clock offset, not an estimate. */
 const SLOW_ROUND_TRIP_MS = 2000
 
 /** The combined rounding error of two wall clocks that count whole milliseconds. */
@@ -21,12 +21,13 @@ export const RESOLUTION_MS = 2
 export const DRIFT_RATE = 0.001
 
 /**
- * Estimates a peer's clock offset from the recent sample with the least error: half its round trip, plus the drift
- * since.
+ * Estimates a peer's clock offset from recent ping samples, using the sample with the smallest error bound. A sample's
+ * error bound is half its round trip, plus the possible clock drift since it was taken.
  *
- * Samples that contradict a newer one beyond both errors are dropped, so a clock jump is noticed with the next pong.
+ * An old sample is dropped if it contradicts a new one, even allowing for both error bounds. So the next ping reveals a
+ * clock jump.
  *
- * After: the clock filter of Mills, "Network Time Protocol Version 4" (RFC 5905), section 10.
+ * Based on the clock filter of Mills, "Network Time Protocol Version 4" (RFC 5905), section 10.
  */
 export class ClockFilter {
   #samples: readonly ClockSample[] = []
@@ -46,7 +47,10 @@ export class ClockFilter {
   }
 }
 
-/** Picks a clock offset within the sample's error bounds: `knownNs` if it fits, else 0, else the nearest bound. */
+/**
+ * Picks a clock offset within the sample's error range. Prefers `knownNs`, then 0. If neither is in the range, returns
+ * the end of the range nearest to `knownNs`.
+ */
 function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): bigint {
   const errorNs = BigInt(Math.ceil(roundTripMs / 2)) * NS_PER_MS
   const [least, most] = [offsetNs - errorNs, offsetNs + errorNs]

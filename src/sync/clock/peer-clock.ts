@@ -7,18 +7,18 @@ const MAX_UNANSWERED = 16
 
 export interface ClockReader {
   readonly env: Pick<Env, 'now' | 'monotonicMs'>
-  /** True if the peer is this node's leader. Pings then measure the peer's corrected time, not its raw clock. */
+  /** True if the peer is this node's leader. Pings read a leader's time including its clock correction. */
   readonly leads: boolean
   /** This node's time, corrected by its leader or peers. */
   time(): bigint
 }
 
 /**
- * Measures one peer's clock by pings. Round trips use the monotonic clock, so setting a wall clock does not affect
- * them.
+ * Measures the offset of one peer's clock with pings. Round trips are timed with the monotonic clock, so wall-clock
+ * jumps don't distort them.
  *
- * Ordinary peers are measured by their raw clocks, since corrected clocks could all drift to a wrong time together. A
- * leader is measured by its corrected time.
+ * Nodes correct their time from these offsets. The measurement uses a peer's uncorrected system clock, or else the
+ * nodes could drift together. Only for a leader is the corrected time used.
  */
 export class PeerClock {
   roundTripMs = 0

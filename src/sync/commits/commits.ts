@@ -18,7 +18,7 @@ export interface CommitGroup {
   readonly changes: ReadonlyMap<string, number>
 }
 
-/** The changes of a write that replicate to the same nodes, and the nodes that have acknowledged them so far. */
+/** A group of changes with the same replica nodes. Tracks which of those nodes have acknowledged the group. */
 interface CountedGroup extends CommitGroup {
   readonly seq: number
   readonly acknowledgedBy: Set<string>
@@ -30,7 +30,7 @@ interface WaitingWrite extends CommitAsked {
   readonly cancel: CancelTimer
 }
 
-/** Tests whether a node has each changed path at this version or newer. `seq` is the highest sequence number. */
+/** Tests whether a node has all `changes` (path → sequence number). `seq` is their highest sequence number. */
 type HasChanges = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
 
 /** Tracks writes that wait for acknowledgements from other nodes. Call `progressed` after each acknowledgement. */

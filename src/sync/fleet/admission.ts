@@ -64,8 +64,8 @@ export class Admission {
   }
 
   /**
-   * Rejects a duplicate outgoing link to a peer, dialed at another of its addresses, while the existing link is alive.
-   * @throws SKERRY_LINK_REPLACED if the peer has another link already
+   * Refuses a second outgoing connection to a peer while the first is alive. This happens if a peer has two addresses.
+   * @throws SKERRY_LINK_REPLACED if the peer is already connected
    */
   assertFirst(link: Link): void {
     const { nodeId, run } = link.peer!
@@ -74,7 +74,7 @@ export class Admission {
     if (old.wire.silentMs < PING_INTERVAL_MS + PROBE_MS) throw skerryError('LINK_REPLACED', nodeId)
   }
 
-  /** Admits a link and closes the peer's previous one, or throws if the previous link has precedence. */
+  /** Accepts a peer's new connection and closes its old one. Throws if the old connection must be kept instead. */
   async admit(link: Link, hello: Hello, onAdmitted: () => void): Promise<void> {
     for (;;) {
       // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
@@ -98,7 +98,7 @@ export class Admission {
     onAdmitted()
   }
 
-  /** Makes the peer's next link wait until the changes received on an ended link are merged. */
+  /** Delays a peer's next connection until all changes received over its closed connection `link` are merged. */
   awaitMerges(nodeId: string, link: Link): void {
     const before = this.#merging.get(nodeId)
     const settled = Promise.all([before, link.session?.settled()]).then(() => {
@@ -119,7 +119,7 @@ export class Admission {
     for (const callback of waiters) callback()
   }
 
-  /** Breaks the tie when two nodes dial each other: both keep the link opened by the lower id. */
+  /** True to keep `old` when two nodes have dialed each other. The link opened by the lower node id wins. */
   #keepsOld(old: Link, link: Link, hello: Hello): boolean {
     if (old.peer?.run !== hello.run || old.dialed === link.dialed) return false
     const mineIsLower = this.#context.store.nodeId < hello.nodeId

@@ -15,8 +15,8 @@ import type { Forget } from '../protocol/messages.ts'
 import { ReplicationPositions } from './positions.ts'
 
 /**
- * Interval for saving the traffic counters and the current time to the store. After a crash, the saved time is reported
- * as the time when the peers were disconnected.
+ * Interval between saves of the traffic counters. After a crash, the time of the last save is reported as the time when
+ * the peers disconnected.
  */
 const SAVE_INTERVAL_MS = 600_000
 
@@ -118,7 +118,7 @@ export class Fleet {
       .map((peer) => this.#peerReport(peer))
   }
 
-  /** The end of the last link with a node, in Unix milliseconds; undefined if unknown. */
+  /** Returns the Unix time (ms) at which the last connection to a node closed; undefined if unknown. */
   endedMs(nodeId: string): number | undefined {
     return msOf(this.#departures.get(nodeId)?.ended)
   }

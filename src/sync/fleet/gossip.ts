@@ -6,21 +6,21 @@ import type { Link } from '../link/link.ts'
 const MAX_REPORTS = 1000
 
 /**
- * The largest cluster in which a node relays all nodes' health reports to the peers that connected to it. In a larger
- * cluster it sends them only its own report, so that a leader's traffic grows linearly with its followers.
+ * The maximum cluster size for relaying health reports. In a larger cluster, a node sends only its own report over
+ * incoming connections. This keeps a leader's traffic linear in the number of followers.
  */
 export const MAX_RELAYED_REPORTS = 100
 
 /** Delay for batching changes before they are sent. */
 export const BATCH_DELAY_MS = 1000
 
-/** Interval of refreshing figures such as lag and disk space. */
+/** Interval at which a node refreshes the metrics that it gossips, such as replication lag and disk space. */
 export const FIGURES_INTERVAL_MS = 30_000
 
 /** Rate limit of gossip to all peers together. The more a gossip round sends, the later the next one starts. */
 const CHARACTERS_PER_SECOND = 50_000
 
-/** Minimum interval between health reports on a link paid by the byte: `up` from the dialer, `down` to it. */
+/** Minimum gossip interval on a metered connection: `up` for the connecting node, `down` for the accepting one. */
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
 /** Replication lag below this is left out of gossiped reports, so that they rarely change. */
@@ -43,7 +43,7 @@ export class Gossip {
   readonly #ownFacts: (() => OwnFacts) | undefined
   readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
-  /** The timestamp of the newest health report that a peer already has: by link, then by reporting node's id. */
+  /** For each peer connection: a map from node id to the time of that node's newest report known to the peer. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
   #lastOwnReport: { readonly body: string; readonly encoded: EncodedReport } | undefined
   /** The earliest time at which each metered link may send its next report. */

@@ -29,8 +29,8 @@ export class LinkQuality {
   }
 
   /**
-   * Records when a connected peer began to lag far behind. The measured lag can't tell that time: it is the age of a
-   * change, and imported or relayed changes are already old on arrival.
+   * Records the time at which a connected peer fell far behind. That time can't be derived from `lag`, which gives the
+   * age of unsent changes. Imported or relayed changes are old from the start.
    */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)

@@ -40,8 +40,8 @@ export class ReplicationPositions {
   }
 
   /**
-   * Lists how far a peer has acknowledged this node's change feed, for each replicated path or glob. The list is empty
-   * for a peer declared gone, and for a disconnected peer that stores its data only in memory.
+   * Lists a peer's acknowledged positions in this node's change feed, one per replicated path or glob. Returns an empty
+   * list if an operator has removed the peer, or if the peer is diskless and disconnected.
    */
   of(peer: KnownPeer): ReplicationPosition[] {
     const session = this.#context.admitted.get(peer.nodeId)?.session

@@ -23,7 +23,7 @@ interface SavedAddresses {
   readonly announced: readonly AnnouncedAddress[]
   /** The timestamp of the leader's latest announcement of a new address; 0 if there was none. */
   readonly stamp: bigint
-  /** True while the leader's announced move to the first address in `announced` stands; false if withdrawn. */
+  /** True if the leader has announced a move to the address `announced[0]`, and has not cancelled that move. */
   readonly moves: boolean
 }
 

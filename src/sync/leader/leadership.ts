@@ -25,7 +25,7 @@ export class Leadership {
   readonly #context: SyncContext
   readonly #trust: LeaderTrust
   readonly #announcement: Announcement
-  /** The timestamp of the last address change refused from the leader, so that its repeats are not reported. */
+  /** The timestamp of the leader's last address change that this node refused. Prevents duplicate reports. */
   #refusedStamp: Relocation['stamp'] | undefined
 
   constructor(context: SyncContext, trust: LeaderTrust) {
@@ -81,7 +81,7 @@ export class Leadership {
     dialer.readdress(addresses.urls)
   }
 
-  /** Checks a dialed node's id against the id announced for the leader's URL. @throws SKERRY_LEADER_UNEXPECTED */
+  /** Checks that the node reached at the leader's URL has the expected id. @throws SKERRY_LEADER_UNEXPECTED */
   assertExpected({ url, leads }: Dialer, nodeId: string): void {
     const expected = leads ? this.leader?.addresses.nodeAt(url) : undefined
     if (expected === undefined || expected === nodeId) return

@@ -8,8 +8,8 @@ export interface LeaderTrust {
    */
   readonly sealed: boolean
   /**
-   * Hosts allowed to receive this node's token, besides the leader addresses set by an operator. `*.example.com`
-   * matches subdomains. Undefined if this node sends no token.
+   * Additional hosts that may receive this node's access token. The configured leader hosts are always allowed.
+   * `*.example.com` matches subdomains. Undefined if this node sends no token.
    */
   readonly tokenHosts: readonly string[] | undefined
 }

@@ -53,7 +53,10 @@ export class Compression {
     return deflated
   }
 
-  /** @throws SKERRY_CODEC_INVALID */
+  /**
+   * Decompresses a frame received from the peer.
+   * @throws SKERRY_CODEC_INVALID
+   */
   inflate(deflated: Uint8Array): Uint8Array {
     try {
       const frame = this.#zlib.inflate(deflated, this.#received, MAX_DEFLATED_BYTES)

@@ -12,8 +12,8 @@ const STEADY_MS = 10_000
 const MAX_ATTEMPT_INTERVAL_MS = 25_000
 
 /**
- * The timeout of a connection attempt. Up to this much of a failed attempt's duration is subtracted from the longest
- * pause before the next attempt.
+ * The maximum time credited to a failed connection attempt. The credited time counts towards `MAX_ATTEMPT_INTERVAL_MS`,
+ * so a slow failure can shorten the wait before the next attempt.
  */
 const MAX_ATTEMPT_MS = 10_000
 
@@ -65,7 +65,7 @@ export class Dialer {
     this.#dial(attempt).catch((error: unknown) => this.#retry(messageOf(error), { attempt }))
   }
 
-  /** Skips the backoff and dials now, unless there is a link or the first attempt is still under way. */
+  /** Reconnects now instead of waiting for the backoff. Does nothing if connected, or if no attempt has failed. */
   hurry(): void {
     if (this.#stopped || this.link !== undefined || this.failures === 0) return
     this.#cancelTimer()
@@ -119,7 +119,8 @@ export class Dialer {
   }
 
   /**
-   * Schedules the next dial: of the first address after a lost link, and of the next address after a failed attempt.
+   * Schedules the next connection attempt. After a lost connection, it starts over at the first address. After a failed
+   * attempt, it tries the next address.
    */
   #retry(reason: string, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
     if (attempt !== this.#attempt) return

@@ -30,13 +30,13 @@ export interface LinkHost extends WireHost, SessionHost {
   readonly traffic: Traffic
   /** True if this node accepts the gossiped health reports of nodes. */
   readonly reports: boolean
-  /** Returns this node's preferred settings for a link. `leads` is true if the peer is this node's leader. */
+  /** Returns the link settings that this node proposes. `leads` is true if the peer is this node's leader. */
   preferences(leads: boolean, isRemote: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
   /**
-   * Throws if this node already has a link to the same peer through another address. Called as soon as the peer's hello
-   * arrives, since the peer would otherwise drop the working link in favour of this duplicate.
+   * Throws if this node is already connected to the same peer at another address. Call it as soon as the peer's
+   * handshake arrives. Otherwise the peer would drop the existing connection and keep the duplicate.
    */
   assertFirst(link: Link): void
   greeted(link: Link): Promise<void>

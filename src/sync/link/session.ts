@@ -30,7 +30,7 @@ import { Handover } from '../tombstones/handover.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { Wire } from './wire.ts'
 
-/** Factor by which repairs are rarer on a metered link: every 6 hours instead of 10 minutes by default. */
+/** Multiplies the anti-entropy interval on metered connections. The default of 10 minutes becomes 6 hours. */
 const METERED_REPAIR_FACTOR = 36
 
 /** The services and callbacks that a node provides to its replication sessions with peers. */
@@ -77,14 +77,14 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly handover: Handover
   readonly intake: Intake
   readonly repairs: Repairs
-  /** The versions from this node that the peer quarantines for an operator's review, as they may undo a delete. */
+  /** The peer's report on the versions from this node that it has quarantined, because they may undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  /** The last report sent to the peer about its writes that are quarantined here for an operator's review. */
+  /** The last report sent to the peer about which of its writes this node has quarantined. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
   /**
-   * Keys in the last phase of repair: all entries are exchanged, but this node has yet to adopt the peer's GC horizon
-   * (the timestamp of its newest purged tombstone).
+   * The replicated paths and globs in the last step of anti-entropy repair. In that step, this node adopts the
+   * timestamp of the peer's newest purged tombstone.
    */
   readonly #adoptingHorizon = new Set<string>()
   readonly #hidden = new HiddenChanges()
@@ -153,8 +153,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * The replicated paths and globs under which this node may have missed deletes, since the peer has purged the
-   * tombstones. The peer holds this node's old versions there for an operator's decision.
+   * The replicated paths and globs where this node may have missed deletes. The peer has already purged the tombstones,
+   * so it quarantines this node's old versions for an operator's review.
    */
   get doubted(): readonly string[] {
     return this.handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
@@ -206,7 +206,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * True if the peer has the given changes, or newer versions of their paths, durable and visible.
+   * True if all `changes` are durable and readable on the peer. A newer version of the same path also counts.
    * @param seq the highest sequence number among `changes`
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
@@ -219,8 +219,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Saves the peer's acknowledgements. Called periodically, and when the link closes.
-   * @param isQuiet true to save traffic: no empty frame is sent just to advance the peer's checkpoint
+   * Saves how far the peer has acknowledged this node's changes. Called periodically, and when the connection closes.
+   * @param isQuiet true to save traffic by not sending the peer a checkpoint update
    */
   async saveProgress(isQuiet = false): Promise<void> {
     this.#sendHorizons()
@@ -240,8 +240,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Starts streaming changes to the peer from the peer's checkpoints. If a checkpoint proves that the local store was
-   * rolled back, starts a new epoch of the change feed instead, and the link ends.
+   * Starts streaming changes to the peer, resuming at the peer's checkpoints. A checkpoint may reveal that the local
+   * store was rolled back. In that case, the change feed gets a new epoch id and the link closes.
    */
   async #startOutgoing(resume: Resume): Promise<void> {
     const { store } = this
@@ -370,7 +370,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (!this.repairs.open.has(key) || this.#adoptingHorizon.has(key)) await this.#adoptHorizon(key)
   }
 
-  /** Adopts the timestamp of the peer's newest purged tombstone for the path pattern `key`, and tells the peer. */
+  /** Raises this node's tombstone purge timestamp for the path pattern `key` to the peer's. Then tells the peer. */
   async #adoptHorizon(key: string): Promise<void> {
     const { store } = this
     this.#adoptingHorizon.add(key)
@@ -399,7 +399,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     for (const raised of due) this.wire.send(raised)
   }
 
-  /** Marks the peer's acknowledgements as usable for tombstone collection, if safe. True if any are unsaved. */
+  /**
+   * Lets tombstone GC use the peer's acknowledgements, unless a repair or merge is running. Returns true if some
+   * acknowledgements have yet to be saved.
+   */
   #settleAcks(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false
@@ -412,7 +415,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#outgoing?.acknowledged.save(this, keys)
   }
 
-  /** Tells the log and the peer when the set of its versions awaiting an operator's decision here has changed. */
+  /** Reports changes in the list of the peer's quarantined writes, both to the log and to the peer. */
   async #reportWithheld(): Promise<void> {
     const { nodeId: peer } = this.peer
     await this.host.withheldCounts.refresh()

@@ -33,12 +33,12 @@ const METERED_PING_MS = 240_000
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
 /**
- * Interval between progress messages on a link paid by the byte, in ping intervals (12 minutes in total). These empty
- * messages advance the peer's replication checkpoint.
+ * The number of ping intervals between checkpoint updates sent to the peer on a metered connection. This amounts to 12
+ * minutes.
  */
 const METERED_PROGRESS_TICKS = 72
 
-/** Received bytes per ping interval above which the peer is sending data, not only pings and acknowledgements. */
+/** Threshold for treating a peer as busy sending data, in bytes received per ping interval. */
 const BUSY_BYTES = 512
 
 /** Round-trip time at which a link counts as slow. Such a link is congested or leaves the local network. */
@@ -52,7 +52,7 @@ export interface WireListener {
   measured(): void
   /** Called for each frame sent or received, with its size after compression. */
   carried(way: TrafficDirection, bytes: number, message: Message): void
-  /** Called at each ping interval. `isQuiet` is true to skip progress messages on a link paid by the byte. */
+  /** Called at each ping interval. If `isQuiet` is true, the callback should save traffic by sending no progress. */
   tick(isQuiet: boolean): void
   /** Called once, whichever side closed the channel. */
   closed(error: SkerryError): void
@@ -71,7 +71,7 @@ export interface WireHost {
   /** The size, in characters, from which an entry's value is split into parts for sending. */
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
-  /** True if a link billed by the byte may ping only every few minutes. That requires long-lived tombstones. */
+  /** True to allow minutes between pings on links billed by the byte. Safe only if tombstones are kept long. */
   readonly mayPingRarely?: boolean
 }
 
@@ -87,7 +87,7 @@ export class Wire {
   readonly uploads: PartSender
   readonly #compression: Compression | undefined
   readonly #mayPingRarely: boolean
-  /** True from sending a `changes` or `receipts` message until any byte arrives from the peer. */
+  /** True if this node has sent a message that needs an acknowledgement, and has received nothing since. */
   #isAwaitingAck = false
   #atLastTick = { framesSent: 0, channelBytes: 0 }
   readonly #env: Env
@@ -104,7 +104,7 @@ export class Wire {
   #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
-  /** True if a ping was sent early, along with a pong, so the next scheduled ping is skipped. */
+  /** True if this node has sent its next ping early, together with a pong. The timer then skips one ping. */
   #hasPinged = false
   #closed = false
   /** Time of the oldest unanswered ping, if any. */
@@ -246,7 +246,10 @@ export class Wire {
     else this.#listener.message(message, bytes)
   }
 
-  /** Answers a ping. If this node opened the link and will soon ping, it pings now, saving the peer a wake-up. */
+  /**
+   * Answers a ping. On an outgoing connection, may also send this node's next ping early, so that the peer wakes up
+   * only once.
+   */
   #answerPing(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return
@@ -311,8 +314,8 @@ export class Wire {
   }
 
   /**
-   * The duration of the peer's silence, for the link timeout. On a link paid by the byte, pings are rare, so the usual
-   * pause between them is subtracted.
+   * How long the peer has been silent, as counted towards the connection timeout. Metered connections ping rarely, so
+   * their normal gap between pings is not counted.
    */
   get #overdueMs(): number {
     if (!this.#pingsRarely) return this.silentMs

@@ -6,7 +6,7 @@ import type { Part } from '../protocol/messages.ts'
 /** Limit on the encoded size of a value that is sent in parts. */
 const MAX_TEXT_BYTES = 1024 * 1024 * 1024
 
-/** Limit on the bytes kept of interrupted transfers, for resuming them. The latest is kept regardless of its size. */
+/** Limit on the bytes cached for resuming interrupted transfers. The most recent transfer is exempt. */
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
 /** A receiver of large values that arrive in parts. */
@@ -28,7 +28,7 @@ interface PartialText {
  */
 export class Partials {
   readonly #hash: Hash
-  /** Partly received values by hash, in eviction order. An interrupted transfer moves its value to the end. */
+  /** Partly received values, keyed by hash. Interrupted transfers are evicted in this map's order. */
   readonly #texts = new Map<string, PartialText>()
 
   constructor(hash: Hash) {

@@ -2,17 +2,17 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import type { Partials, PartListener } from './partials.ts'
 
-/** Limit on large values received ahead of the message that refers to them; one message has as many entries. */
+/** Limit on received large values that still await their entries. Equals the maximum entries per message. */
 const MAX_COMPLETE_TEXTS = 1000
 
 /**
- * Byte limit on received large values that still await their entries. Above it, the oldest values are dropped, but a
- * few are always kept.
+ * Byte limit of the buffer for large values, which arrive ahead of the entries they belong to. Above the limit, the
+ * oldest values are dropped, down to {@link MIN_COMPLETE_TEXTS} values.
  */
 const MAX_COMPLETE_BYTES = 64 * 1024 * 1024
 const MIN_COMPLETE_TEXTS = 4
 
-/** Receives large values in parts, and keeps them until the frame with their entries arrives. */
+/** Receives large values in chunks. Keeps each value until a later message brings the entry that it belongs to. */
 export class PartReceiver implements PartListener {
   readonly #partials: Partials
   readonly #completeTexts = new Map<string, { readonly text: string; readonly bytes: number }>()
@@ -56,7 +56,7 @@ export class PartReceiver implements PartListener {
     return found.text
   }
 
-  /** Frees the large values received in parts for the frame just decoded. Returns their size in bytes. */
+  /** Frees the large values that were received in chunks for the last decoded message. Returns their byte size. */
   takeNamed(): number {
     const bytes = this.#referredBytes
     if (bytes > 0) this.#completeTexts.clear()

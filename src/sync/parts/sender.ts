@@ -8,7 +8,7 @@ import { SendWindow } from '../protocol/window.ts'
 /** The default size, in characters, from which entry data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** The number of chunks in the smallest chunked upload. The chunk size is `partsFrom` divided by this number. */
+/** Large values are sent in chunks. The chunk size is the size threshold for chunking divided by this number. */
 const PARTS_IN_SMALLEST = 8
 
 const MAX_WINDOW_BYTES = 1024 * 1024
@@ -33,8 +33,8 @@ interface Uploaded {
 const NONE: ReadonlyMap<string, Uploaded> = new Map()
 
 /**
- * Uploads large values in parts, ahead of the frame with their entries. An upload resumes from the bytes that the peer
- * already has. An adaptive window leaves bandwidth for other frames.
+ * Uploads large entry values to a peer in chunks, before the message that refers to those values. Interrupted uploads
+ * resume where they stopped. A flow-control window leaves bandwidth for other messages.
  */
 export class PartSender {
   /** The size threshold, in characters, from which an entry's value is uploaded in chunks. */
@@ -61,8 +61,8 @@ export class PartSender {
   }
 
   /**
-   * Sends the large values of the entries in parts; returns undefined if no value is large. The caller must then send
-   * the frame with the entries, and call the returned function. Other uploads wait for that function call.
+   * Sends the entries' large values in chunks. Returns undefined if no value is large. Otherwise resolves to a release
+   * function, and blocks other uploads until it is called. The caller must send the entries themselves, then release.
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = new Set<string>()
@@ -101,7 +101,7 @@ export class PartSender {
     return uploaded?.id
   }
 
-  /** Returns and resets the byte count of large values that the last frame referenced instead of containing. */
+  /** Returns the total bytes of the large values sent separately from the last frame. Resets that total to 0. */
   takeReferred(): number {
     const bytes = this.#referredBytes
     this.#referredBytes = 0

@@ -21,7 +21,7 @@ export interface KnownPeer {
   readonly keys: readonly string[]
   /** The paths and globs that this node receives from the peer but does not send to it. */
   readonly receiveOnlyKeys: readonly string[]
-  /** True if fewer paths are replicated with the peer because this node lacks permissions there. */
+  /** True if the peer replicates only some of its paths with this node, because this node's rights are limited. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
@@ -76,7 +76,7 @@ export class KnownPeers {
     return this.#peers.get(nodeId)
   }
 
-  /** The keys that this node sends to the peer. */
+  /** Returns the paths and globs that this node replicates to the peer. */
   sharedWith({ keys }: KnownPeer): string[] {
     return sharedKeys(this.#keys, keys)
   }
@@ -87,8 +87,8 @@ export class KnownPeers {
   }
 
   /**
-   * The peers that count towards a quorum, each with the path patterns replicated to it. If access rights restrict
-   * replication with a peer, that peer is listed with all of this node's patterns.
+   * Lists the peers that count towards a quorum, each with its replicated path patterns. A peer with restricted access
+   * rights is listed with all of this node's patterns.
    */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {
@@ -97,8 +97,8 @@ export class KnownPeers {
   }
 
   /**
-   * A predicate for the paths whose tombstones must never be purged; undefined if there are none. A peer with send-only
-   * replication never receives deletes, so it would resurrect the entry after a purge.
+   * A predicate that selects the paths whose tombstones must never be purged; undefined if there are no such paths.
+   * These paths come from send-only peers. Such a peer never receives deletes, so it would resurrect a purged entry.
    */
   get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
@@ -188,9 +188,7 @@ export class KnownPeers {
     return true
   }
 
-  /**
-   * Picks the record to evict when the table of peers is full: the oldest peer that is in-memory or was declared gone.
-   */
+  /** Picks a peer to evict if the peer table is full. Takes the oldest of the non-durable or removed peers. */
   #makeRoom(): string | undefined {
     if (this.#peers.size < MAX_KNOWN_PEERS) return undefined
     const free = this.all.filter(({ durable, forgotten }) => !durable || forgotten)

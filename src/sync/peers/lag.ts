@@ -3,13 +3,13 @@ import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 
-/** Limit on the changes scanned for one peer and key; a larger lag is reported as "at least". */
+/** The most changes scanned to measure a peer's lag on one path or glob. A larger lag is shown as "at least". */
 export const MAX_LAG_CHANGES = 10_000
 
-/** Limit on the changes scanned in one measurement, split evenly among peers and keys. */
+/** Maximum number of changes scanned to measure replication lag once, for all peers and paths together. */
 const MAX_SCANNED_CHANGES = 100_000
 
-/** Limit on the characters of paths and data read in one measurement, split evenly among peers and keys. */
+/** Limit on the characters read per measurement of replication lag. Split evenly among peers and their globs. */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
 /** Limit on the pairs of peer and key whose lag is measured. The lag of further pairs is reported as unknown. */
@@ -17,7 +17,7 @@ const MAX_POSITIONS = 10_000
 
 const PAGE_CHANGES = 256
 
-/** Minimum interval between measurements. */
+/** Minimum interval between two measurements of replication lag. */
 export const MIN_PAUSE_MS = 500
 
 /** After measuring lag, wait this many times as long as the measurement took, up to {@link MAX_PAUSE_MS}. */
@@ -54,7 +54,7 @@ interface LagCount {
   readonly start: number
   /** The sequence number up to which the change feed was scanned to measure the peer's lag. */
   readonly upTo: number
-  /** The sequence number of the newest change that was counted as missing at the peer. */
+  /** The sequence number of the newest change that the peer lacked when its replication lag was measured. */
   readonly last: number
   readonly entries: number
   readonly oldest: bigint | undefined
@@ -127,7 +127,7 @@ export class LagSurvey {
     }
   }
 
-  /** Returns the cached measurement of a peer's lag; undefined after a new store epoch or a rollback of the peer. */
+  /** Returns a peer's cached replication lag. Undefined if the store's epoch changed or the peer was rolled back. */
   #lastCount(replication: ReplicationPosition): LagCount | undefined {
     const found = this.#counts.get(nameOf(replication))
     const { store, position } = replication

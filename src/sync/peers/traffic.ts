@@ -8,7 +8,7 @@ import { DurableMap, json } from '../protocol/records.ts'
 const DAY_MS = 86_400_000
 const DAYS_KEPT = 31
 
-/** Limit on the replicated paths with their own traffic counter, per peer and day. The rest count under `**`. */
+/** Limit on per-path traffic counters for one peer and day. Further paths share one counter, named `**`. */
 const MAX_KEYS = 32
 
 /** The label for bytes that belong to no key: pings, acknowledgements, reports and digests. */
@@ -77,8 +77,8 @@ export class Traffic {
   }
 
   /**
-   * Creates a function that counts the bytes of one link's frames. Each frame's bytes are attributed to the replicated
-   * paths and globs (`keys`), in proportion to the size of their entries in the frame.
+   * Creates a function that records the traffic with a peer. The function splits each message's bytes among the path
+   * patterns in `keys`. Each pattern's share is proportional to the size of its entries in the message.
    */
   counter(peer: string, keys: readonly string[]) {
     return (way: TrafficDirection, bytes: number, message?: Message): void => {
@@ -129,9 +129,7 @@ function countsOf(account: Account, key: string): Record<TrafficDirection, numbe
   return today.at(-1)!
 }
 
-/**
- * Splits a frame's bytes among the keys of its entries, in proportion to their size. The integers add up to `bytes`.
- */
+/** Splits a frame's `bytes` among the globs in `keys`, by entry size. The integer shares add up to `bytes`. */
 function divide(
   bytes: number,
   entries: readonly Entry[],
@@ -154,7 +152,7 @@ function divide(
   return shares
 }
 
-/** Returns the replicated glob under which a path's traffic is counted. `**` is split by first path segment. */
+/** Returns the glob to which a path's traffic is attributed. Under `**`, `users/1` counts as `users/**`. */
 function keyOf(path: string, keys: readonly string[]): string {
   const key = keys.find((one) => matches(one, path))
   if (key !== EVERYTHING) return key ?? LINK_ITSELF

@@ -19,8 +19,8 @@ export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
 }
 
 /**
- * Returns the peer's stored acknowledgement for a replicated key. Returns undefined if none is stored, or if the peer
- * has lost data since acknowledging. If this node has lost data since, the result's `seq` is 0.
+ * Returns a peer's saved acknowledgement for the replicated path or glob `key`, if there is one. Data loss on the peer
+ * voids the acknowledgement: the result is undefined. Data loss on this node resets its `seq` to 0.
  */
 export function savedAckOf(
   store: Store,
@@ -32,15 +32,15 @@ export function savedAckOf(
   return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
-/** True if the peer, in its current epoch, has acknowledged sequence number `seq` for the path or glob `key`. */
+/** True if the peer has acknowledged changes to `key` up to `seq`. Ignores acks from the peer's earlier epochs. */
 export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: number): boolean {
   const ack = savedAckOf(store, peer, key)
   return ack?.epoch === peer.epoch && ack.seq >= seq
 }
 
 /**
- * Builds the `resume` message, which tells the peer how far this node has merged the peer's change feed. If the peer
- * does not recognise a position in the message, it learns that its own store was rolled back.
+ * Builds the `resume` message, which carries this node's checkpoints in the peer's change feed. The peer also uses
+ * these checkpoints to detect that its own store was rolled back.
  */
 export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Resume {
   const known = (key: string): Position | undefined => {
@@ -64,7 +64,7 @@ export function provesRewind(store: Store, position: Position | undefined): bool
   return isOwnEpoch(store, position.epoch)
 }
 
-/** Detects a rollback of the peer's change feed. Returns the feed's lost epoch (identity), else undefined. */
+/** Detects that a peer's change feed was rolled back to an earlier epoch. If so, returns the lost epoch's id. */
 function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
   if (seen === undefined || isPeerEpoch(peer, seen.epoch)) return undefined

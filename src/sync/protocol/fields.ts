@@ -10,7 +10,7 @@ import {
 } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 
-/** Maps entry data to its upload id, if it was sent ahead of the frame. Undefined means send the data inline. */
+/** Returns the id of a large value that was uploaded separately. Returns undefined if the value must go inline. */
 export type Refer = (data: string) => string | undefined
 
 /** Looks up, by its id, a large value that was sent ahead of the frame being decoded. */
@@ -74,7 +74,7 @@ export function nullable<T>(field: Field<T>): Field<T | undefined> {
   }
 }
 
-/** Makes a field optional: if undefined, it is omitted at the end of a record, and written as `filler` elsewhere. */
+/** Makes a field optional. An undefined value is encoded as `filler`, or omitted at the end of a record. */
 export function optional<T>(field: Field<T>, filler: Packable = null): Field<T | undefined> {
   return {
     isOmissible: true,

@@ -103,7 +103,7 @@ const hello: Field<Body<'hello'>> = {
   },
 }
 
-/** Encodes a node's offer of paths to replicate. Omits those in `keys`, since the handshake already lists them. */
+/** Encodes the paths that a node offers to replicate. Paths in `keys` are omitted: the handshake has them. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]
@@ -115,7 +115,7 @@ function readOffer(value: unknown, keys: readonly string[]): Offer {
   return { sends: [...keys, ...sends], takes: [...keys, ...takes], follows }
 }
 
-/** The encoding of the trailing fields of every message that carries entries for anti-entropy repair. */
+/** Wire format of the metadata fields that follow the entries in an anti-entropy repair message. */
 const repairMarks = { fresh: counts, seq: nullable(count), had: optional(counts) }
 
 /** The wire format of each message. Its index in this table is its number on the wire: append, and never reorder. */

@@ -9,13 +9,13 @@ export const PROTOCOL = 1
 export const OLDEST_PROTOCOL = 1
 
 /**
- * Protocol extensions, used only with peers that list them:
- * - `withheld`: counts of the versions held for operator review
- * - `progress`: progress reports during anti-entropy repair
- * - `had`: a repair marks the entries that the receiver once had
- * - `paths`: paths with any character
- * - `copy`: repair by copying all entries instead of comparing hash trees
- * - `receipts`: reports of the versions of settings that a node has applied
+ * Optional extensions of the replication protocol. Each is used only if the peer supports it.
+ * - `withheld`: nodes report how many versions they have quarantined for an operator's review
+ * - `progress`: nodes report their progress during anti-entropy repair
+ * - `had`: repair messages mark the entries that the receiver stored in the past
+ * - `paths`: paths may contain any character
+ * - `copy`: a repair may copy all entries instead of comparing hash trees
+ * - `receipts`: nodes report which version of a setting they have applied
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 
@@ -53,7 +53,7 @@ export interface Hello {
   readonly reports?: boolean | undefined
   /** The sender's protocol extensions, see {@link FEATURES}; omitted by older nodes. */
   readonly features?: readonly string[] | undefined
-  /** The offered keys with their directions; omitted by older nodes. */
+  /** The paths and globs that the sender offers to replicate, each with its direction. Older nodes omit this. */
   readonly offer?: Offer | undefined
   /** True if the sender offers to replicate only some of its paths, as the receiver's token has limited rights. */
   readonly bounded?: boolean | undefined
@@ -75,7 +75,7 @@ export interface Resume {
   readonly seen?: Position | undefined
 }
 
-/** The message that starts a node's stream of changes. It marks the keys that resume without anti-entropy. */
+/** The message that starts a node's change stream. `resumed` flags the globs that need no anti-entropy repair. */
 export interface Stream {
   readonly kind: 'stream'
   readonly start: number
@@ -83,8 +83,8 @@ export interface Stream {
   /** The sender's GC horizon (the stamp of its newest purged tombstone) for each shared key. */
   readonly horizons: readonly bigint[]
   /**
-   * One flag per replicated path or glob. True if the sender has purged tombstones that the receiver may never have
-   * seen.
+   * One flag per replicated path or glob. True if the receiver may have missed deletes there, and the sender has
+   * already purged their tombstones.
    */
   readonly doubted: readonly boolean[]
 }
@@ -99,11 +99,11 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * Indexes in `entries` of the sender's own old writes that some node has already acknowledged. That node may have
-   * deleted the entry since, so merging the write could resurrect it. Omitted if there are none.
+   * The positions in `entries` of writes that could resurrect deleted data. These are the sender's own old writes,
+   * already acknowledged by some node. That node may have deleted them since. Omitted if there are none.
    */
   readonly heard?: readonly number[] | undefined
-  /** The highest sequence number covered by this message. Set if it is sent out of order and can't move `upTo`. */
+  /** The highest sequence number covered by an out-of-order message. Such a message can't advance `upTo`. */
   readonly reached?: number | undefined
 }
 
@@ -113,7 +113,7 @@ export interface Ack {
   readonly upTo: number
   /** The sender's own newest sequence number. */
   readonly seq: number
-  /** Acknowledged paths whose versions the sender hides, since they are future-dated or may undo a delete. */
+  /** Paths whose versions the sender stores but hides from readers. They are future-dated or may undo a delete. */
   readonly aside: readonly string[]
 }
 
@@ -163,7 +163,7 @@ export interface Items {
   readonly items: Uint8Array
 }
 
-/** An empty node's request to copy the next page of a replicated path or glob, in the peer's storage order. */
+/** A request for the next page of a peer's entries. A node without data sends it to make its initial copy. */
 export interface Copy {
   readonly kind: 'copy'
   readonly id: number
@@ -172,14 +172,14 @@ export interface Copy {
   readonly after: string
 }
 
-/** The entries sent in an anti-entropy repair, with hints to detect those that would resurrect deleted data. */
+/** The entries sent in an anti-entropy repair. The other fields help the receiver avoid undoing deletes. */
 export interface RepairEntries {
   readonly entries: readonly Entry[]
   /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
-  /** Indexes in `entries` of versions that the receiving node stored earlier; omitted if unneeded or unknown. */
+  /** Positions in `entries` of versions that the receiver has stored before. Omitted if unknown or not needed. */
   readonly had?: readonly number[] | undefined
-  /** The sender's change-feed position just after it read `entries`. Nodes of older releases omit it. */
+  /** The sender's latest sequence number when it read this message's entries. Older releases omit this field. */
   readonly seq?: number | undefined
 }
 
@@ -206,27 +206,27 @@ export interface Pushed {
   readonly id: number
 }
 
-/** Announces that a shared key's repair is complete in both directions. */
+/** A message saying that anti-entropy repair of one replicated path or glob has finished in both directions. */
 export interface Repaired {
   readonly kind: 'repaired'
   readonly key: number
 }
 
 /**
- * A message that confirms the receiver's GC horizon: the timestamp of its newest purged tombstone. The sender has
- * adopted that horizon, so its changes after `seq` can't undo a purged delete.
+ * A message by which the sender confirms that it knows how far the receiver has purged tombstones. The sender's changes
+ * after `seq` therefore can't resurrect deleted entries.
  */
 export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
-  /** The timestamp of the receiver's newest purged tombstone, as adopted by the sender. Older nodes omit it. */
+  /** Echoes the timestamp up to which the receiver has purged tombstones. Nodes of older releases omit it. */
   readonly stamp?: bigint | undefined
 }
 
 /**
- * Announces that the sender has purged tombstones up to `stamp`. The receiver may have missed those deletes. Until the
- * receiver confirms, the sender holds the receiver's old entries for operator review.
+ * A message announcing that the sender has purged tombstones up to `stamp`. The receiver may have missed those deletes.
+ * So the sender quarantines old entries from the receiver until this message is confirmed.
  */
 export interface HorizonRaised {
   readonly kind: 'horizon'
@@ -265,11 +265,11 @@ export interface Reports {
   readonly reports: readonly string[]
 }
 
-/** Reports how many of the receiver's entries the sender holds for operator review, as they may undo a delete. */
+/** A message that tells a peer how many of its writes are quarantined, because they might undo a delete. */
 export interface WithheldReport {
   readonly kind: 'withheld'
   readonly count: number
-  /** The paths of the first few withheld versions, as examples. */
+  /** A few example paths of the entries that the sender has quarantined for operator review. */
   readonly named: readonly string[]
 }
 
@@ -288,7 +288,7 @@ export interface Relocation {
   readonly stamp: bigint
   /** The new address; undefined withdraws an earlier announcement. */
   readonly url: string | undefined
-  /** The node id that the leader has at the new address that it announces. */
+  /** The node id that followers should expect at the leader's new address. */
   readonly node: string
 }
 

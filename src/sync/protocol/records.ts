@@ -2,7 +2,7 @@ import { pack, unpack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
 import { type Field, text } from './fields.ts'
 
-/** A map whose values are stored as notes (metadata records) of a store. A note's name is the prefix and the key. */
+/** A map persisted in a store. Each value is saved as a metadata record, named by a prefix plus the map key. */
 export class DurableMap<T> extends Map<string, T> {
   readonly #store: Store
   readonly #prefix: string

@@ -8,7 +8,7 @@ export interface Offer {
   readonly sends: readonly string[]
   /** The paths and globs whose changes the node accepts from the peer. */
   readonly takes: readonly string[]
-  /** The paths and globs for which the peer's versions always override the offering node's. */
+  /** The paths and globs that the node only pulls: the peer's version always overrides its own. */
   readonly follows: readonly string[]
 }
 
@@ -39,7 +39,7 @@ export function offerToLeader(keys: readonly string[], directions = NONE): Offer
   return { sends, takes: keys.filter((key) => directions.get(key) !== 'push'), follows }
 }
 
-/** Lists the keys to replicate with non-leader peers. Keys pulled from the leader are sent but not accepted. */
+/** Lists the paths to replicate with peers other than the leader. Pull-only paths are not accepted from them. */
 export function offerToOthers(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const takes = keys.filter((key) => directions.get(key) !== 'pull')
@@ -55,13 +55,13 @@ export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRigh
   }
 }
 
-/** Selects the offered paths that a peer on Skerry 0.1.0 can replicate: two-way paths, except `/**` globs. */
+/** Lists the paths and globs for a Skerry 0.1.0 peer. Omits one-way paths and `/**` globs as unsupported. */
 export function plainKeys({ sends, takes }: Offer): string[] {
   const both = sends === takes ? sends : sharedKeys(sends, takes)
   return both.filter((key) => !isSubtree(key))
 }
 
-/** Reads the keys that a peer offers to replicate from its handshake. Release 0.1.0 sends only `keys`. */
+/** Reads from a peer's handshake which paths it wants to replicate. Falls back to `keys` for release 0.1.0. */
 export function offerOf({
   keys,
   offer,

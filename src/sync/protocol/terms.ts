@@ -47,7 +47,7 @@ export function preferredFeatures({
   ]
 }
 
-/** Narrows the high-priority paths to those offered to a peer, so the peer learns no path beyond its rights. */
+/** Limits the high-priority paths (`first`) to those shared with a peer, so that no other path is revealed. */
 export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
   return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
 }

@@ -42,7 +42,7 @@ export async function answerCompare(
   return { kind: 'compared', id, differing }
 }
 
-/** Compares a range of path hashes: returns the entries that the peer lacks, and asks for those missing or older here. */
+/** Answers an anti-entropy request for one hash range, with entries to send and entries to ask for. */
 export async function answerItems(
   link: RepairLink,
   { key, paths }: RepairTarget,

@@ -7,8 +7,8 @@ import type { Peering } from '../protocol/peering.ts'
 // one-way. The local version is overwritten; a history keeps it.
 
 /**
- * Makes the leader's versions win under pull-only keys. If a local write has beaten the leader's version in a merge,
- * this writes the leader's data again.
+ * Restores the leader's data wherever a local write has won a merge against the leader's version. Applies only to paths
+ * that replicate one way, from the leader to this node.
  */
 export async function adoptBeaten(
   { store, peer, sharing }: Peering,

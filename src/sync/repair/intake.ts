@@ -29,7 +29,7 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
-  /** Tells whether the peer had seen a given local change at a fixed earlier moment. Used to detect conflicts. */
+  /** A snapshot of which local changes the peer has seen, as a test function. Used to detect conflicts. */
   readonly peerHasSeen: HasSeen
   /** The replicated paths and globs for which this node sent the peer a position to resume replication from. */
   readonly checkpointed: readonly string[]
@@ -43,9 +43,9 @@ export interface IntakeLink extends Peering {
 export class Intake {
   readonly refused = { count: 0, named: [] as RefusedEntry[] }
   readonly #link: IntakeLink
-  /** Running merges of entries from anti-entropy repair. Failed merges stay, as their entries are still missing. */
+  /** The unfinished merges of entries from anti-entropy repair. A failed merge counts as unfinished. */
   readonly #merges = new Set<Promise<unknown>>()
-  /** The conflicts already reported. Frames merged in one commit share a result, which would repeat each report. */
+  /** The write conflicts already reported, kept to avoid reporting one twice. */
   readonly #reported = new WeakSet<StoredConflict>()
 
   constructor(link: IntakeLink) {
@@ -112,7 +112,8 @@ export class Intake {
   }
 
   /**
-   * Lists the paths in a peer's message to quarantine for an operator if their entries predate a purged tombstone.
+   * Lists the paths in a peer's message whose entries might undo a delete. Such entries are quarantined for an
+   * operator's review if they are older than a purged tombstone.
    * @param accepted the valid entries of the message
    */
   toWithhold(message: Changes, accepted: readonly Entry[]): string[] {
@@ -125,8 +126,9 @@ export class Intake {
   }
 
   /**
-   * Reports the write conflicts found by a merge: versions that the peer wrote without having seen the local one.
-   * @param paths reports only conflicts at these paths; by default at all merged paths
+   * Reports the write conflicts found by a merge. A conflict means that the peer wrote a path without having seen the
+   * local version.
+   * @param paths the paths to report on; default: all merged paths
    */
   reportConflicts(merged: Merged | undefined, hasSeen: HasSeen, paths?: ReadonlySet<string>): void {
     for (const conflict of merged?.contests ?? []) {

@@ -57,17 +57,17 @@ interface HashRange {
 }
 
 /**
- * Anti-entropy for one shared key, driven by the node that opened the link. It compares hash trees level by level,
- * descends where they differ, and exchanges entries once few are left. Equal subtrees cost nothing, so an interrupted
- * repair resumes cheaply.
+ * Runs anti-entropy repair for one replicated path or glob, on the node that opened the connection. Compares the two
+ * nodes' hash trees from the root down, and exchanges the entries of small differing subtrees. Equal subtrees are
+ * skipped, so an interrupted repair resumes cheaply.
  *
- * After: Riak's anti-entropy (hash trees compared top down).
+ * Modelled on Riak's anti-entropy.
  */
 export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /** Selects whether tombstones are compared. Only a link's first repair does, as nodes purge at different times. */
+  /** Whether to compare tombstones. Only a link's first repair compares them, as nodes purge at different times. */
   readonly #scope: DigestScope
   #total = 0
 
@@ -184,8 +184,8 @@ export class Repair {
   }
 
   /**
-   * Sends the versions that the peer asked for. If the key replicates one way from the leader, this node adopts the
-   * leader's versions instead.
+   * Sends the versions that the peer has requested during a repair. For paths that this node only pulls from its
+   * leader, sends nothing and adopts the leader's versions.
    */
   async #reconcile(local: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link

@@ -39,7 +39,7 @@ interface PendingRequest {
 
 /** Runs the repairs of one link: drives them on the dialing side, and responds on the other. */
 export class Repairs implements RepairDriver {
-  /** Paths and globs whose first anti-entropy repair on this link is unfinished, so their old data may differ. */
+  /** The paths and globs that have not yet finished their first anti-entropy repair on this connection. */
   readonly open = new Set<string>()
   /** The progress of this connection's running anti-entropy repair, whether this node or the peer started it. */
   progress: RepairProgress | undefined

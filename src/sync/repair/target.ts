@@ -10,16 +10,16 @@ export const MAX_PAGE_ENTRIES = 1000
 
 export interface RepairLink extends Peering {
   merge(received: RepairEntries, key: string): Promise<void>
-  /** Returns the positions in `found` of entries that the peer once stored; undefined if unneeded or unknown. */
+  /** Returns the indexes in `found` of entries that the peer has stored before. May return undefined for unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
 }
 
-/** The unit of a repair: a shared key, or a high-priority part of one that is repaired ahead of the rest. */
+/** The set of paths that one anti-entropy repair covers: a replicated glob, or a high-priority subset of it. */
 export interface RepairTarget {
   readonly key: string
   /** The pattern of the paths that this repair compares: the whole replicated pattern `key`, or a subset. */
   readonly paths: string
-  /** The id of this repair target in messages. Whole replicated globs are numbered first, then priority subsets. */
+  /** The number that identifies this repair target in protocol messages. */
   readonly index: number
 }
 
@@ -40,12 +40,12 @@ export function repairOrder({ sharing: { keys }, first, peer }: Peering): Repair
   return [...new Set([...order, ...wholes])]
 }
 
-/** Returns a predicate: has the peer acknowledged a given tombstone under the replicated path or glob `key`? */
+/** Makes a test for whether the peer has acknowledged a tombstone. `key` is the replicated path or glob. */
 export function settledUnder({ store, peer }: Peering, key: string): IsSettled {
   return ({ seq }) => hasAcknowledged(store, peer, key, seq)
 }
 
-/** Builds a repair message from local versions, with hints that let the peer detect resurrected entries. */
+/** Builds an anti-entropy message with local entries. Its metadata helps the peer avoid undoing deletes. */
 export async function repairEntries(
   link: RepairLink,
   key: string,

@@ -1,14 +1,15 @@
 import type { Peering } from '../protocol/peering.ts'
 
-/** A peer's acknowledgement of this node's changes through `upTo`. `seq` is the peer's own latest change. */
+/** A peer's ack. `upTo` is a position in this node's change feed; `seq` is the end of the peer's own feed. */
 interface Ack {
   readonly upTo: number
   readonly seq: number
 }
 
 /**
- * Tracks a peer's acknowledgements. One counts as settled once this node has merged all the peer's earlier changes.
- * Purging a tombstone needs a settled acknowledgement; otherwise an older version in flight could undo the delete.
+ * Tracks a peer's acknowledgements. An acknowledgement is "settled" once this node has merged all changes that the peer
+ * made before it. Only settled acknowledgements allow purging a tombstone. Otherwise an older version still in flight
+ * could undo the delete.
  */
 export class Acknowledged {
   #latest: Ack
@@ -26,20 +27,20 @@ export class Acknowledged {
     return this.#latest.upTo
   }
 
-  /** True if the peer's latest acknowledgement, or the latest one safe for tombstone GC, is not yet saved. */
+  /** True if the peer's acknowledgements have advanced since the last save, for replication or for tombstone GC. */
   get isUnsaved(): boolean {
     return this.#settled > this.#saved.settled || this.latest > this.#saved.latest
   }
 
-  /** Records that the peer acknowledged this node's changes up to `upTo`, when its own feed had reached `seq`. */
+  /** Records a peer's acknowledgement. `upTo` is a position in this node's change feed, `seq` one in the peer's. */
   note(upTo: number, seq: number): void {
     if (upTo >= this.#latest.upTo) this.#latest = { upTo, seq }
     this.#unsettled ??= this.#latest
   }
 
   /**
-   * Marks the peer's acknowledgement as safe for tombstone collection, once this node has merged all changes that the
-   * peer made before acknowledging. Call this method only while no repair runs.
+   * Allows tombstone collection to rely on the peer's acknowledgement. Does so only once this node has merged the
+   * peer's changes from before that acknowledgement. Do not call this during anti-entropy repair.
    * @param merged the sequence number up to which the peer's changes are durable on this node
    */
   settle(merged: number): void {
@@ -49,7 +50,7 @@ export class Acknowledged {
     if (this.#unsettled !== undefined) this.settle(merged)
   }
 
-  /** Saves two acknowledged feed positions for `keys`: the peer's latest, and the latest safe for tombstone GC. */
+  /** Saves the peer's latest acknowledgement for `keys`, and the latest one that tombstone collection may use. */
   async save({ store, peer, ownEpoch }: Peering, keys: readonly string[]): Promise<void> {
     const [seq, ever] = [this.#settled, this.latest]
     this.#saved = { settled: seq, latest: ever }

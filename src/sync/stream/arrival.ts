@@ -6,9 +6,7 @@ import type { Peering } from '../protocol/peering.ts'
 import { collectedTo } from '../tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
-/**
- * The largest entry size that every release accepts. An older peer may lack a larger entry despite acknowledging it.
- */
+/** The largest entry size that all Skerry releases accept. Older peers may acknowledge larger entries but drop them. */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
 /** A peer's replication progress for one replicated path or glob (`key`) at the time when the peer connects. */
@@ -18,7 +16,7 @@ export interface KeyArrival extends Resumption {
   readonly checkpoint: number | undefined
 }
 
-/** Reads a connecting peer's checkpoints to tell which keys can resume replication, and what it once held. */
+/** Evaluates a connecting peer's checkpoints, to decide for each path or glob whether replication can resume. */
 export class Arrival {
   readonly keys: readonly KeyArrival[]
   readonly #link: Peering
@@ -32,7 +30,7 @@ export class Arrival {
     this.keys = link.sharing.keys.map((key, i) => this.#judge(key, positions[i], isForgotten))
   }
 
-  /** Lowers the record of what the peer has acknowledged to what it has now, if it was restored to older data. */
+  /** Rolls back the saved acknowledgements of a peer that was restored to older data, to match that data. */
   async lowerAcknowledgements(): Promise<void> {
     const { store, peer, ownEpoch } = this.#link
     const lowered = this.keys
@@ -43,12 +41,12 @@ export class Arrival {
     if (lowered.length > 0) await store.saveAcknowledgements(lowered)
   }
 
-  /** True if the peer lacks change `seq` of `path`, judging by its checkpoints for the replicated globs `keys`. */
+  /** True if the peer's checkpoints show that it lacks the change to `path` with sequence number `seq`. */
   lacks(path: string, seq: number, keys: readonly string[]): boolean {
     return keys.some((key) => seq > (this.#checkpointOf(key) ?? Infinity) && matches(key, path))
   }
 
-  /** Returns the indexes in `found` of entries that the peer has sent or acknowledged; undefined if unknown. */
+  /** Finds which entries in `found` the peer once had. Returns their array indexes, or undefined if unknown. */
   async had(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
     const { store, peer } = this.#link
     const checkpoint = this.#checkpointOf(key)

@@ -2,16 +2,16 @@
 const MAX_PATHS = 1000
 
 /**
- * Tracks local changes that the peer has stored but hides, since they are future-dated or may undo a delete. They don't
- * count towards a quorum.
+ * Tracks local changes that the peer has stored but hides from its readers. A peer hides changes that are future-dated
+ * or may undo a delete. Hidden changes don't count towards a quorum.
  */
 export class HiddenChanges {
-  /** For each path that the peer stores but hides: the sequence number in the ack that said so. Oldest first. */
+  /** Maps each path that the peer hides from readers to the sequence number acknowledged with it. Oldest first. */
   readonly #paths = new Map<string, number>()
-  /** The peer is assumed to hide all changes up to this sequence number, since `#paths` has evicted their paths. */
+  /** The highest sequence number evicted from `#paths`. The peer is assumed to hide every change up to it. */
   #hiddenUpTo = 0
 
-  /** Records the paths that the peer has stored but hides from readers, from its acknowledgement of `upTo`. */
+  /** Records paths that the peer has stored but hides from readers. `upTo` is its acknowledged sequence number. */
   note(paths: readonly string[], upTo: number): void {
     for (const path of paths) {
       this.#paths.delete(path)
@@ -23,7 +23,7 @@ export class HiddenChanges {
     }
   }
 
-  /** True if the peer may still hide any of these changes (path → sequence number) from its readers. */
+  /** True if the peer may have stored one of `changes` without showing it to readers yet. */
   hides(changes: ReadonlyMap<string, number>): boolean {
     for (const seq of changes.values()) if (seq <= this.#hiddenUpTo) return true
     for (const [path, upTo] of this.#paths) {

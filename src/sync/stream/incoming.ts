@@ -18,8 +18,8 @@ export class Incoming {
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
   #waitingEntries: Entry[] = []
   /**
-   * Functions that return the paths of queued entries at risk of undoing a delete. They run just before the entries are
-   * merged, since more tombstones may be purged until then.
+   * Checks that find the queued entries at risk of undoing a delete. Each returns paths. The checks run just before the
+   * merge, because more tombstones may be purged while the entries wait.
    */
   #withholdChecks: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
@@ -39,8 +39,8 @@ export class Incoming {
   }
 
   /**
-   * Records a sequence number of the peer's change feed, and returns the highest one seen as a checkpoint to save. A
-   * feed that later ends below that checkpoint shows that the peer was rolled back.
+   * Records a sequence number seen in the peer's change feed. Returns a checkpoint with the highest number so far. The
+   * caller saves the checkpoint, to detect later whether the peer was rolled back.
    */
   saw(seq: number): Checkpoint {
     this.#highWatermark = Math.max(this.#highWatermark, seq)

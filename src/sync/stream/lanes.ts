@@ -7,15 +7,15 @@ export const MAX_FRAME_ENTRIES = 256
 /** Size at which a frame of changes is full, in characters of paths and data. */
 export const MAX_FRAME_CHARACTERS = 256 * 1024
 
-/** One message's worth of changes under a high-priority key, with the feed position at which the scan ended. */
+/** A page of changes to high-priority paths, sized for one message. `lane` is the index of their path or glob. */
 export interface LanePage extends FeedPage {
   readonly lane: number
 }
 
 /**
- * Sends the changes under high-priority paths ahead of a replication backlog. Each such path or glob has a lane: its
- * own cursor in the change feed. Lanes don't advance the main cursor, so a broken link loses nothing. The main cursor
- * later skips the changes already sent.
+ * Sends high-priority changes ahead of the replication backlog. Each high-priority path or glob has its own change-feed
+ * cursor, called a lane. Lanes never advance the main replication cursor, so a broken connection loses nothing. The
+ * main cursor later skips the changes that lanes have sent.
  */
 export class Lanes {
   readonly #store: Store
@@ -37,7 +37,7 @@ export class Lanes {
     this.#acknowledged = [...this.#sent]
   }
 
-  /** Reads the next unsent high-priority changes ahead of the change stream's cursor; undefined if none remain. */
+  /** Reads a page of unsent high-priority changes after the feed position `cursor`; undefined if there are none. */
   async next(cursor: number): Promise<LanePage | undefined> {
     for (const [lane, sent] of this.#sent.entries()) {
       const page = await this.#read(lane, Math.max(sent, cursor))
@@ -61,12 +61,12 @@ export class Lanes {
     return lane >= 0 && change.seq <= this.#sent[lane]! && this.#mayOvertake(change)
   }
 
-  /** The highest sequence number that the peer has acknowledged among high-priority changes sent out of order. */
+  /** The highest sequence number of any high-priority change that the peer has acknowledged. */
   get reached(): number {
     return Math.max(0, ...this.#acknowledged)
   }
 
-  /** Returns a function that tells how far the peer has acknowledged a high-priority path by now; 0 for others. */
+  /** Returns a snapshot lookup from a path to the peer's acknowledged sequence number; 0 unless high-priority. */
   get acknowledgedNow(): (path: string) => number {
     const acknowledged = this.#acknowledged
     return (path) => acknowledged[this.#laneOf(path)] ?? 0

@@ -12,8 +12,8 @@ import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from '.
 const SHORT_BACKLOG = 16
 
 /**
- * The minimum send window when some paths have replication priority. It is small because urgent changes must wait
- * behind the frames already in flight.
+ * The minimum send window when some paths are replicated with high priority. A small window keeps high-priority changes
+ * from waiting behind much data in flight.
  */
 const MIN_WINDOW_BYTES = 64 * 1024
 
@@ -21,11 +21,11 @@ const MIN_WINDOW_BYTES = 64 * 1024
 const MAX_RESENDS = 1000
 
 export interface OutgoingLink extends Peering {
-  /** The replicated paths and globs under which the peer may lack changes older than this stream's start. */
+  /** The paths and globs that need anti-entropy repair, because the peer may have missed earlier changes. */
   readonly unrepaired: readonly string[]
   /**
-   * The replicated paths and globs where this node may have missed deletes, whose tombstones the peer has purged. While
-   * any are listed, changes must be sent in change-feed order.
+   * The replicated paths and globs where this node may have missed deletes. The peer has already purged the tombstones.
+   * Unless this list is empty, changes must be sent in change-feed order.
    */
   readonly doubted: readonly string[]
 }
@@ -36,14 +36,14 @@ export type HasSeen = (path: string, seq: number) => boolean
 /** A frame that the peer has yet to acknowledge. */
 interface SentFrame {
   readonly upTo: number
-  /** The change feed position read up to for this frame. Large entries before it may still be unsent. */
+  /** How far the change feed had been read when this frame was sent. Earlier large entries may still be unsent. */
   readonly reached: number
   readonly feedEnd: number
   readonly bytes: number
-  /** Versions in this frame that settle a skipped or postponed version of the same path, once acknowledged. */
+  /** The versions in this frame whose paths were skipped or postponed earlier. The frame's ack clears them. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** The frame's send time; undefined unless it filled the send window. Only those frames measure the bandwidth. */
+  /** The frame's send time, for measuring bandwidth. Undefined if the frame did not fill the send window. */
   readonly filledMs: number | undefined
 }
 
@@ -58,7 +58,7 @@ export class Outgoing {
   readonly #lanes: Lanes
   /** The change-feed sequence number at which this stream starts, for each replicated path or glob. */
   readonly #startsByKey: ReadonlyMap<string, number>
-  /** The store's sequence number when this connection opened. Peers may since have deleted earlier writes. */
+  /** The local store's sequence number at the time this connection opened. */
   readonly seqAtStart: number
   /** The sequence number up to which this stream has read the local store's change feed. */
   #cursor: number
@@ -70,13 +70,13 @@ export class Outgoing {
   /** The paths to send to the peer again, because the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The sequence number at which the stream last caught up with the change feed. At other positions the peer may lack a
-   * path entirely, since the feed lists only each path's newest change.
+   * The sequence number at which this stream last reached the end of the change feed. Only at such a position has every
+   * path been sent, since the feed lists only each path's newest change.
    */
   #feedEnd: number
-  /** The last sequence number at which the stream had caught up with the change feed, as of the last frame sent. */
+  /** The value of `#feedEnd` (the last position at which this stream was caught up) when the last frame was sent. */
   #feedEndSent: number
-  /** The last position at which this stream had caught up with the change feed, as acknowledged by the peer. */
+  /** The newest sequence number at which the peer is confirmed to have caught up with this node's change feed. */
   #feedEndAcked: number
   #reachedAcked = 0
   #inFlight: SentFrame[] = []
@@ -122,7 +122,7 @@ export class Outgoing {
     this.#sendLoop().catch(this.#link.fail)
   }
 
-  /** Handles the peer's ack of this node's changes up to `upTo`. `seq` is the peer's own sequence number. */
+  /** Handles a peer's acknowledgement. `upTo` is a position in this node's change feed, `seq` one in the peer's. */
   acknowledge(upTo: number, seq: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].upTo <= upTo) {
       const frame = this.#inFlight.shift()!
@@ -143,8 +143,8 @@ export class Outgoing {
   }
 
   /**
-   * Passes the peer's acknowledgements to the store at once. The store needs them after a clock correction, when it may
-   * change the timestamps only of writes that no peer has acknowledged.
+   * Passes the peer's acknowledgements to the store immediately. After a clock correction, the store uses them to find
+   * unacknowledged writes. Only those writes may get new timestamps.
    */
   recordAcks(): void {
     const { sharing, unrepaired } = this.#link
@@ -171,7 +171,8 @@ export class Outgoing {
   }
 
   /**
-   * True if the peer has acknowledged every change in `changes`, or a newer change to the same path.
+   * True if the peer has acknowledged all the given changes. A newer change to the same path also counts.
+   * @param changes the sequence number of the change at each path
    * @param seq the highest sequence number in `changes`
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
@@ -223,8 +224,8 @@ export class Outgoing {
   }
 
   /**
-   * True if the stream must pause until its postponed large entries are sent. That is so if too many are postponed, or
-   * if the peer must receive changes in order.
+   * True if the stream must wait until its postponed large entries are sent. It waits when too many are postponed, or
+   * when the peer needs all changes in order.
    */
   get #mustWait(): boolean {
     return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.doubted.length > 0)
@@ -395,8 +396,8 @@ export class Outgoing {
   }
 
   /**
-   * True if this node wrote the version before the stream began, and some peer has acknowledged it. Such a version may
-   * since have been deleted on another node.
+   * True if this node wrote the version before this replication stream began, and a peer has acknowledged it. Another
+   * node may have deleted such a version since.
    */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
     if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false

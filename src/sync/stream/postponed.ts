@@ -18,8 +18,8 @@ export class PostponedEntries {
   /** The sequence number of each large entry that still waits to be sent, by path. */
   readonly #unsent = new Map<string, number>()
   /**
-   * Sequence numbers of the versions skipped as too large or unacceptable to the peer, by path. Each stays until the
-   * peer acknowledges it.
+   * Maps each path to the sequence number of a version that was skipped during replication. A version is skipped if it
+   * is too large or the peer can't accept it. It stays listed until acknowledged.
    */
   readonly #unacknowledged = new Map<string, number>()
 
@@ -61,7 +61,7 @@ export class PostponedEntries {
     if (this.#unsent.get(path) === seq) this.#unsent.delete(path)
   }
 
-  /** Selects the versions that make up for a skipped or postponed version of their path, once acknowledged. */
+  /** Selects the versions that replace a skipped or postponed change. Their acknowledgement covers that change. */
   outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {
     if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>
@@ -69,7 +69,7 @@ export class PostponedEntries {
     )
   }
 
-  /** Marks delayed versions as acknowledged by the peer. A newer delayed version of a path stays unacknowledged. */
+  /** Records that the peer has acknowledged these postponed versions. Newer versions stay unacknowledged. */
   acknowledged(versions: readonly PostponedVersion[]): void {
     for (const { path, seq } of versions)
       if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)
@@ -79,13 +79,13 @@ export class PostponedEntries {
     return this.#unacknowledged.size === 0 ? NOTHING : new Map(this.#unacknowledged)
   }
 
-  /** True if the peer has yet to acknowledge a skipped version of the path with a sequence number up to `seq`. */
+  /** True if a postponed version of `path` is still unacknowledged, and its sequence number is at most `seq`. */
   #lacksUpTo(path: string, seq: number): boolean {
     const outstanding = this.#unacknowledged.get(path)
     return outstanding !== undefined && outstanding <= seq
   }
 
-  /** True if the peer has yet to acknowledge a postponed version of `path` with sequence number `seq` or higher. */
+  /** True if a postponed large version of `path` awaits acknowledgement. Ignores sequence numbers below `seq`. */
   lacks(path: string, seq: number): boolean {
     const outstanding = this.#unacknowledged.get(path)
     return outstanding !== undefined && outstanding >= seq

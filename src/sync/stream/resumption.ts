@@ -5,19 +5,19 @@ import type { Staleness } from '../tombstones/stale-peer.ts'
  * numbers of this store's change feed.
  */
 export interface ResumptionFacts {
-  /** The peer's checkpoint: the last sequence number it merged from this store. Undefined if it has no valid one. */
+  /** The last sequence number that the peer merged from this store; undefined without a valid checkpoint. */
   readonly named: number | undefined
   /**
-   * False if the peer's checkpoint is older than this node's recorded restarts. This node then can't rule out that its
-   * own data was rolled back after that checkpoint.
+   * False if the peer's checkpoint predates the oldest restart that this node remembers. In that case, this node can't
+   * tell whether its own data has been rolled back since the checkpoint.
    */
   readonly isRemembered: boolean
   readonly acknowledged: number | undefined
-  /** The peer's epoch in which it sent the position `acknowledged`: its current epoch, or a former one. */
+  /** Whether the peer sent `acknowledged` in the current epoch (identity) of its change feed, or in a former one. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
   /**
-   * The epoch (identity) of the peer's change feed in which this store saved its replication checkpoint: the present
-   * one or a former one. Undefined if neither applies.
+   * Whether this node's checkpoint refers to the current epoch of the peer's change feed, or to a former one. An epoch
+   * is the feed's identity. Undefined if the checkpoint refers to neither.
    */
   readonly mergedOf: 'present' | 'former' | undefined
   /** The highest sequence number among the tombstones that this node has purged under the replicated path. */

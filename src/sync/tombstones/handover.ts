@@ -3,17 +3,17 @@ import type { HorizonRaised } from '../protocol/messages.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
 
 /**
- * Tells a peer the timestamp of the newest purged tombstone for each replicated path or glob, and learns the peer's. A
- * node that may have missed purged deletes adopts the other node's timestamp.
+ * Exchanges tombstone GC horizons with a peer, one per replicated path or glob. A horizon is the timestamp of a node's
+ * newest purged tombstone. A node adopts its peer's horizon if it may have missed the purged deletes.
  */
 export class Handover {
   /** Replicated paths and globs where the peer may have missed deletes whose tombstones this node has purged. */
   readonly staleKeys = new StaleKeys()
-  /** Replicated paths and globs where this node may have missed deletes whose tombstones the peer has purged. */
+  /** The path patterns for which this node may have missed deletes, because the peer has purged the tombstones. */
   readonly doubted = new StaleKeys()
   readonly #store: Store
   readonly #keys: readonly string[]
-  /** For each shared key, the timestamp of the newest purged tombstone, as sent to the peer; negative if unsent. */
+  /** The tombstone GC horizon last sent to the peer, for each replicated path or glob. Negative if none was sent. */
   readonly #sentHorizons: bigint[] = []
   /** How far the store had purged tombstones when last read. Kept to detect that it has purged more since. */
   #lastChecked: readonly Horizon[] = []
@@ -26,8 +26,9 @@ export class Handover {
   }
 
   /**
-   * Marks the keys where the peer may have missed a delete. Returns the newest purged tombstone's timestamp per key.
+   * Records the replicated paths and globs under which the peer may have missed a delete.
    * @param keys the peer's state for each replicated path or glob
+   * @returns for each path or glob, the timestamp up to which this node has purged tombstones
    */
   begin(keys: readonly { resumes: boolean; staleness: Staleness | undefined }[]): bigint[] {
     this.#lastChecked = this.#store.horizons()
@@ -39,19 +40,19 @@ export class Handover {
     return horizons
   }
 
-  /** Records how far the peer has purged tombstones, and where this node may have missed those deletes. */
+  /** Records the peer's tombstone GC horizons. `doubted` flags the paths where this node may have missed deletes. */
   receive(horizons: readonly bigint[], doubted: readonly boolean[]): void {
     this.#peerHorizons = [...horizons]
     for (const key of this.#keys.filter((_, i) => doubted[i])) this.doubted.begin(key)
   }
 
-  /** Records that the peer has purged more tombstones. This node may have missed those deletes. */
+  /** Handles a peer's notice that it has purged tombstones. This node may have missed the purged deletes. */
   raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the timestamp of the peer's newest purged tombstone under `key`, and avoids announcing it back. */
+  /** Returns the timestamp of the peer's newest purged tombstone under `key`. Records that the peer knows of it. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n
@@ -60,10 +61,11 @@ export class Handover {
   }
 
   /**
-   * Lists the notices that tell the peer of tombstones purged before it received them, one per replicated path or glob.
-   * The peer's old versions under those paths stay hidden here until the peer confirms the notice.
-   * @param has returns the peer's position in this node's change feed for a path or glob; undefined until its repair
-   * ends
+   * Lists the purge notices to send to the peer, one per replicated path or glob. A notice says that tombstones were
+   * purged before the peer received them. Until the peer confirms a notice, this node hides the peer's old versions of
+   * the affected paths.
+   * @param has returns the peer's position in this node's change feed for a path or glob, or undefined until
+   * anti-entropy repair ends
    */
   due(has: (key: string) => number | undefined): HorizonRaised[] {
     const horizons = this.#store.horizons()

@@ -3,13 +3,13 @@ import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Staleness } from './stale-peer.ts'
 
-/** What to do with a peer's old entry that could undo a local delete whose tombstone is already purged. */
+/** How to handle an old entry from a peer. The entry might undo a delete whose tombstone was purged here. */
 export type Ruling =
   /** Merge the peer's entry into the local store, like any other replicated change. */
   | 'merged'
   /** Hide the peer's entry from readers until an operator accepts or drops it. */
   | 'withheld'
-  /** Delete the peer's entry on all nodes, as this node once deleted it. The tombstone reuses its timestamp. */
+  /** This node had already deleted the peer's entry, so delete it everywhere, using the entry's own timestamp. */
   | 'deleted'
 
 export interface OfferingPeer {
@@ -22,9 +22,9 @@ export interface OfferingPeer {
 }
 
 /**
- * Decides whether to keep an old entry from a peer that may have missed deletes with purged tombstones. On paths with
- * the option `leaderWins`, the entry is deleted if the leader once had it, and kept otherwise. On other paths an
- * operator decides.
+ * Decides whether to keep an old entry sent by a stale peer. Such a peer may have missed deletes whose tombstones are
+ * now purged. Normally an operator decides. On paths with the option `leaderWins`, the entry is deleted if the leader
+ * once had it, and kept otherwise.
  */
 export class Precedence {
   readonly #keys: readonly string[]

@@ -4,7 +4,7 @@ import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Horizon } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
 
-/** Returns the newest timestamp of any tombstone purged under a path or glob that overlaps `key`; 0 if none. */
+/** Returns the timestamp of the newest purged tombstone, or 0. Considers all globs that overlap `key`. */
 export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   let highest = 0n
   for (const { key: other, stamp } of horizons) {
@@ -13,7 +13,7 @@ export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   return highest
 }
 
-/** Returns the highest sequence number of a purged tombstone, among the paths and globs that overlap `key`. */
+/** Returns the highest sequence number of the purged tombstones that may concern the path pattern `key`. */
 export function collectedTo(horizons: readonly Horizon[], key: string): number {
   const sharing = horizons.filter((each) => intersect(each.key, key) !== undefined)
   return Math.max(0, ...sharing.map(({ seq }) => seq))
@@ -29,16 +29,17 @@ export function collectedTo(horizons: readonly Horizon[], key: string): number {
 export type Staleness = 'unknown' | 'fenced' | 'rewound'
 
 /**
- * Tracks the replicated paths and globs where one node of a link may have missed deletes, because the other node purged
- * the tombstones. Each stays listed until the stale node adopts the other's newest purged timestamp.
+ * Tracks the replicated paths and globs where a node may have missed deletes, because its peer has purged the
+ * tombstones. Tracking ends when that node adopts the peer's tombstone GC horizon.
  */
 export class StaleKeys {
   readonly #staleKeys = new Map<string, { staleness: Staleness; stamp: bigint; until: number }>()
 
   /**
-   * Records that one side of the link may have missed deletes under `key`, whose tombstones the other has purged.
-   * @param staleness the reason; only the side that purged knows it
-   * @param stamp the GC horizon that the stale side must adopt
+   * Marks the path or glob `key` as stale: one node may have missed deletes there, and its peer has purged the
+   * tombstones.
+   * @param staleness why the deletes may have been missed; known only to the purging node
+   * @param stamp the timestamp up to which tombstones were purged; the stale node must adopt it
    */
   begin(key: string, staleness: Staleness = 'unknown', stamp = 0n): void {
     this.#staleKeys.set(key, { staleness, stamp, until: Infinity })
@@ -49,8 +50,9 @@ export class StaleKeys {
   }
 
   /**
-   * Stops treating a key's changes after `seq` as stale, unless more tombstones were purged than `stamp` covers.
-   * @param stamp the tombstone GC horizon that the stale node adopted; omitted by older nodes, which adopt only one
+   * Marks the peer as no longer stale for the path pattern `key`, from sequence number `seq` on. Does nothing if
+   * tombstones newer than `stamp` have been purged.
+   * @param stamp the newest purge timestamp that the stale peer has adopted; older releases omit it
    */
   end(key: string, seq: number, stamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
@@ -59,9 +61,8 @@ export class StaleKeys {
   }
 
   /**
-   * Finds the received entries that may resurrect deleted data whose tombstone is already purged. Each is returned with
-   * its replicated path or glob (`key`). The peer's own unacknowledged writes are exempt, unless the peer's data was
-   * rolled back.
+   * Finds the received entries that could undo a delete whose tombstone is purged. Returns each entry with its
+   * replicated path or glob (`key`). Skips the peer's own unacknowledged writes, unless the peer was rolled back.
    * @param accepted the valid entries of the received message
    */
   paths(
@@ -81,7 +82,7 @@ export class StaleKeys {
     })
   }
 
-  /** Lists the keys that may still lack purged deletes at change-stream position `since`, and drops the rest. */
+  /** Lists the paths and globs still marked as stale at stream position `since`. Removes the expired marks. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]

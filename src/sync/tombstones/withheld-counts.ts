@@ -8,10 +8,10 @@ const PAGE = 1000
 /** Interval for recounting each peer's quarantined versions. They may change while their total stays the same. */
 const RECOUNT_MS = 60_000
 
-/** A summary of the versions quarantined from one peer. They may undo deletes, so an operator must decide. */
+/** Summarises one peer's versions that are quarantined for operator review, as they may revive deleted entries. */
 export interface WithheldFromPeer {
   readonly count: number
-  /** The paths of the peer's first quarantined versions, at most `MAX_NAMED`. */
+  /** Up to `MAX_NAMED` paths of the versions that were received from this peer and quarantined. */
   readonly named: readonly string[]
 }
 
@@ -22,7 +22,7 @@ export class WithheldCounts {
   readonly #store: Store
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
-  /** The number of versions that awaited an operator's decision when the per-peer counts were last computed. */
+  /** The store's total of quarantined versions at the last recount. A different total triggers a new recount. */
   #totalAtLastCount = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined

@@ -12,15 +12,15 @@ const NONCE_BYTES = 32
 /** Limit on the frames queued until the keys are agreed. Until then a link sends only its hello and pings. */
 const MAX_WAITING = 16
 
-/** Limit on the ids of secrets that a peer may list in its first frame. */
+/** The maximum number of shared secrets that a peer may offer, by id, in the encryption handshake. */
 const MAX_OFFERED = 16
 
 /**
- * Encrypts and authenticates a channel's frames with keys derived from the cluster secret. Each side first sends an
- * offer: a fresh nonce and the ids of its secrets. The keys depend on the dialer's first common secret and on both
- * nonces, so a recorded link can't be replayed. An eavesdropper sees only the lengths of frames.
+ * Encrypts and authenticates a channel's frames with keys derived from the cluster secret. Each side first sends a
+ * fresh nonce and the ids of its secrets. Both then pick the first secret in the initiator's list that they share. The
+ * keys also depend on both nonces, which prevents replay. An eavesdropper sees only the lengths of frames.
  *
- * After: the pre-shared-key mode of TLS 1.3 without forward secrecy (RFC 8446 §2.2), ChaCha20-Poly1305 (RFC 8439),
+ * Based on the pre-shared-key mode of TLS 1.3 without forward secrecy (RFC 8446 §2.2), ChaCha20-Poly1305 (RFC 8439) and
  * HKDF (RFC 5869).
  */
 export class SealedChannel implements Channel {

@@ -50,7 +50,7 @@ function secretOf(text: string): Secret {
 }
 
 /**
- * Picks the first cluster secret in the connecting node's list (`dialers`) that is also in `own`.
+ * Picks a cluster secret that both nodes have. `dialers` lists the connecting node's secret ids in order of preference.
  * @throws SKERRY_LINK_UNTRUSTED if the two nodes have no secret in common
  */
 export function sharedSecret(own: readonly Secret[], dialers: readonly string[]): Secret {

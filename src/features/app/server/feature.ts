@@ -10,7 +10,7 @@ import { AppFolder, assertOutside } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
-/** The route to which requests for the app's files are rewritten, since `/*` serves data and needs a token. */
+/** The internal route for the web app's files. They can't use `/*`, which serves data and needs a token. */
 const FILES_ROUTE = '/_skerry/app/'
 
 const POLL_INTERVAL_MS = 1000

@@ -10,7 +10,7 @@ export class AppFolder {
   readonly #secrets: readonly string[]
   #release!: Release
   #problem: string | undefined
-  /** Fingerprints of the folder's files, to detect changes: one from the last poll, one from the last load. */
+  /** The fingerprint of the folder's files at the last poll, used to detect changes. */
   #polledSignature: string | undefined
   #loadedSignature: string | undefined
 
@@ -20,7 +20,7 @@ export class AppFolder {
   }
 
   /**
-   * Reads the folder. An incomplete app is accepted here, since a node must start after an interrupted copy.
+   * Loads a web app's files from a folder. Tolerates missing files, so that a node can start after an interrupted copy.
    * @param secrets files and directories that must not be inside the folder
    * @throws Error if the folder is unreadable, is too large or contains a secret
    */

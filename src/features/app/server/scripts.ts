@@ -33,10 +33,11 @@ export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) 
 `
 
 /**
- * The source of the service worker. Each release has its own cache, and a page is pinned to the newest complete
- * release when it loads. A new worker only fills its cache, and the running worker serves from that cache. The reason:
- * browsers swap workers only once all pages are closed, which never happens on a kiosk, and `skipWaiting` can stall
- * the next page load in Chromium.
+ * The source code of the service worker. Each release of the app has its own cache. A page keeps using the release that
+ * was newest and fully cached when the page loaded.
+ *
+ * A new worker only downloads its release; the old worker then serves those files. This avoids waiting for all pages to
+ * close, which never happens on a kiosk. It also avoids `skipWaiting`, which can stall page loads in Chromium.
  */
 const WORKER = `
 const ROOT = registration.scope

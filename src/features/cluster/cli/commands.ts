@@ -119,8 +119,10 @@ async function join(
 }
 
 /**
- * Builds the record of the member to add to the cluster, from the address `at` or else from the member list.
- * @returns undefined if `id` is the node that the CLI talks to and has left the cluster; it then rejoins by itself
+ * Builds the record of a member to add to the cluster. Uses the address `at` if given, or else looks up `id` in the
+ * member list.
+ * @returns undefined if `id` is the contacted node itself and is no longer a member. That node needs no record to
+ * rejoin.
  */
 async function memberToJoin(
   control: ClusterControl,

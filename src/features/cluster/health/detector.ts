@@ -4,9 +4,7 @@ import type { Member, MemberStatus } from '../member.ts'
 export interface DetectorOptions {
   readonly intervalMs: number
   readonly timeoutMs: number
-  /**
-   * Limit of concurrent health checks. Slow checks are exempt, so that dead members can't delay checks of the others.
-   */
+  /** Limit on concurrent health checks. Slow checks don't count, so dead members can't hold up other checks. */
   readonly concurrency: number
   readonly maxFailures: number
 }
@@ -18,7 +16,7 @@ export type ProbeOutcome = 'alive' | 'unready' | 'missed'
 export type DetectorEffect =
   /** Run a health check of the member, and pass the result to `recordProbe`. */
   | { readonly kind: 'probe'; readonly id: string; readonly incarnation: number }
-  /** Asks the other monitors to health-check the member. The caller reports a success with `recordVouch`. */
+  /** Ask other nodes to health-check the member. If one of them reaches the member, call `recordVouch`. */
   | { readonly kind: 'ask'; readonly id: string; readonly incarnation: number }
   | ({ readonly kind: 'health'; readonly id: string; readonly incarnation: number } & Health)
 
@@ -42,13 +40,13 @@ const SELF_SUSPICION_ROUNDS = 3
 const WIDESPREAD_SHARE = 0.75
 const WIDESPREAD_MEMBERS_MIN = 4
 /**
- * Fraction of the timeout after which a health check counts as slow, and is exempt from the
- * concurrency limit.
+ * A health check counts as slow after this fraction of its timeout. Slow checks don't count towards the concurrency
+ * limit.
  */
 const HANGING_SHARE = 0.1
 /**
- * Time to wait for other monitors to vouch for a suspect member, as a fraction of the health check timeout. Applies if
- * the member's heartbeats have stopped too.
+ * A shortened wait before a suspect member is declared dead, as a fraction of the health check timeout. Used if the
+ * member fails its health check and has also stopped sending heartbeats.
  */
 const SILENT_SHARE = 0.3
 /** Fraction of the timeout by which a timer must fire late to count as an event loop stall. */
@@ -137,7 +135,7 @@ export class Detector {
     return this.#takeEffects()
   }
 
-  /** Records that another monitor has reached a suspect member, so that it is not declared dead. */
+  /** Records that another monitor has reached a suspect member. This keeps the member from being declared dead. */
   recordVouch(id: string, incarnation: number): void {
     const target = this.#targets.get(id)
     if (target?.incarnation !== incarnation || target.status !== 'suspect') return

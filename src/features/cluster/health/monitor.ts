@@ -264,8 +264,8 @@ class LeaderTerm {
   }
 
   /**
-   * Triggers health checks for workers that miss heartbeats, and ends their sessions once their leases expire.
-   * @returns the ids of the cluster members that have a worker session
+   * Triggers health checks for workers that miss heartbeats. Ends a worker's session once its lease has expired.
+   * @returns the ids of the cluster members with a worker session
    */
   async #fenceSilentWorkers(): Promise<ReadonlySet<string>> {
     const sessions = await this.#parts.registry.sessions()

@@ -254,8 +254,8 @@ export class Keeper {
   }
 
   /**
-   * Runs a vote or pre-vote.
-   * @returns the shortest time since a voter heard from a leader; undefined if the vote is lost
+   * Runs a Raft election, or a pre-vote if `isTrial` is true.
+   * @returns undefined if this node loses; otherwise the milliseconds since any voter last heard from a leader
    */
   #requestVotes(term: number, isTrial: boolean): Promise<number | undefined> {
     const { id, peers } = this.#parts

@@ -6,13 +6,13 @@ import { ForwardingRegistry } from '../registry/proxy.ts'
 import type { Registry } from '../registry/registry.ts'
 
 const SEARCH_MS = 4_000
-/** Time without a reply from the leader before searching for a new leader. */
+/** How long the client waits for a reply from the Raft leader before it searches for a new leader. */
 const SILENCE_MS = 500
 const PAUSE_MS = 200
 
 interface LeaderConnection {
   readonly registry: Registry
-  /** Rejected when a new leader is found, so that calls pending on this connection are retried on that leader. */
+  /** A promise that rejects when the leader changes. Pending requests are then retried on the new leader. */
   readonly superseded: Pledge<never>
 }
 
@@ -43,7 +43,7 @@ export class SeveralRegistry extends ForwardingRegistry {
     await this.#leader?.registry.close()
   }
 
-  /** Sends a call to the leader, and again after a failure. All calls are safe to repeat. */
+  /** Runs a registry operation on the leader, and retries on failure. All registry operations are idempotent. */
   protected async forward<T>(verb: (registry: Registry) => Promise<T>): Promise<T> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     for (;;) {

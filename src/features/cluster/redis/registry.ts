@@ -40,8 +40,8 @@ export class RedisRegistry implements Registry {
   readonly #closing = new AbortController()
   #slots = 0
   /**
-   * True if a request to add or remove work keys failed, but may have taken effect in Redis. The retry must then
-   * announce a change, even if it changes nothing itself.
+   * True after a failed request to add or remove work keys. Redis may have applied that request anyway, so the retry
+   * must always announce a change.
    */
   #hasUncountedChange = false
   #settingFaults: readonly Error[] = []

@@ -100,8 +100,9 @@ return 'done'
 `,
 
   /**
-   * Writes members and slot owners back after Redis lost them, if the given copy is newer.
-   * Arguments: run id, version, slot count, slot table, then pairs of member id and row.
+   * Restores the members and the slot table after Redis has lost data. Does nothing unless the caller's version is
+   * newer.
+   * Arguments: registry run id, version, slot count, slot table, then pairs of member id and member record.
    */
   skerryRestore: `
 if not recovering or ARGV[1] ~= run or tonumber(ARGV[2]) <= number('version') then return 0 end
@@ -217,8 +218,8 @@ return 1
 `,
 
   /**
-   * Re-registers a worker's slot leases after a restart of Redis. Returns the slots still held, or
-   * 'closed' if it is too late. Arguments: session id, worker id, then pairs of slot and fencing
+   * Re-registers a worker's slot leases after Redis has restarted. Returns the slots that the worker still holds.
+   * Returns 'closed' if the recovery period is over. Arguments: session id, worker id, then pairs of slot and fencing
    * token.
    */
   skerryReassert: `

@@ -19,7 +19,7 @@ import type {
 } from './registry.ts'
 import { formatTable, readKeptTable } from '../ring/table.ts'
 
-/** Store path of the slot table. The paths below hex-encode ids and keys, to avoid forbidden characters. */
+/** Store path of the table that assigns hash slots to cluster members. */
 export const TABLE = 'cluster/table'
 const MEMBERS = 'cluster/members'
 const KEYS = 'cluster/keys'
@@ -301,9 +301,9 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Makes a cluster registry safe to use after a restore from backup. Advances its fencing tokens by `aheadMs`, so they
- * exceed all tokens issued since the backup. Also makes running processes write their newer member lists and slot
- * owners back to the registry.
+ * Makes a cluster registry safe to use after a restore from backup. Advances its fencing tokens by `aheadMs`, past all
+ * tokens issued since the backup. Marks the registry as restored, so that running processes send it their newer cluster
+ * state.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)

@@ -51,8 +51,8 @@ export interface Registry extends Partial<Checkpoints> {
   lead(term: number): Promise<boolean>
   resign(term: number): Promise<void>
   /**
-   * Lets a restarted registry grant hash slots to workers again. Call it once every worker lease from before the
-   * restart has been registered again or has expired.
+   * Ends the recovery period after a registry restart, so that workers can claim hash slots again. Call it only when
+   * all earlier worker leases have been re-registered or have expired.
    */
   endRecovery(term: number, run: string): Promise<void>
 
@@ -67,8 +67,8 @@ export interface Registry extends Partial<Checkpoints> {
   fence(term: number, session: Session): Promise<boolean>
   closeSession(session: string): Promise<void>
   /**
-   * Claims slots that the slot table at `version` assigns to the session's worker. Slots still held by another
-   * session are not granted.
+   * Acquires hash slots for a worker's session. The slot table at `version` must assign the slots to that worker. A
+   * slot is not granted while another session holds it.
    */
   claim(session: string, version: number, slots: readonly number[]): Promise<ClaimAnswer>
   /**
@@ -122,8 +122,8 @@ export interface Head {
   readonly version: number
   readonly recovering: boolean
   /**
-   * True if the cluster registry is recovering from a restart but has lost only the workers' leases. In that state the
-   * registry accepts membership changes, but grants no new leases.
+   * True if the cluster registry has restarted and lost only the workers' leases. While it recovers from this, the
+   * registry accepts membership changes but grants no new leases.
    */
   readonly isWhole?: boolean
   /**

@@ -45,8 +45,8 @@ export class RegistryState implements StateVerbs {
   readonly #nowMs: () => number
   #recovering: boolean
   /**
-   * True if the registry accepts changes while it recovers from a restart. It does so if it started empty, or if the
-   * restart lost only leases.
+   * True if the registry may accept changes during its recovery from a restart. That is safe if the registry started
+   * empty, or lost nothing but leases.
    */
   #writable = false
   readonly #isWhole: boolean
@@ -58,9 +58,9 @@ export class RegistryState implements StateVerbs {
   readonly #rights = new Map<number, { session: string; epoch: number }>()
 
   /**
-   * @param nowMs reads the wall clock. Fencing tokens never fall below that time, so they keep rising after data loss.
-   * @param recovering true if workers may still hold leases from before the registry restarted; `whole` if the restart
-   * lost only the record of those leases
+   * @param nowMs reads the wall clock. Fencing tokens are at least the current time, so they rise even after data loss.
+   * @param recovering true if the registry has restarted and workers may still hold old leases. `whole` means the same,
+   * and adds that all data except the leases survived.
    */
   constructor(
     run: string,

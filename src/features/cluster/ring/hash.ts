@@ -1,8 +1,8 @@
 import { crc32 as crc32OfBytes, crc32OfAscii } from '../../../core/crc32.ts'
 
 /**
- * The hash functions in this file hash strings as UTF-8, to agree with other languages. ASCII strings skip the
- * encoding, for speed.
+ * Hash functions for strings. They hash a string's UTF-8 bytes, to agree with implementations in other languages. For
+ * speed, ASCII strings are hashed without being encoded first.
  */
 
 /**

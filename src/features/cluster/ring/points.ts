@@ -118,7 +118,7 @@ interface Circle {
   readonly points: Uint32Array
   /** The owner of each point, as a position in `members`. */
   readonly owners: Uint32Array
-  /** For each prefix of upper hash bits: the index of the first ring point at or above that prefix. */
+  /** A lookup table to speed up searches. Maps the top bits of a hash to the starting position in `points`. */
   readonly index: Uint32Array
 }
 

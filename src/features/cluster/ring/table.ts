@@ -35,8 +35,8 @@ export function rebalance(
 }
 
 /**
- * Reassigns slots to nodes when only a few slots contain keys. Spreads the non-empty slots evenly first, then uses the
- * empty slots to balance each node's slot count.
+ * Reassigns hash slots to nodes, for a cluster in which most slots are empty. First spreads the non-empty slots evenly.
+ * Then distributes the empty slots to balance the nodes' totals.
  * @param used the non-empty slots in ascending order; at most half of all slots
  */
 export function rebalanceUsed(

@@ -19,8 +19,8 @@ import { clusterRoutes, operations } from './routes.ts'
 const JOIN_MS = 5000
 
 /**
- * The amount added to time-based fencing tokens when the cluster registry is restored from a backup: one year. New
- * tokens then exceed all tokens issued since the backup.
+ * How far fencing tokens jump ahead when the cluster registry is restored from a backup: one year. The tokens are based
+ * on time, so new ones then exceed all those issued since the backup.
  */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 

@@ -85,7 +85,7 @@ function hasNewAddress(was: Member, is: Member): boolean {
   )
 }
 
-/** Returns a string that changes whenever the member's share of the work must change. */
+/** Returns a fingerprint of the member properties that affect work assignment, for detecting changes. */
 function shareOf(member: Member | undefined): string {
   if (member === undefined || !isReady(member) || member.weight === 0) return ''
   const { weight, hasWorker = false } = member

@@ -14,8 +14,8 @@ import type { Draft, View } from './view.ts'
 const ATTEMPTS_MAX = 100
 const BACKOFF_MAX_MS = 200
 /**
- * The fraction of an attempt that a retry counts as while the registry recovers from a restart. Recovery may take two
- * lease periods, so full attempts would reach the attempt limit too early.
+ * The weight of a retry toward the attempt limit while the registry recovers from a restart. A normal retry weighs 1.
+ * The lower weight lets the retries outlast recovery, which may take two lease periods.
  */
 const RECOVERY_COST = 0.2
 
@@ -127,7 +127,7 @@ export class Replica {
     this.#onEvent({ type: 'error', nodeId: '', error: skerryError('REGISTRY_EMPTIED') })
   }
 
-  /** Restores a cluster registry that has lost changes, from this process's cached members and hash-slot owners. */
+  /** Restores the cluster registry after data loss, using this process's cached view of the cluster. */
   async #writeBack(run: string): Promise<void> {
     const known = this.#view
     await this.#registry.restore({

@@ -30,7 +30,7 @@ export interface CheckpointContext {
   readonly leaseMs: number
   /** Returns the worker's session id if the worker still holds this lease; otherwise undefined. */
   sessionFor(right: Right): string | undefined
-  /** Sends the worker's heartbeat now. If the cluster registry has restarted, this re-registers its hash slots. */
+  /** Sends the worker's heartbeat now. After a registry restart, the heartbeat also reclaims the worker's slots. */
   beatNow(): void
 }
 

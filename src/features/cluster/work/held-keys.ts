@@ -17,7 +17,7 @@ interface Keys {
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
-  /** Interval between reloads of a worker's keys. Used only if the registry's release can't signal key changes. */
+  /** Interval between reloads of a worker's keys. Used only with old registries that don't report key changes. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
   #reads = 0
@@ -40,7 +40,8 @@ export class HeldKeys {
   }
 
   /**
-   * Loads the keys of these slots. If the registry was wiped, first writes the cached keys back.
+   * Loads the work keys of these hash slots from the cluster registry. If the registry has lost its data, first
+   * restores its keys from this cache.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async read(slots: readonly number[]): Promise<void> {
@@ -66,7 +67,7 @@ export class HeldKeys {
     await sleep(this.#env, RENEW_TIMEOUT_MS, settled.signal)
   }
 
-  /** Reloads the keys if the registry's key set may have changed. @returns true if they were reloaded */
+  /** Reloads the work keys if they may have changed in the cluster registry. @returns true if reloaded */
   async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =

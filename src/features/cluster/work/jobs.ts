@@ -51,7 +51,7 @@ export class Jobs {
     for (const [key, right] of keys) if (!this.#running.has(key)) this.#start(key, right)
   }
 
-  /** Ends the jobs of these slots. Resolves once all have returned. */
+  /** Aborts the running jobs of the given hash slots. Resolves once those jobs have finished. */
   async end(slots: readonly Right[]): Promise<void> {
     const numbers = new Set(slots.map(({ slot }) => slot))
     const ending = [...this.#running.values()].filter(({ right }) => numbers.has(right.slot))

@@ -77,8 +77,8 @@ export class Worker extends EventStream<WorkerEvent> {
   /** Revoked slots whose jobs are still finishing, with their epochs. */
   readonly #leaving = new Map<number, number>()
   /**
-   * Slots that this worker does not use but may still hold in the registry, such as after a claim
-   * whose reply was lost.
+   * Unused slots that the cluster registry may still list as held by this worker. This happens, for example, when the
+   * reply to a claim is lost.
    */
   readonly #unreleased = new Set<number>()
   readonly #workforce: Workforce
@@ -384,7 +384,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#watchExpiry()
   }
 
-  /** Polls for lease expiry. A single long timer would pause while the machine sleeps and other workers take over. */
+  /** Polls for lease expiry. One long timer could fire too late, since timers stop while the machine sleeps. */
   #watchExpiry(): void {
     const { env } = this.#parts
     this.#cancelExpiry()

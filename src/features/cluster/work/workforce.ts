@@ -8,10 +8,7 @@ export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/**
- * Pause before setting the `hasWorker` flag again, if a registry running Skerry 0.1 did not store
- * it.
- */
+/** The delay before retrying to set a member's `hasWorker` flag. A cluster registry on Skerry 0.1 drops the flag. */
 const RETRY_MS = 60_000
 
 /**

@@ -4,9 +4,9 @@ import type { Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
 const KEYS_BATCH = 100_000
-/** Threshold of hash slots per work key. Below this ratio, hashing alone spreads the keys evenly enough. */
+/** With fewer hash slots per work key than this, hashing alone spreads the keys evenly enough. */
 const SLOTS_PER_KEY = 4
-/** Number of hash slots whose keys are sampled first, to find out cheaply whether there are many keys. */
+/** The number of hash slots in the first sample when estimating the number of work keys. */
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
 

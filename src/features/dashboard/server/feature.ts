@@ -8,7 +8,7 @@ import { operations } from './operations.ts'
 import type { PagesSource } from './pages/source.ts'
 
 /**
- * Serves the web page and its JSON pages at `/`, and keeps the journal for them.
+ * Creates the dashboard feature. It serves the page and its JSON data at `/`, and logs incidents and metrics.
  * @param bundle the directory of the built page
  */
 export function dashboardFeature(

@@ -15,9 +15,9 @@ export interface Front {
 }
 
 /**
- * Adds `GET /`, which serves the dashboard, or JSON if the query parameter `api` is given. The dashboard needs no
- * token, since peers running the Go implementation use this URL as a health check. If the `Accept` header asks only for
- * JSON, the response lists all paths, and requires the right to read everything.
+ * Adds `GET /`, which serves the dashboard page. The page needs no token, because Go peers use this URL as a health
+ * check. With the query parameter `api`, the route returns the dashboard's data as JSON. A request that accepts only
+ * JSON gets a list of all paths instead. This list requires the right to read everything.
  */
 export function frontRoute(
   app: FastifyInstance,

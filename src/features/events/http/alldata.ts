@@ -97,8 +97,8 @@ abstract class AlldataHttpServer<
   protected abstract failed(error: Error): void
 
   /**
-   * Calls `emitted` to pass a request's body to the event listeners. Fails the request through `callback` if there is
-   * no listener, or if a listener throws.
+   * Passes a request's body to the event listeners. Calls `callback` with an error if no listener exists or one throws.
+   * @param emitted emits the event; returns false if it has no listener
    */
   protected deliver(emitted: () => boolean, callback: Answer): void {
     try {

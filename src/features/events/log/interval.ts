@@ -28,10 +28,7 @@ export interface Interval {
  */
 export class IntervalCalendar {
   readonly #lengthMs: number
-  /**
-   * A cache of the key range that new events may use. `current` is the start time of the current time partition; the
-   * range is recomputed when that time changes.
-   */
+  /** The cached range of keys allowed for new events. Valid during the time partition that starts at `current`. */
   #open: { readonly current: number; readonly keys: Interval } | undefined
 
   constructor(length: IntervalLength) {

@@ -74,7 +74,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   readonly #start: LogStart
   readonly #subjects: SubjectIndex | undefined
   #oldest: string | undefined
-  /** An upper bound of all stored and pending keys. A higher key needs no lookup for conflicts. */
+  /** An upper bound on the keys of stored and pending events. An event with a higher key can't be a duplicate. */
   #newest = ''
   #droppable = ''
   #closedUpTo: string
@@ -267,7 +267,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
   }
 
-  /** Validates and stores a replica. Returns undefined if the replica is already durable. */
+  /** Validates and stores a copy of an event. Returns undefined instead of a promise if it is already durable. */
   #write({ key, text }: StoredReplica, below: string): Promise<void> | undefined {
     this.#assertKey(key)
     if (key >= below) throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, keyAt(0), below)
@@ -291,8 +291,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Returns the range of keys that new events may have now. A closed partition stays closed if the
-   * clock goes back.
+   * Returns the range of keys in which new events are currently accepted. The range never includes a closed time
+   * partition, even if the clock goes back.
    */
   #openInterval(): Interval {
     const { from, below } = this.#calendar.openAt(wallMs(this.#env))

@@ -27,21 +27,17 @@ export interface AttemptHost {
  */
 export class Attempt {
   readonly node: WriteNode
-  /**
-   * The first attempt to store this replica. It differs from `this` only if this attempt is a retry on a substitute
-   * node.
-   */
+  /** The failed attempt that this attempt retries on a substitute node. For a first attempt, the value is `this`. */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
   /**
-   * True once this attempt, or a retry on a substitute node, has stored the replica. Never set on the retries
-   * themselves.
+   * True once the replica is stored, by this attempt or by a retry on another node. Set only on the original attempt.
    */
   isFilled = false
   readonly #host: AttemptHost
 
-  /** @param original the failed attempt to store the replica, if `node` stands in for that attempt's node */
+  /** Starts tracking a replica write to `node`. @param original the failed attempt that this one replaces, if any */
   constructor(host: AttemptHost, node: WriteNode, startedMs: number, original?: Attempt) {
     this.#host = host
     this.node = node
@@ -57,7 +53,7 @@ export class Attempt {
     return this.original !== this
   }
 
-  /** True if this replica write went to a first-choice node (no substitute) that failed, timed out or is down. */
+  /** True if the intended replica node failed, timed out or is down. Always false for a write to a fallback node. */
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'

@@ -89,13 +89,13 @@ export interface DroppingStore extends ReplicaStore {
   /** The key of the oldest stored event, if any. */
   readonly oldest: string | undefined
   /**
-   * Proposes a retention cutoff: this node is ready to delete the events below this key. Peers read
-   * it with their next scan.
+   * Announces that this node is ready to delete the events with keys below `droppable`. Peers learn of this proposed
+   * retention cutoff when they next scan this node's events.
    */
   agreeToDrop(droppable: string): void
   /**
-   * Returns the key below which retention may delete events. Events since `timeMs` are kept, and so are all partitions
-   * still open for writes.
+   * Returns a retention cutoff: events with lower keys may be deleted. The cutoff preserves all events since `timeMs`,
+   * and all time partitions still open for writes.
    */
   startFor(timeMs: number): string
   intervalOf(key: string): { readonly from: string; readonly below: string }

@@ -33,11 +33,11 @@ export function planRepair(
   return { copies, spares, missing: rule.missing(holders), unconfirmed }
 }
 
-/** A placement rule that picks the nodes for an event's missing replicas, one at a time. */
+/** A strategy for choosing the nodes that receive an event's missing replicas. */
 export interface CopyRule {
   /** The number of further replicas needed, given the nodes that have the event. */
   missing(holders: readonly string[]): number
-  /** The best candidate node for the next replica; undefined if no candidate would help. */
+  /** Picks the best node for an event's next replica. Returns undefined if no candidate improves the placement. */
   next(holders: readonly string[], candidates: readonly string[]): string | undefined
 }
 
@@ -48,10 +48,9 @@ function inOrder(replicationFactor: number): CopyRule {
 }
 
 /**
- * Adds nodes from `candidates` to `holders`, the nodes with a replica of an event, until the placement rule is
- * satisfied.
- * @param useful true to stop at the first node that doesn't lower the number of missing replicas
- * @returns the added nodes
+ * Chooses more replica nodes for an event until the placement rule is satisfied. Appends the chosen nodes to `holders`.
+ * @param useful true to stop as soon as another node would not reduce the number of missing replicas
+ * @returns the chosen nodes
  */
 function choose(rule: CopyRule, holders: string[], candidates: readonly string[], useful: boolean) {
   const chosen: string[] = []
@@ -72,7 +71,7 @@ export interface RepairReport {
   readonly copied: number
   /** The number of events that remain under-replicated. */
   readonly missing: number
-  /** The number of events that have enough replicas only if unreachable nodes hold them. */
+  /** The number of events whose replica count is uncertain, because some replicas may be on unreachable nodes. */
   readonly unconfirmed: number
   /** The number of keys under which nodes have different events. */
   readonly conflicts: number

@@ -6,9 +6,9 @@ export interface ReplicationStrategy {
   readonly otherRegionReplicas: number
 }
 
-/** The peers for the replicas of one key, besides the local copy. */
+/** The peers chosen to store the remote replicas of one event. */
 export interface Placement {
-  /** The chosen peers, best first: other zones, other regions, then the own zone. */
+  /** The chosen peers, in order: those in other zones, those in other regions, then those in this node's zone. */
   readonly replicas: readonly PlacedPeer[]
   /** All other peers, in the order in which they replace a peer that fails. */
   readonly spares: readonly PlacedPeer[]

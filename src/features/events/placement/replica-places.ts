@@ -9,8 +9,8 @@ interface CopyOptions {
 }
 
 /**
- * A node and its location. An empty region means this node's region. An empty zone means this node's zone, or an
- * unknown zone if the region differs.
+ * A node with its region and zone. An empty region or zone defaults to that of the local node. In other regions, an
+ * empty zone means unknown.
  */
 interface Site {
   readonly id: string
@@ -27,8 +27,8 @@ interface Share {
 }
 
 /**
- * The required replicas of an event, by location: in other zones, in other regions, and in the zone of the node that
- * accepted the event.
+ * How many replicas an event needs in its own zone, in other zones and in other regions. Its own zone is that of the
+ * node that accepted it.
  */
 interface RequiredReplicas {
   readonly otherZones: Share
@@ -42,8 +42,8 @@ interface MissingReplicas {
   /** The number of further replicas needed outside the zone or region in which the event was written. */
   readonly elsewhere: number
   /**
-   * The number of further replicas needed in the zone where the event was written. Used only as a tie-breaker when
-   * choosing the node for the next replica.
+   * The number of replicas still missing in the zone where the event was written. It only breaks ties between candidate
+   * nodes for the next replica.
    */
   readonly nearby: number
 }
@@ -51,9 +51,9 @@ interface MissingReplicas {
 const MAX_SETS = 10_000
 
 /**
- * Checks that an event's replicas are spread over enough zones and regions, and picks the node for the next replica.
- * The rules are relative to the event's first node, which is unknown. So any node with a replica may be taken as the
- * first.
+ * Checks that an event's replicas span enough zones and regions, and picks the node for the next replica. The placement
+ * rules depend on which node first accepted the event. That node is not recorded, so any node with a replica may stand
+ * in for it.
  */
 export class ReplicaPlaces {
   readonly #options: CopyOptions
@@ -81,7 +81,7 @@ export class ReplicaPlaces {
     return [...this.#currentSites().keys()]
   }
 
-  /** The number of copies that an event needs to satisfy the replication factor and the zone and region rules. */
+  /** Counts the replicas that an event still lacks under the replication factor and the zone and region rules. */
   missing(holders: readonly string[]): number {
     const { replicationFactor, replicationStrategy } = this.#options
     const { otherZoneReplicas, otherRegionReplicas } = replicationStrategy

@@ -9,8 +9,8 @@ import type { PutRequest } from './write.ts'
 const BATCH_EVENTS_MAX = 10_000
 
 /**
- * Size limit of a batch: characters of its events, and bytes of its request. Leaves room for JSON escaping within the
- * 32 MiB limit of a request to a peer.
+ * Limit on the total characters of the events in a batch. Also used as the byte limit of an HTTP batch request. Even
+ * after JSON escaping, a batch then fits the 32 MiB limit on requests to peers.
  */
 export const BATCH_CHARACTERS_MAX = 8 * 1024 * 1024
 
@@ -43,8 +43,8 @@ export interface BatchHost {
 }
 
 /**
- * Sends events that share the same replica nodes in one request per node. Refused or unanswered events fall back to
- * single puts, which handle hints and substitutes.
+ * Writes several events to the same replica nodes, with one request per node. An event is retried alone if it is
+ * refused or times out. Only that retry uses hinted handoff and substitute nodes.
  */
 export class Batch {
   readonly #host: BatchHost

@@ -15,8 +15,8 @@ export class Deadline<Item> {
 }
 
 /**
- * A queue of timeouts of equal length, served by one timer. It is a linked list, since a hash map
- * would dominate the cost of a put.
+ * A queue of timeouts that all have the same duration and share one timer. It uses a linked list, because a hash map
+ * would be the main cost of storing an event.
  */
 export class Deadlines<Item> {
   readonly #env: Env

@@ -65,7 +65,7 @@ export class Puts implements WriteHost {
     return total
   }
 
-  /** Validates a put and starts it. Waits first if the storage's check is asynchronous. */
+  /** Validates a request to store an event, then starts the write. Validation may be asynchronous. */
   begin(request: PutRequest): void {
     const checked = this.#check(request, this.size)
     if (checked) checked.then(() => this.#start(request)).catch(request.reject)
@@ -97,10 +97,7 @@ export class Puts implements WriteHost {
     for (const request of single) this.#beginSingly(request)
   }
 
-  /**
-   * Makes a new or recovered peer available to the puts in flight, as a substitute for failed
-   * replicas.
-   */
+  /** Offers a new or recovered peer to the event writes in flight. They can use it in place of a failed replica. */
   join(peer: PlacedPeer): void {
     for (const write of this.#writes.items) write.join(peer)
   }
@@ -237,7 +234,7 @@ export class Puts implements WriteHost {
     write.replicaDeadline = this.#writes.add(write, write.startedMs)
   }
 
-  /** Times out a write's overdue replica requests. On the first timeout, also sets the write's overall deadline. */
+  /** Times out a write's overdue requests to replicas. Also starts the write's overall deadline, if not yet set. */
   #timeOut(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)

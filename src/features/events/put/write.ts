@@ -50,10 +50,7 @@ interface QueuedAnswer {
 }
 
 export interface PutRequest {
-  /**
-   * The event's key and JSON text. Custom transports receive this object, so it has no other
-   * fields.
-   */
+  /** The event's key and JSON text. Add no other fields, because this object is passed to user-defined transports. */
   readonly replica: Replica
   readonly level: CommitLevel
   /** Settles the put's promise. Exactly one of `resolve` and `reject` is called, and neither may throw. */

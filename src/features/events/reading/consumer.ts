@@ -28,9 +28,7 @@ export interface ConsumerHost {
   failed(error: unknown): void
 }
 
-/**
- * How far each poll reaches back before the previous one, since events can arrive out of key order.
- */
+/** Each poll rereads this much of the time already polled, because events can arrive late. */
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node is unreachable. */
 const INCOMPLETE_MS = 60_000

@@ -57,7 +57,7 @@ export class Nodes {
     }
   }
 
-  /** Fetches one row from a peer. The reply also carries the peer's retention cutoff. */
+  /** Fetches the key and digest of a peer's oldest event, along with the peer's retention cutoff. */
   first(peer: PlacedPeer): Promise<ReplicaPage> {
     return this.#sourceOf(peer).range({ from: '', limit: 1, digests: true })
   }

@@ -27,8 +27,8 @@ export interface ScanOptions {
   /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
   /**
-   * Maximum number of unreachable nodes before the scan fails. Default: the highest number that still leaves a
-   * reachable replica of every acknowledged event.
+   * The number of unreachable nodes that the scan tolerates; with more, it fails. The default is one less than the
+   * number of replicas guaranteed for an acknowledged event.
    */
   readonly maxUnreachable?: number | undefined
   /**
@@ -119,7 +119,7 @@ export class Reader {
 
   /**
    * Reads one event, and repairs its missing replicas. Resolves after the repair.
-   * @param found called as soon as the result is known
+   * @param found receives the event's text before the repair starts, or undefined if the event does not exist
    * @throws SKERRY_EVENTS_INCOMPLETE
    */
   async get(key: string, found: (text: string | undefined) => void): Promise<void> {

@@ -25,8 +25,8 @@ export interface TailOptions {
 const SEEN_MAX = 200_000
 
 /**
- * Follows the new events of a cluster by polling, like `tail -f`. Each poll overlaps the previous
- * one to catch late events, and skips duplicates. Events later than `overlapMs` are missed.
+ * Follows a cluster's new events by polling, like `tail -f`. Each poll rereads the last `overlapMs` to catch late
+ * events, and skips duplicates. An event delayed by more than `overlapMs` is missed.
  */
 export class Tail {
   readonly #source: TailSource

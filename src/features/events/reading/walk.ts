@@ -67,7 +67,7 @@ function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
 
 class Cursor {
   readonly id: string
-  /** The key below which the scanned node has deleted expired events, as reported in its latest response. */
+  /** The scanned node's latest retention cutoff: that node has deleted all events with lower keys. */
   start = ''
   readonly #source: WalkSource
   readonly #options: WalkOptions

@@ -120,7 +120,7 @@ export class AntiEntropy {
     })
   }
 
-  /** Cancels an event's hinted handoff to the node `target`, which has acknowledged it after the timeout. */
+  /** Handles a late acknowledgement of the event `key` from the node `target`. Cancels the hinted handoff to it. */
   acknowledgedLate(target: string, key: string, holders: readonly string[]): void {
     this.runInBackground(async () => {
       await this.hints.remove(target, [key])
@@ -198,7 +198,7 @@ export class AntiEntropy {
     return { sweeps: this.#sweeps, copied: this.#copied }
   }
 
-  /** Updates the record of which nodes store an under-replicated event. `holders` comes from a repair scan. */
+  /** Records which nodes store an under-replicated event. `holders` lists the nodes that a repair scan found. */
   async #replaceHolders(key: string, holders: readonly string[], reason: string): Promise<void> {
     if (this.underReplicated.has(key) && this.#host.places.missing(holders) > 0) {
       await this.underReplicated.remove(key)

@@ -97,8 +97,8 @@ export class Sweep {
   }
 
   /**
-   * Creates an event's missing replicas, trying the next best node after a failure. The result
-   * counts those still missing.
+   * Creates an event's missing replicas. If a node fails, tries the next best one. The result says how many replicas
+   * are still missing.
    */
   async #copy(key: string, holders: string[], reasons: string[]): Promise<RepairPlan> {
     const { places } = this.#host

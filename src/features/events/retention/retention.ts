@@ -36,7 +36,7 @@ type PeerExtents = ReadonlyMap<string, LogExtent | undefined>
 const CHECK_INTERVAL_MS = 60_000
 const TRUST_MS = 3_600_000
 
-/** The extra wait for an unreachable node to export expired events, as a fraction of the retention period. */
+/** The time that deleting expired events waits for an unreachable node, as a fraction of the retention period. */
 const ABSENCE_SHARE = 0.1
 
 /**
@@ -72,7 +72,7 @@ export class Retention {
     )
   }
 
-  /** The key below which events have expired and been deleted: the highest such key of this node and its peers. */
+  /** The highest retention cutoff among this node and its peers. Events with lower keys have expired. */
   get start(): string {
     const { start } = this.#host.store
     return this.#peerStart > start ? this.#peerStart : start
@@ -145,7 +145,7 @@ export class Retention {
     return extents
   }
 
-  /** Returns the event key below which all nodes agree to delete events; empty unless a majority answered. */
+  /** Returns the retention cutoff (an event key) agreed by all nodes. Empty if no majority of nodes answered. */
   #agreedCutoff(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
     const { list, size } = this.#host.peers
     let agreed = droppable

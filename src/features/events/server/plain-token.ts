@@ -2,12 +2,12 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import { isLoopback } from '../../../server/access/host.ts'
 import type { Logger } from '../../../server/log.ts'
 
-/** Limit on the origins remembered as warned about; beyond it, warnings repeat. */
+/** The most peer URLs to remember, so that each gets only one warning. With more peers, warnings repeat. */
 const MAX_WARNED = 1_024
 
 /**
- * Sends the peer token only over TLS or loopback, since an eavesdropper could read it elsewhere. Other members are
- * called without it, with one warning for each.
+ * Wraps `headers` so that the peer token is sent only over TLS or loopback, safe from eavesdroppers. Other requests go
+ * without the token, and a warning is logged once per destination.
  */
 export function tokenOverTls(headers: PeerHeaders, logger: Logger): PeerHeaders {
   const warned = new Set<string>()

@@ -14,7 +14,7 @@ const MAX_CHUNK_BYTES = 64 * 1024 * 1024
 /** The disk space that must stay free for the store; otherwise no snapshot is written. */
 const MIN_FREE_BYTES = 64 * 1024 * 1024
 
-/** Keeps the snapshots of indexes in a data directory. The files are not synced, since checksums reveal a torn one. */
+/** Stores index snapshots as files in the data directory. Skips fsync, since checksums detect partial writes. */
 export class IndexFiles implements SnapshotFiles {
   readonly #dir: string
 

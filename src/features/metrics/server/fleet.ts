@@ -3,15 +3,15 @@ import { type Verdict, verdictOf } from '../../status/verdict.ts'
 import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
 import type { NodeStatus } from '../../../server/health/health.ts'
 
-/** Limit on the time series of one metric, each labelled with a peer and possibly a replicated key. */
+/** The maximum number of time series in a metric that is labelled by peer, or by peer and replicated glob. */
 const MAX_NAMED_PAIRS = 1000
 
 /** One value of a metric with its labels. */
 export type Series = readonly [labels: Readonly<Record<string, string>>, value: number]
 
 /**
- * Limits a metric's cardinality by keeping the series with the largest absolute values. Peers take turns: each gets its
- * largest series before any gets a second one.
+ * Limits a metric's cardinality by keeping the series with the largest absolute values. Series are picked round-robin
+ * across peers, so that one peer can't crowd out the others.
  */
 export function worstOf(all: readonly Series[]): Series[] {
   const counts = new Map<string | undefined, number>()

@@ -187,7 +187,7 @@ export class Metrics {
     })
   }
 
-  /** Registers the gauge of processes that share a node id. Its labels omit the port, which changes per dial. */
+  /** Registers a gauge that counts processes with duplicate node ids. Address labels omit the ephemeral port. */
   #cloneGauge(): void {
     const gauge = new Gauge({
       name: 'skerry_cloned_nodes',

@@ -50,7 +50,7 @@ export class RequestFigures {
     })
   }
 
-  /** Assigns a request to its route's metrics, for a request refused before the route's hooks could do so. */
+  /** Attributes a rejected request to its route's metrics. Needed when a request fails before the route's hooks. */
   refused({ raw, routeOptions }: FastifyRequest): void {
     raw[FIGURES] ??= this.#figuresOf(routeOptions.url ?? NO_ROUTE)
   }

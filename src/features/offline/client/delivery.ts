@@ -6,7 +6,7 @@ import type { Outgoing } from './storage.ts'
 /** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100
 
-/** Size limit of a message, so that a cut on a slow link loses little progress. */
+/** Size limit of one message of offline writes. Small messages lose little progress if a slow connection drops. */
 const MAX_DELIVERY_BYTES = 1024 * 1024
 
 export interface Delivery {
@@ -16,8 +16,8 @@ export interface Delivery {
 }
 
 /**
- * Splits the pending writes into messages for the node. Each write carries the timestamp of its predecessor in the
- * outbox. The node thus learns that no write between the two timestamps will be sent again.
+ * Splits the pending writes into messages for the node. Each write carries its own timestamp and that of the previous
+ * queued write. This tells the node that the client has nothing left to send between those two times.
  */
 export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))

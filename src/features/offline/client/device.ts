@@ -34,8 +34,8 @@ export function lifetimeOf(lasts: boolean): SyncState['storage'] {
 }
 
 /**
- * Moves undelivered writes to another storage. They keep their client id, so a write that is briefly in both takes
- * effect once.
+ * Moves an offline client's unsent writes to another storage. The writes keep their client id, so the server detects
+ * duplicates if both storages send them.
  */
 export async function takeOver(
   from: Storage,

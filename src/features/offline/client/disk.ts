@@ -6,8 +6,8 @@ import { type FileHandle, type Files, node } from './node.ts'
 const MIN_COMPACT_BYTES = 1024 * 1024
 
 /**
- * Stores tables in an append-only log file. Each transaction adds one line, a checksum and the changed rows as JSON,
- * and commits when that is synced.
+ * Stores tables in an append-only log file. Each transaction appends one line with a checksum and the changed rows as
+ * JSON. The transaction is committed once its line is synced to disk.
  */
 class DiskEngine extends MemoryEngine {
   override readonly lasts = true
@@ -21,7 +21,7 @@ class DiskEngine extends MemoryEngine {
   #lines = ''
   #nextSync: Promise<void> | undefined
   #lastSync: Promise<unknown> = Promise.resolve()
-  /** Resolves once all transactions so far that must be durable have committed or failed. */
+  /** Resolves once every durable transaction started so far has committed or failed. */
   #settled: Promise<unknown> = Promise.resolve()
   #hasFailed = false
   /** True after a failure or close; the rows in memory are then invalid. */

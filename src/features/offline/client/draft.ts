@@ -21,7 +21,7 @@ export function assertDrafts(drafts: readonly Draft[]): void {
   }
 }
 
-/** Gives `drafts` consecutive timestamps from `first`. Returns one pending write: a batch if there are several. */
+/** Turns requested writes into one pending write or batch, with consecutive timestamps starting at `first`. */
 export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
     if (op !== 'push') return { kind: op, path, data }

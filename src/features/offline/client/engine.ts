@@ -25,8 +25,8 @@ export interface Engine {
   readonly lasts: boolean
   /**
    * Runs a write transaction on the tables `names`, and resolves once the transaction is durable.
-   * @param isRepeatable true to resolve without waiting for the disk, because the caller would redo a lost transaction.
-   * Transactions still become durable in order.
+   * @param isRepeatable pass true if the caller can redo the transaction after a crash. The promise then resolves
+   * without waiting for the disk. Transactions still become durable in order.
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>

@@ -33,9 +33,9 @@ export async function readLocally(
 }
 
 /**
- * Reads the cached value of a path, glob or query. If the glob's full list was cached later than the query's result,
- * the query is rerun on that list.
- * @param needsWhole false to skip reading the full list when the query's result is cached
+ * Reads the cached value of a path, glob or query. A query is recomputed from the cached entries of its glob, if those
+ * are newer than its cached result.
+ * @param needsWhole false to return a cached query result without reading the glob's entries
  */
 export async function copiesOf(
   storage: Storage,
@@ -92,7 +92,7 @@ export class CopyWriter {
     this.#failed = failed
   }
 
-  /** Schedules a save of the offline cache. Call it when the watch `shared` changes, or writes were delivered. */
+  /** Schedules a save of the offline cache. `shared` is the subscription whose data has changed, if any. */
   note(shared?: SharedWatch): void {
     if (shared !== undefined) this.#changed.add(shared)
     this.#cancel ??= after(KEEP_DELAY_MS, () => this.flush())

@@ -27,14 +27,14 @@ interface OpenStorage {
   readonly copyWriter: CopyWriter
 }
 
-/** The client's report of zero refused writes. It is not sent on a new connection, since the node assumes it. */
+/** The status message meaning that no writes were refused. A node assumes this status for each new connection. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 
 const REOPEN_MS = 1000
 
 /**
- * A function that chooses the local database to use next. It returns the updated map, where the key `last` names the
- * chosen database. `before` describes the current database; `busy` is true if that has pending writes.
+ * A function that chooses an offline client's next local database. It returns `storageMap` with the key `last` set to
+ * the chosen name. `before` gives the current database's name, and whether it has pending writes (`busy`).
  */
 type StorageChoice = (
   storageMap: StorageMap,
@@ -58,10 +58,10 @@ class Offline implements OfflineMode {
   #lastReport = NONE_REFUSED
   #highestStampRead = 0n
   #closed = false
-  /** The lookup key for the current user's offline storage: the JWT subject or a hash of the latest auth token. */
+  /** Identifies the current user's offline storage. It is the subject of the user's JWT, or a hash of the token. */
   #tokenKey: string | undefined
   #identified!: () => void
-  /** True while writes queued before sign-in are being delivered. The user's own storage is opened afterwards. */
+  /** True while the client delivers writes made before sign-in. It then switches to the signed-in user's storage. */
   #isTemporary = false
   #cancelReopen: (() => void) | undefined
 
@@ -124,7 +124,10 @@ class Offline implements OfflineMode {
     if (taken > 0) await outbox.adopted()
   }
 
-  /** Updates all watches after the queued writes change. Leaves a temporary storage once its queue is empty. */
+  /**
+   * Updates all watches after the write queue changes. Once the writes from before sign-in are delivered, switches to
+   * the user's own storage.
+   */
   #changed(overlay: Overlay | undefined): void {
     const { watches } = this.#user
     for (const shared of watches.values()) {
@@ -140,7 +143,7 @@ class Offline implements OfflineMode {
     void this.opened(this.#hello)
   }
 
-  /** Tells the node how many writes were refused. Zero is reported only once all pending writes are delivered. */
+  /** Tells the server how many offline writes it has refused. A count of 0 is sent only if no write is pending. */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}

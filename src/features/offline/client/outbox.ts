@@ -71,7 +71,7 @@ export class Outbox {
   #cancelRefresh: (() => void) | undefined
   #cancelRequeue: (() => void) | undefined
   #requeues = 0
-  /** The number of writes being saved to local storage. Outcomes that arrive meanwhile go to `#earlyOutcomes`. */
+  /** The number of writes being saved to local storage. Early replies to them are buffered in `#earlyOutcomes`. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
   /** The number of writes saved to local storage. If it changes while the queue is loading, the load is repeated. */
@@ -351,7 +351,7 @@ export class Outbox {
     return elementsIn(await this.#user.ask(`"op":"deliver","client":"${client}","data":${data}`))
   }
 
-  /** Removes the writes that the node accepted or refused from the outbox, up to the first transient failure. */
+  /** Removes accepted and refused writes from the outbox. Stops at the first write with a transient failure. */
   async #settle(
     batch: readonly PendingWrite[],
     results: readonly string[],
@@ -429,8 +429,8 @@ function isTransient({ status, code }: ClientError): boolean {
 }
 
 /**
- * True if a refused write may succeed later: after a fix of rights, filters or schemas, an upgrade of the node, or
- * under a new client id.
+ * True if a refused write may succeed on a later retry. Possible remedies are a change of rights, filters or schemas, a
+ * node upgrade, or a new client id.
  */
 function isRetryable({ error: { status, code } }: RefusedWrite): boolean {
   return (

@@ -8,8 +8,8 @@ import type { PendingWrite } from '../../../client/writes.ts'
 import { selected } from './local-query.ts'
 
 /**
- * Splits a batch into single writes with consecutive timestamps. The last write gets the batch's timestamp. Any other
- * write is returned as a list of one.
+ * Splits a batch into single writes with consecutive timestamps, ending at the batch's timestamp. If `write` is not a
+ * batch, returns `[write]`.
  */
 export function partsOf<W extends PendingWrite>(write: W): W[] {
   if (write.kind !== 'batch') return [write]
@@ -19,7 +19,7 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
 }
 
 export interface ShownWrite extends PendingWrite {
-  /** The node's error for a refused write. Such a write is shown locally only if the node has no entry there. */
+  /** The error, if the server refused this write. A refused write never hides an existing entry. */
   readonly refused?: Refusal
   /** True once this queued offline write has been delivered to the server. */
   readonly landed?: true
@@ -31,8 +31,8 @@ export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
 }
 
 /**
- * Applies a client's undelivered writes to the result of a read. A write does not change entries newer than itself.
- * @param whole for a query, the unfiltered list if known, since a patch may make another entry match
+ * Applies a client's pending writes to the result of a read. An entry is left unchanged if it is newer than the write.
+ * @param whole all entries of the queried glob, if known. A pending patch may make one of them match the query.
  */
 export function overlaid(
   target: string,
@@ -117,7 +117,7 @@ function written(before: Entry | null, path: string, write: ShownWrite): Entry |
   }
 }
 
-/** Applies a merge patch (RFC 7396). With `adds`, sums numbers instead, rounded so that 0.1 and 0.2 give 0.3. */
+/** Applies a merge patch (RFC 7396). If `adds` is true, numbers are added up and rounded to nine decimals. */
 function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
   if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
   if (!isObject(patch)) return patch

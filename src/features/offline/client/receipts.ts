@@ -24,7 +24,7 @@ export async function readReceipts(
   return rows.filter(Boolean) as ReceiptRow[]
 }
 
-/** Saves a node's receipts for counter increments. Receipts for other fields are kept: the node may lack them. */
+/** Saves a node's confirmations of this client's counter increments. Keeps those saved for other counters. */
 export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
   for (const row of rows) {
     const key = `${row.client} ${row.path}`

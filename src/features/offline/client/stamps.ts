@@ -9,7 +9,7 @@ import type { ClientRecord } from './storage.ts'
 export class Stamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
   #highestStampRead = 0n
-  /** The node's time when this device's monotonic clock read 0, in nanoseconds. */
+  /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
   readonly #platform: Platform
 
@@ -69,8 +69,9 @@ export class Stamps {
 }
 
 /**
- * Returns a copy of the node's handshake message whose `time` keeps advancing. Pings once to correct for latency.
- * @param ping resolves to the node's time, or to `null` from nodes of release 0.1.0
+ * Copies a node's handshake message, and turns its `time` field into a running clock. Sends one ping to correct for
+ * network latency.
+ * @param ping resolves to the node's time; nodes of release 0.1.0 answer `null`
  */
 export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {
   const asked = ticks()

@@ -1,11 +1,11 @@
 /**
- * Maps each user of this device to the name of their offline storage. A key's prefix tells how it identifies the user:
- * `t` by token, `j` by JWT subject, `h` by the name from a node. The key `last` holds the storage used last.
+ * Maps each user of this device to the name of their offline storage. A key starts with `t` for a token, `j` for a JWT
+ * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage.
  */
 export type StorageMap = Readonly<Record<string, string>>
 
 export interface StorageUser {
-  /** The name of the first offline database on this device. In release 0.1.0, all users shared that database. */
+  /** The name of the device's first offline database, which all users shared in release 0.1.0. */
   readonly base: string
   /** The lookup key derived from the client's access token by `tokenKey`. It does not reveal the token. */
   readonly key: string
@@ -14,18 +14,18 @@ export interface StorageUser {
 /** Limit on the remembered tokens of known principals; the oldest are dropped first. */
 const MAX_TOKENS = 100
 
-/** Picks a token's local storage, or a new one if it has none. Returns the map with `last` set to its name. */
+/** Selects or allocates the local database for a token. In the returned map, `last` is the database's name. */
 export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser): StorageMap {
   const name = storageMap[key] ?? unused(storageMap, base)
   return { ...storageMap, [key]: name, last: name }
 }
 
 /**
- * Chooses the local database for a user after a node has authenticated them. Returns the updated map, where the key
- * `last` names the chosen database.
+ * Chooses the offline database for a newly authenticated user.
  * @param holder the user's name; empty if anonymous
  * @param name the database used for the user's token so far
  * @param busy true if the database `name` has pending writes
+ * @returns the updated map, with the name of the chosen database under the key `last`
  */
 export function selectByPrincipal(
   storageMap: StorageMap,

@@ -13,7 +13,7 @@ export interface ClientRecord {
   readonly client: string
   /** The highest timestamp that this client has given to a write. */
   readonly mark: bigint
-  /** The highest stamp that a node has confirmed. New stamps stay above it, even if the clock is corrected. */
+  /** The highest timestamp of a write acknowledged by a node. Later writes exceed it, even after a clock change. */
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
@@ -34,7 +34,7 @@ export interface Outgoing {
 
 export interface Settlement {
   readonly settled: readonly PendingWrite[]
-  /** The queued writes that the server accepted. They stay in the client's queue until cached reads include them. */
+  /** The writes that the server accepted. Each stays queued until the client's cached data includes it. */
   readonly written: ReadonlySet<PendingWrite>
   readonly receipts?: readonly ReceiptRow[] | undefined
   readonly refused: readonly RefusedWrite[]
@@ -47,7 +47,7 @@ type OutboxRow = PendingWrite & {
   readonly landed?: true
 }
 
-/** Opens a storage engine and passes it to `begin`, which initialises the engine or fails if it is unwritable. */
+/** Opens a storage engine and calls `begin` to initialise it. `begin` rejects if the engine is not writable. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
 /** Limit on the cached paths, globs and queries; the least recently written is evicted first. */
@@ -127,8 +127,8 @@ export class Storage {
   }
 
   /**
-   * Moves the chosen refused writes back into the outbox, under the new client id `client`. The old id would fail: a
-   * node accepts each id's writes only in timestamp order, and has already seen later ones.
+   * Moves the chosen refused writes back into the outbox, under the new client id `client`. A new id is needed because
+   * a node accepts a client's writes only in timestamp order. The node has already seen later writes under the old id.
    */
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
@@ -142,9 +142,10 @@ export class Storage {
   }
 
   /**
-   * Returns the pending writes, for a move into another user's storage. The writes keep their client id, and this
-   * storage takes the new id `name`. Sharing one id would lose writes: a node skips any write older than the last one
-   * from that id.
+   * Hands over the pending writes, so that they can move to another user's storage. The writes keep their client id,
+   * and this storage gets the new client id `name`.
+   *
+   * Two storages must not share a client id: a node skips any write older than the last one from the same id.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
@@ -159,8 +160,8 @@ export class Storage {
   }
 
   /**
-   * Atomically adds another user's pending writes to this storage's outbox. Returns false, and adds nothing, if a
-   * different write in this storage already has one of their timestamps.
+   * Atomically adds another user's pending writes to this outbox. On a timestamp collision with a different stored
+   * write, adds nothing and returns false.
    */
   adopt(writes: readonly PendingWrite[], receipts: readonly ReceiptRow[]): Promise<boolean> {
     return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
@@ -178,7 +179,10 @@ export class Storage {
     })
   }
 
-  /** Reads the nodes' stored confirmations of the counters that `writes` increment. `client` is the default id. */
+  /**
+   * Reads the saved server receipts for the counter increments in `writes`.
+   * @param client the client id for writes that carry none
+   */
   async receipts(writes: readonly PendingWrite[], client?: string): Promise<ReceiptRow[]> {
     const additions = writes.flatMap(partsOf).filter(({ kind }) => kind === 'add')
     if (additions.length === 0) return []
@@ -220,7 +224,7 @@ export class Storage {
     })
   }
 
-  /** Saves the values in the offline cache, and applies the writes accepted by a node to all cached values. */
+  /** Saves `kept` to the offline cache. Also folds acknowledged writes from the outbox into all cached values. */
   keepCopies(kept: ReadonlyMap<string, KeptCopy>): Promise<void> {
     const keep: Step<void> = async ({ copies, outbox }) => {
       const [rows, patterns] = await Promise.all([outbox.all(), copies.keys() as Promise<string[]>])
@@ -245,7 +249,7 @@ export class Storage {
     return this.#change(['copies', 'outbox'], keep, true)
   }
 
-  /** Updates the map from each user to the name of their local database. The device's first database holds it. */
+  /** Updates the stored map from users to their local database names, and returns the new map. */
   async updateStorageMap(change: (places: StorageMap) => StorageMap): Promise<StorageMap> {
     let places: StorageMap | undefined
     try {
@@ -353,7 +357,7 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
   return (rows as OutboxRow[]).filter(({ landed }) => landed)
 }
 
-/** Applies delivered writes to a cached value. Any change clears its version id, so no watch resumes from it. */
+/** Applies acknowledged writes to a cached value. If the value changes, clears its now outdated version id. */
 function withDelivered(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { ...copy, value, version: undefined }

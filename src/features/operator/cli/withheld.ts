@@ -9,7 +9,7 @@ const ROUTE = '/_skerry/withheld'
 /** The node's limit on the paths of one request. */
 const MAX_PATHS = 1000
 
-/** The paths given to `--release` or `--drop`. `true` if none are given: `--all` or `--from` then selects them. */
+/** The value of the flag `--release` or `--drop`: a list of paths, or `true` if the flag has no arguments. */
 type Chosen = readonly string[] | true
 
 interface WithheldFlags extends RemoteFlags {
@@ -136,7 +136,7 @@ async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {
   process.stdout.write(`${json === true ? JSON.stringify(counts) : said}\n`)
 }
 
-/** Returns the patterns of `--release` or `--drop`. A bare flag means all paths, and needs `--all` or `--from`. */
+/** Returns the paths given to `--release` or `--drop`. With none given, `--all` or `--from` selects every path. */
 function patternsOf(name: 'release' | 'drop', flags: WithheldFlags): readonly string[] {
   const { [name]: chosen, all, from } = flags
   if (chosen === undefined) return []

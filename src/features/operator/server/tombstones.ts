@@ -9,17 +9,17 @@ import { OPERATORS } from '../../../server/access/policy.ts'
 import { bodyMembers, JSON_TYPE } from '../../../server/rest/body.ts'
 import type { Links } from '../../../server/links/links.ts'
 
-/** Limit per request on the versions listed or resolved among those held back because they may undo a delete. */
+/** The most quarantined versions that one request can list, accept or discard. */
 const MAX_WITHHELD_PATHS = 1000
 
 /**
- * Adds the routes for an operator's decisions about deletes. A withheld version is one that is kept hidden because it
- * may undo a delete whose tombstone was purged.
+ * Adds the operator's routes for tombstone garbage collection. A peer's version is "withheld" (hidden) if it could
+ * resurrect a deleted entry.
  *
- * - `POST /_skerry/forget` `{"node":"north"}` forgets a node, so that tombstones no longer wait for it
- * - `GET /_skerry/withheld?after=PATH` lists withheld versions by path, with the paging cursor `next` and `horizons`
- * (how far tombstones are purged)
- * - `POST /_skerry/withheld` `{"release":[path, …]}` or `{"drop":[path, …]}` accepts or discards withheld versions
+ * - `POST /_skerry/forget` `{"node":"north"}` stops keeping tombstones for a node
+ * - `GET /_skerry/withheld?after=PATH` lists withheld versions by path. In the response, `next` is the paging cursor,
+ * and `horizons` tells how far tombstones are purged.
+ * - `POST /_skerry/withheld` accepts versions with `{"release":[path, …]}`, or discards them with `{"drop":[path, …]}`
  */
 export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links): void {
   const operators = { config: { access: OPERATORS } }
@@ -63,7 +63,7 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
   )
 }
 
-/** Lists as JSON the newest purged tombstone's timestamp for each replicated glob with a version in `listed`. */
+/** Formats the tombstone GC horizons as a JSON field. Includes only the globs that match an entry in `listed`. */
 function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   const horizons = store
     .horizons()

@@ -7,11 +7,9 @@ export interface PullRecord {
   readonly lastEntry: bigint
   /** The local store's sequence number when this follower last pulled from its leader. */
   readonly seq: number
-  /** The local sequence number up to which the leader had acknowledged writes when this record's pull began. */
+  /** The local sequence number of the last write that the leader had acknowledged before the last pull began. */
   readonly cursor: number
-  /**
-   * True if the leader has lost entries since this follower's last successful pull, and some are not yet pushed again.
-   */
+  /** True if the leader has lost entries, and this follower has not finished resending them. */
   readonly rewound: boolean
   /** An id of the leader's process, which changes with each restart; undefined if unknown. */
   readonly incarnation: string | undefined
@@ -23,30 +21,33 @@ export interface PullFindings {
   readonly incarnation: string | undefined
   readonly listed: number
   /**
-   * True if the leader still lists an entry seen in the previous pull. This shows that the leader has not lost its
-   * data.
+   * True if an entry from the previous pull is still on the leader, unchanged. That is evidence that the leader has
+   * kept its data.
    */
   readonly hasUnchangedEntry: boolean
   /**
-   * The newest timestamp among the entries missing from the leader's list; undefined if none is missing. Only entries
-   * that the leader had acknowledged count.
+   * The timestamp of the newest entry that the leader once acknowledged but no longer lists. Undefined if there is no
+   * such entry.
    */
   readonly missing: bigint | undefined
 }
 
 /**
- * A follower's explanation for local entries that its leader no longer lists. `fine`: none is missing. `deleted`: the
- * leader deleted them. `rewound`: the leader lost them, so the follower resends them. `unproven`: a restart of the
- * leader hides the cause; the follower resends them, and the response says whether they were deleted.
+ * A follower's conclusion about its local entries that are missing from the leader's list.
+ * - `fine`: no entry is missing.
+ * - `deleted`: the leader deleted the entries.
+ * - `rewound`: the leader lost the entries, so the follower resends them.
+ * - `unproven`: the leader restarted, so the cause is unknown. The follower resends the entries to find out.
  */
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Decides whether entries missing from a leader's list were deleted or lost. A restart may empty a leader, so absence
- * proves a delete only if the same process served this list and the previous one.
+ * Decides whether entries missing from the leader's list were deleted on purpose or lost in a restart. They count as
+ * deleted if the same leader process served this list and the previous one.
  *
- * If the process is unknown, a delete needs other evidence. First, the leader's last-change time has not decreased.
- * Second, the list has an unchanged entry, or is empty and changed after every missing entry was written.
+ * If the leader does not identify its process, a delete requires both of these conditions:
+ * - The time of the leader's last change has not decreased.
+ * - The list still has an unchanged entry. An empty list must instead be newer than every missing entry.
  */
 export function judgeAbsence(record: PullRecord | undefined, findings: PullFindings): Verdict {
   const { lastEntry, listed, hasUnchangedEntry, missing, incarnation } = findings

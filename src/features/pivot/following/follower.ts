@@ -18,8 +18,8 @@ import type { RemovedEntries } from './removed.ts'
 const READ_PAUSE_MS = 1000
 
 /**
- * Interval for polling the leader over HTTP when only some paths replicate over WebSocket. Polling is needed because
- * the leader sends no change notifications to a follower with a WebSocket connection.
+ * Interval for polling the leader over HTTP while a WebSocket link replicates only some of the paths. The other paths
+ * need polling, because the leader sends no HTTP change notifications to a linked follower.
  */
 const BESIDE_LINK_POLL_MS = 500
 
@@ -75,11 +75,11 @@ interface Followed {
   /** True if the follower must pull the leader's changes before it pushes its own. */
   behind: boolean
   /**
-   * True if the leader may have new changes. The next pull then fetches the leader's entries, even if the leader
-   * reports an unchanged last-change time.
+   * True if the leader may have new changes. This forces the next pull to fetch entries, regardless of the last-change
+   * time reported by the leader.
    */
   notified: boolean
-  /** The leader's entries as last pulled, kept to avoid pushing versions that it already has. */
+  /** A copy of the entries last pulled from the leader. Used to avoid pushing versions that the leader has. */
   listed: ReadonlyMap<string, Entry> | undefined
 }
 

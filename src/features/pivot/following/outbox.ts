@@ -29,16 +29,16 @@ export interface Undeliverable {
  */
 export type Pushed =
   /**
-   * The leader has received the pushed version. `deleted` is the time of a newer delete of that entry on the leader, if
-   * there is one.
+   * The leader has received the write. If the leader has a newer delete of the same entry, `deleted` is the time of
+   * that delete.
    */
   | { readonly status: 'delivered'; readonly deleted: bigint | undefined }
   | { readonly status: 'hidden' }
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
 
 /**
- * Maximum number of versions that a follower records as refused by its leader. One more refusal stops the follower from
- * pushing any changes.
+ * Limit on the leader-refused writes that a follower tracks. Beyond the limit, the follower stops pushing changes to
+ * the leader.
  */
 const MAX_UNDELIVERABLE = 10_000
 
@@ -56,14 +56,15 @@ export interface OutboxHost {
   /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
   push(entry: Entry): Promise<Pushed>
   /**
-   * Called when the leader hides a pushed version from readers as future-dated. This node's clock may then be ahead.
+   * Called when the leader hides a pushed version because its timestamp is in the future. This suggests that the local
+   * clock is ahead.
    */
   hidden(): void
 }
 
 /**
- * Pushes the local changes of one key to the leader. It keeps only a durable cursor into the
- * store's change feed, so it survives crashes and never outgrows the data.
+ * Pushes the local changes under one replicated path or glob to the leader. Stores a cursor into the change feed
+ * instead of a queue of changes. The outbox thus survives crashes and stays small.
  */
 export class Outbox {
   readonly #host: OutboxHost
@@ -71,8 +72,8 @@ export class Outbox {
   readonly #notePrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
   /**
-   * Paths to push to the leader again, although the change-feed cursor has passed them. Each path maps to a serial
-   * number, which reveals whether the path was queued again during a push.
+   * The paths that must be pushed to the leader again. Each path gets a new serial number whenever it is queued. This
+   * reveals whether the path was queued again during a push.
    */
   readonly #retries = new Map<string, number>()
   #retrySerial = 0
@@ -127,8 +128,8 @@ export class Outbox {
   }
 
   /**
-   * Queues a change for pushing to the leader if the feed cursor is already past the change. This happens when a
-   * future-dated version becomes visible.
+   * Queues a change for pushing to the leader, if the scan of the change feed has already passed it. That happens when
+   * a version with a future timestamp finally becomes visible.
    */
   note(change: SequencedEntry): void {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
@@ -203,8 +204,8 @@ export class Outbox {
   }
 
   /**
-   * Pushes versions to the leader in parallel, and returns the failure of the oldest version, if any. A few refused
-   * versions do not count as failures: they are set aside for a later retry.
+   * Pushes versions to the leader in parallel. If any pushes fail, returns the failure with the oldest version. A
+   * limited number of versions refused by the leader are set aside for a retry, and don't count as failures.
    */
   async #pushAll(
     due: readonly SequencedEntry[],
@@ -310,7 +311,7 @@ export function isRefusal(error: unknown): error is SkerryError {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }
 
-/** The HTTP status recorded for a pushed version if the leader stores it but hides it from readers. */
+/** The HTTP status recorded when the leader accepts a pushed version but hides it from readers. */
 const HIDDEN = 200
 
 const HIDDEN_REASON =

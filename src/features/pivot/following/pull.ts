@@ -107,8 +107,8 @@ export class Puller {
 
   /**
    * Fetches and merges the leader's changes: as a delta if supported, else as a full list. Skips the fetch if the
-   * leader's last-change time is unchanged. A leader written in Go omits late writes from that time, so with such a
-   * leader only pulls triggered by a local read may skip.
+   * leader reports the same last-change time as before. A leader written in Go does not update that time for late
+   * writes. With such a leader, the fetch is skipped only if `reason` is `read`.
    * @returns the leader's entries, if the full list was fetched
    */
   async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
@@ -204,8 +204,8 @@ export class Puller {
   }
 
   /**
-   * Finds the paths whose acknowledged writes the leader has lost. `lost` holds the candidates: the leader's outdated
-   * versions.
+   * Returns the paths of writes that the leader acknowledged and later lost.
+   * @param lost the versions on the leader that are outdated, and so may indicate a lost write
    */
   async #findLostWrites(lost: readonly Entry[], cursor: number): Promise<string[]> {
     const { key, outbox, removed } = this.#options
@@ -237,7 +237,7 @@ export class Puller {
     return false
   }
 
-  /** Finds local entries that the leader once acknowledged but are missing from `listed`, its current entries. */
+  /** Finds local entries that the leader acknowledged but no longer has. `listed` holds the leader's entries. */
   async #findUnlisted(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
     const { key, outbox } = this.#options
     const { entries } = await key.store.list(key.path)
@@ -258,7 +258,7 @@ export class Puller {
   }
 }
 
-/** True if `stored`, a path's newest version, is not a tombstone and has the timestamp of the visible `shown`. */
+/** True if the newest stored version (`stored`) is the one that readers see (`shown`), and is not a tombstone. */
 function isShown(stored: SequencedEntry | undefined, shown: Entry): stored is SequencedEntry {
   return (
     stored?.entry.data !== null && stored !== undefined && stampOf(stored.entry) === stampOf(shown)

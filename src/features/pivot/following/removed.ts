@@ -18,8 +18,8 @@ const PREFIX = 'pivot/removed/'
 const BATCH = 500
 
 /**
- * Keeps restorable copies of entries deleted because a leader no longer listed them. A copy stays until its path is
- * written again or it expires, even if its tombstone is collected.
+ * Keeps restorable copies of entries that a follower deleted because its leader no longer had them. A copy is dropped
+ * when it expires, or when its path is written again. Purging the tombstone does not drop the copy.
  */
 export class RemovedEntries {
   readonly #store: Store
@@ -34,8 +34,8 @@ export class RemovedEntries {
   }
 
   /**
-   * Loads the saved copies of deleted entries. Before calling this, start passing the store's commits to the method
-   * `follow`.
+   * Loads the saved copies of deleted entries. The caller must already be forwarding the store's commits to this
+   * object's `follow` method.
    */
   async open(): Promise<void> {
     for (const { name, value } of await this.#store.notes(PREFIX)) {

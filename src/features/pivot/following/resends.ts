@@ -18,7 +18,7 @@ export class Resends {
     this.#env = env
   }
 
-  /** Tracks `paths` as the only paths to resend to the leader, and returns those whose backoff has expired. */
+  /** Returns the `paths` that are due to be resent to the leader. Forgets the backoff of all unlisted paths. */
   due(paths: Iterable<string>): string[] {
     const nowMs = this.#env.monotonicMs()
     const sent = new Map<string, Resend>()

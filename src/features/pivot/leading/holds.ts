@@ -2,12 +2,12 @@ import type { Env } from '../../../core/env.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 
 /**
- * Maximum time for which a leader refuses its followers' polls of a key while it fetches one
- * follower's unsent writes.
+ * Time limit for a leader to block its followers' polls. The leader blocks them while it fetches a follower's unsent
+ * writes.
  */
 export const HOLD_LIMIT_MS = 5000
 
-/** The delay between refusing a follower's poll and telling all followers to poll again. */
+/** The time that a leader waits after refusing a poll, before it tells all followers to poll again. */
 const REFUSED_MS = 500
 
 interface Hold {
@@ -16,9 +16,9 @@ interface Hold {
 }
 
 /**
- * Lets a leader briefly reject its followers' polls while it fetches unsent writes from a follower running the Go
- * library pivot. Otherwise that follower would pull first, and delete its own writes because the leader lacks them.
- * Followers are notified when polls are allowed again.
+ * Briefly blocks followers' polls while the leader fetches unsent writes from a follower written in Go. If that
+ * follower polled first, it would delete those writes, because the leader lacks them. Followers are notified when the
+ * block ends.
  */
 export class Holds {
   readonly #env: Env
@@ -48,8 +48,8 @@ export class Holds {
   }
 
   /**
-   * True if the leader currently refuses followers' polls of `key`. If so, the followers are notified once polls are
-   * accepted again.
+   * True if this leader is refusing polls of `key` for now. A true result also schedules a notification, which tells
+   * the followers when they can poll again.
    */
   refuses(key: PivotKey): boolean {
     const hold = this.#holds.get(key)

@@ -15,8 +15,8 @@ import type { Registrars } from './registrars.ts'
 export const MAX_NODES = 1024
 
 /**
- * Before answering a pull, the leader fetches unsent writes from the Go followers at the caller's IP address. This is
- * the maximum number of those followers.
+ * Limit on the legacy Go followers contacted before answering one pull. The leader fetches unsent writes from the
+ * followers at the caller's IP address.
  */
 const MAX_COLLECTED_NODES = 8
 
@@ -30,7 +30,7 @@ export interface LeaderOptions {
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
-  /** The location of the followers' registered addresses: a path pattern, and the store with those entries. */
+  /** Where followers register their addresses: the path pattern of the registration entries, and their store. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
   /**
    * Restricts each registered follower to the write permissions of whoever registered it. Default:
@@ -38,16 +38,16 @@ export interface LeaderOptions {
    */
   readonly registrars?: Registrars | undefined
   /**
-   * Followers named in the configuration, as `host:port`. They are notified of all keys, even those
-   * that this node does not lead.
+   * Followers named in the configuration, as `host:port`. They are notified of changes to every replicated path, even
+   * where this node is not the leader.
    */
   readonly extraNodes: readonly string[]
   /** This node's own address, if known, so that it does not notify itself. */
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
-  /** Advances the last-change time reported for a replicated path or glob, so that followers pull it again. */
+  /** Makes followers pull a path or glob again, by advancing the modification time that this leader reports. */
   readonly bumpLastEntry: (key: PivotKey, above?: bigint) => void
-  /** Returns a key's last-change time, as reported to Go followers. */
+  /** Returns the time of the last change under a replicated path or glob, as reported to followers written in Go. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
   readonly changed: () => void
 }
@@ -63,8 +63,8 @@ export class Leader {
   readonly #nodes = new Map<string, NodePeer>()
   readonly #registered = new Map<string, string>()
   /**
-   * Followers whose registration was written by a user without write access to any replicated path. They appear in the
-   * status, but are never contacted.
+   * The addresses of followers that are listed in the status but never contacted. Each was registered by a user without
+   * write access to any replicated path.
    */
   #barred: readonly string[] = []
   #ignored = 0
@@ -120,8 +120,8 @@ export class Leader {
   }
 
   /**
-   * True if the leader must refuse a follower's poll for now. A follower running the Go server deletes its own unsent
-   * writes when it pulls, so the leader must fetch those writes first.
+   * True if this leader must refuse a follower's poll for now. The leader must first fetch a legacy Go follower's
+   * unsent writes, because such a follower deletes them when it pulls.
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)
@@ -137,8 +137,9 @@ export class Leader {
   }
 
   /**
-   * Fetches a Go follower's unsent writes before answering its pull, since the follower deletes every entry missing
-   * from the answer. Refusing the pull is no alternative: a large backlog can deadlock a Go follower.
+   * Fetches a legacy Go follower's unsent writes before answering its pull. Otherwise the follower would delete them,
+   * as they are missing from the answer. The pull can't simply be refused: a Go follower with a large backlog may
+   * deadlock.
    */
   async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
@@ -170,8 +171,8 @@ export class Leader {
   }
 
   /**
-   * Fetches and merges a Go follower's unsent writes under `key`. Meanwhile polls of `key` are refused, since a pull
-   * would make the follower delete those writes.
+   * Fetches and merges the writes under `key` that a legacy Go follower has not sent yet. Meanwhile, refuses polls of
+   * `key`: pulling this node's data too early would make the follower delete its unsent writes.
    */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
     const { http, bumpLastEntry } = this.#options

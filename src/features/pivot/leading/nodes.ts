@@ -39,9 +39,9 @@ export interface NodePeerOptions {
   changed(): void
   lastEntry(key: PivotKey): Promise<bigint>
   /**
-   * Fetches and merges the writes under `key` that a follower running the Go library has not pushed.
-   * @param isFetching true if the follower is pulling right now. If false, a follower that lacks changes is prompted to
-   * pull.
+   * Fetches and merges the unpushed writes under `key` from a follower that runs the Go library pivot.
+   * @param isFetching true if the follower is pulling from this leader right now. If false, the follower is told to
+   * pull when it is behind.
    */
   collect(address: string, key: PivotKey, isFetching: boolean): Promise<void>
 }
@@ -63,7 +63,7 @@ const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/** Allowed clock skew when testing whether a follower wrote concurrently with the leader's change notification. */
+/** A follower's write counts as concurrent with a change notification up to this long after it, for clock skew. */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Backlog {
@@ -95,13 +95,13 @@ export class NodePeer {
    */
   #isCollected = false
   /**
-   * True if the follower's IP address has polled this leader before the leader fetched the writes that the follower
-   * made while disconnected.
+   * True if a poll arrived from the follower's IP address too early: before this leader had fetched the follower's
+   * offline writes.
    */
   #hostHasPolled = false
-  /** The replicated keys whose change notifications the follower has ignored by not polling. */
+  /** The replicated paths and globs that the follower did not poll after being notified of a change. */
   readonly #ignoredKeys = new Set<PivotKey>()
-  /** True if the follower may have pulled changes since this leader began sending its latest change notification. */
+  /** True if the follower may have polled this leader in response to the latest change notification. */
   #hasPolled = false
   /** Each key's last-change time, as the follower reported it at the last health check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()
@@ -166,8 +166,8 @@ export class NodePeer {
   }
 
   /**
-   * Handles a poll from this follower's IP address. If needed, starts fetching the writes that the follower failed to
-   * push.
+   * Handles a poll from this follower's IP address. The follower may hold writes that it failed to push, so the leader
+   * starts fetching them if needed.
    * @returns true if the poll must be refused until those writes are fetched
    */
   async needsCollecting(): Promise<boolean> {
@@ -185,9 +185,9 @@ export class NodePeer {
   }
 
   /**
-   * Handles writes that claim to come from this follower. The claim may be false, so the follower is still notified of
-   * the writes at its next health check. If a write overlapped a change notification, the follower may have ignored the
-   * notification, so another is sent at once.
+   * Schedules a change notification for writes that seem to come from this follower itself. The notification is still
+   * needed, since the sender is unverified. It normally waits for the next health check. It is sent at once if the
+   * writes overlapped an earlier notification, which the follower may have ignored.
    */
   recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n
@@ -313,8 +313,8 @@ export class NodePeer {
   }
 
   /**
-   * Returns the changes of a key that the follower has not fetched, including those of a
-   * notification in flight.
+   * Counts the changes under a replicated path or glob that the follower has yet to fetch. Includes the changes being
+   * announced to the follower right now.
    */
   #backlog(key: PivotKey): Backlog {
     const later = this.#backlogs.get(key)
@@ -355,8 +355,8 @@ export class NodePeer {
   }
 
   /**
-   * Fetches the writes that a Go follower failed to push since the last health check. It never
-   * retries a push itself.
+   * Fetches writes from a follower that runs the Go server, in case it failed to push them. The Go server never retries
+   * a failed push.
    */
   async #collectUnsent(): Promise<void> {
     for (const key of this.keys) {
@@ -379,8 +379,8 @@ export class NodePeer {
   }
 
   /**
-   * Records a contact with the follower, so that tombstones are kept for it. If the follower has a WebSocket
-   * replication link, deletes its contact record instead, since the link tracks its progress.
+   * Records that the follower was seen, so that this node keeps tombstones for it. A follower that replicates over
+   * WebSocket has its progress tracked there, so its record is deleted instead.
    */
   async #recordContact(linksNatively: boolean): Promise<void> {
     const { peers, keys } = this.#options

@@ -9,8 +9,8 @@ import { serial } from '../../../core/serial.ts'
 const NOTES = 'pivot/registrar/'
 
 /**
- * The name of a marker record, written when the leader starts tracking followers' permissions. Followers registered
- * earlier keep full permissions.
+ * The name of the stored flag that says the leader tracks its followers' permissions. Followers registered before the
+ * flag was set keep full permissions.
  */
 const RECORDING_MARKER = 'pivot/registrars'
 
@@ -41,8 +41,8 @@ export class Registrars {
   }
 
   /**
-   * Loads the followers' stored permissions. If none were ever stored, the followers in `registered` get full
-   * permissions.
+   * Loads each follower's saved permissions. If this node has never saved any permissions, it grants full access to the
+   * followers in `registered`.
    */
   async load(registered: readonly string[]): Promise<void> {
     const { store } = this.#options
@@ -93,8 +93,8 @@ export class Registrars {
   }
 
   /**
-   * Saves a follower's permissions in the background. If saving fails, the follower has no permissions after this node
-   * restarts, and the node's status reports that.
+   * Saves a follower's permissions in the background. If the save fails, the permissions are lost at this node's next
+   * restart. The loss then shows in the node's status.
    */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
@@ -102,7 +102,7 @@ export class Registrars {
   }
 }
 
-/** Returns the path patterns that pass `allowed`, or undefined if all do. Undefined also permits future ones. */
+/** Filters path patterns by `allowed`. Returns undefined, meaning "no restriction", if all of them pass. */
 function allowedKeys(keys: readonly string[], allowed: (key: string) => boolean): Keys {
   return keys.every(allowed) ? undefined : keys.filter(allowed)
 }

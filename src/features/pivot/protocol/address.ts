@@ -38,8 +38,8 @@ export const ANONYMOUS = peerName('')
 const ORIGINATOR = /^[A-Za-z0-9_.:[\]-]{1,270}$/
 
 /**
- * Returns the sender's peer name from the value of the `x-pivot-originator` header; an anonymous
- * name if it is missing or invalid.
+ * Derives the sender's peer name from the `x-pivot-originator` header. Returns an anonymous name if the header is
+ * missing or invalid.
  */
 export function originatorName(header: unknown): string {
   return peerName(typeof header === 'string' && ORIGINATOR.test(header) ? header : '')

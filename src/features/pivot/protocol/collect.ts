@@ -13,9 +13,9 @@ import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './w
 const BATCH = 500
 
 /**
- * Fetches a replicated key's entries from a follower written in Go, and merges them into this leader. Go followers
- * never retry a failed push, and would delete the unsent entry at their next pull. Entries missing on the follower are
- * not deleted here.
+ * Fetches a follower's entries under a replicated path or glob, and merges them into this leader. This is needed for
+ * followers written in Go: they never retry a failed push, and their next pull deletes the unsent entry. The merge
+ * deletes nothing just because the follower lacks it.
  * @returns true if the follower lacks a write or a delete
  */
 export async function collectFrom(
@@ -64,8 +64,8 @@ export async function activityOf(
 }
 
 /**
- * Merges a peer's entries, and returns those that lost to local versions. A version older than the
- * purged tombstones is held for an operator's decision, since it could undo a delete.
+ * Merges a peer's entries, and returns those that lost to local versions. An entry older than the last purged tombstone
+ * could undo a delete, so it is quarantined until an operator decides.
  */
 export async function mergeEntries(
   { store }: PivotKey,

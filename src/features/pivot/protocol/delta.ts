@@ -12,7 +12,7 @@ const MAX_DELTA_CHARACTERS = 16 * 1024 * 1024
 
 const PAGE = 1000
 
-/** A delta: the changes of a key since a position in the leader's feed. */
+/** The changes under one replicated path or glob since a given position in the leader's change feed. */
 export interface Delta extends Listed {
   readonly deleted: ReadonlyMap<string, bigint>
 }
@@ -26,8 +26,8 @@ export class DeltaFeed {
   readonly #key: PivotKey
   #seq: number
   /**
-   * The number of changes that became visible out of change-feed order, such as future-dated versions. Each such change
-   * invalidates all feed cursors given to followers before.
+   * A counter that invalidates all change-feed cursors issued to followers so far. It is incremented when a change
+   * becomes visible out of order, as a future-dated version does.
    */
   #generation = 0
 

@@ -45,8 +45,8 @@ export const ORIGINATOR_HEADER = 'x-pivot-originator'
 export interface Caller {
   readonly address: string
   /**
-   * True if the caller is a Skerry node rather than a Go server. Skerry nodes accept every path,
-   * and can pull deltas.
+   * True if the caller is a Skerry node, false if it is a legacy Go server. Only Skerry nodes accept all valid paths
+   * and can pull changes incrementally.
    */
   readonly isSkerry: boolean
 }

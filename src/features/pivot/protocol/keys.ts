@@ -29,15 +29,12 @@ export function pivotKey(path: string, store: Store, leader: string | undefined)
   return { path, base: glob ? path.slice(0, -2) : path, isGlob: glob, store, leader }
 }
 
-/** Finds the replicated path or glob that equals `base` without a trailing wildcard: `users` finds `users/*`. */
+/** Finds a replicated path or glob by its name without the final `/*`. For example, `users` finds `users/*`. */
 export function polledKey(keys: readonly PivotKey[], base: string): PivotKey | undefined {
   return keys.find((key) => key.base === base)
 }
 
-/**
- * Finds the shared key that a read request refers to. For a key like `users/*`, any path directly
- * below `users` matches.
- */
+/** Finds the replicated path or glob that covers `target`, the path in a read request. */
 export function readKey(keys: readonly PivotKey[], target: string): PivotKey | undefined {
   const depth = depthOf(target)
   return keys.find(({ path, base, isGlob: glob }) =>

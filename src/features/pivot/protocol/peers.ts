@@ -20,16 +20,16 @@ const CONTACT_NS = 3_600_000n * NS_PER_MS
 export interface PivotPeer {
   /** The peer's name, `pivot:host:port`, with which its changes are tagged. */
   readonly name: string
-  /** The paths and globs replicated with the peer; empty once this node stops keeping tombstones for the peer. */
+  /** The paths and globs replicated with the peer. Empty if this node no longer keeps tombstones for the peer. */
   readonly keys: readonly string[]
   /** Time of the last contact with the peer, in Unix nanoseconds. Updated at most once an hour. */
   readonly since: bigint
 }
 
 /**
- * Durably records the peers that replicate over HTTP (the pivot protocol), so that tombstones are kept for them. These
- * peers send no acknowledgements, so each tombstone is kept for its full lifetime. A peer is disregarded once it has
- * been silent for a tombstone's lifetime.
+ * Keeps a durable list of the peers that replicate over HTTP (the pivot protocol). These peers never acknowledge
+ * deletes, so tombstones are kept for them until the tombstone TTL expires. A peer no longer counts once it has been
+ * silent for longer than that TTL.
  */
 export class PivotPeers implements UnlinkedPeers {
   readonly #store: Store
@@ -52,8 +52,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * True if a pivot peer was ever recorded. Even a former peer may still have entries that were
-   * deleted here.
+   * True if this node has ever had a peer on the pivot HTTP protocol. Former peers count, since they may still hold
+   * entries deleted here.
    */
   get any(): boolean {
     return this.#peers.size > 0
@@ -78,8 +78,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Records that an anonymous peer has pulled a replicated path or glob, so that its tombstones are kept. Does nothing
-   * if those tombstones are already kept for a named peer.
+   * Records that an anonymous peer has pulled the path or glob `key`, so that tombstones under `key` are kept for that
+   * peer. Does nothing if a named peer already replicates `key`.
    */
   async read(key: PivotKey): Promise<void> {
     await this.load()

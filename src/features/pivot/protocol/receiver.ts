@@ -19,7 +19,7 @@ export interface Target {
 }
 
 export interface PostResult {
-  /** The time at which the entry was deleted; set only if that delete is newer than the write that was pushed. */
+  /** The time at which this node deleted the entry. Set only if the delete is newer than the peer's write. */
   readonly deleted?: bigint
   /**
    * Set if the version was stored but is not yet visible to readers. The sender must keep its copy.
@@ -28,8 +28,8 @@ export interface PostResult {
 }
 
 /**
- * Applies writes and deletes pushed by peers, by last-writer-wins. If the local version is newer than the pushed one,
- * the local version gets a new timestamp, so that the peer pulls it.
+ * Applies writes and deletes pushed by peers, using last-writer-wins. If the local version wins, it gets a new
+ * timestamp. That makes the peer pull the winning version.
  */
 export class Receiver {
   readonly #peers: PivotPeers
@@ -104,8 +104,7 @@ export class Receiver {
   }
 
   /**
-   * Gives the local version that won a conflict a new timestamp, so that the peer pulls it and replaces its own losing
-   * version.
+   * Gives a new timestamp to the local winner of a conflict. The peer then pulls this version, and replaces its own.
    */
   async #restampWinner(target: Target): Promise<void> {
     const { store } = target.key

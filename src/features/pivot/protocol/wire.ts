@@ -14,8 +14,8 @@ export const ANY_PATH = 'paths=any'
 export const PIVOT_ROUTE = '/_pivot'
 
 /**
- * Serialises an entry for a Go server. It orders versions by `updated` alone, so that field is set
- * even for a new entry.
+ * Serialises an entry for a Go server. Sets `updated` even on a new entry, because Go servers order versions by that
+ * field alone.
  */
 export function pivotJson(entry: Entry): string {
   const json = entryJson({ ...entry, updated: stampOf(entry) })

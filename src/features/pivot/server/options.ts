@@ -33,8 +33,9 @@ export function resolvePivot(options: ResolvedOptions) {
 }
 
 /**
- * Adds the path under which followers register (`nodesKey`) to the replicated keys.
- * @throws SKERRY_OPTION_INVALID for a key that needs the pivot protocol but can't be expressed in it
+ * Adds `nodesKey` to the replicated paths. Followers register themselves under that path.
+ * @throws SKERRY_OPTION_INVALID if a path or glob must replicate over the pivot HTTP protocol, but the protocol does
+ * not support it
  */
 export function withNodesKey(options: AllOptions): AllOptions {
   const { keys, nodesKey, nativeLink } = options
@@ -53,8 +54,8 @@ export function withNodesKey(options: AllOptions): AllOptions {
 }
 
 /**
- * Throws if the pivot HTTP protocol can't replicate this path or glob. With WebSocket links turned off, its entries
- * would silently stay local.
+ * Throws if a path or glob can't be replicated over HTTP with the pivot protocol. Without this check, a node with
+ * WebSocket replication turned off would silently keep those entries local.
  */
 function assertNamed(key: KeyOptions): void {
   if (isPivotKey(key)) return

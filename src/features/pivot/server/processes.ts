@@ -12,8 +12,8 @@ const ANSWER_LIMIT_MS = 2000
 const QUIET_PATH = '/skerry/process'
 
 /**
- * The WebSocket path at which a Go server streams its time. This node subscribes there to detect that server's
- * restarts, if the server refuses subscriptions to other paths.
+ * The WebSocket path at which a legacy Go server streams its time. This node detects restarts of a Go server by
+ * subscribing to it, and falls back to this path if `QUIET_PATH` is refused.
  */
 const CLOCK_PATH = '/'
 
@@ -33,8 +33,9 @@ interface Contact {
 }
 
 /**
- * Detects restarts of Go servers, by giving each server process an id. The id is the version that the server reports
- * for an unwritten path. If it reports none, a random id is used while a WebSocket to it stays open.
+ * Detects restarts of Go servers by giving each server process an id. To get the id, this class subscribes to an unused
+ * path and takes the version in the reply. If the reply has no version, the id is random and lasts until the WebSocket
+ * closes.
  */
 export class ProcessNames {
   readonly #credentials: SocketCredentials

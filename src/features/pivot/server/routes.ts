@@ -25,8 +25,8 @@ const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
 /**
- * Maximum time that a follower waits for its own pull before answering the leader's change notification. The leader's
- * request times out after 5 s.
+ * A follower pulls changes when the leader notifies it. It answers the notification after at most this time, even if
+ * the pull is unfinished. The leader's request times out after 5 s.
  */
 const PULL_ANSWER_MS = 4000
 

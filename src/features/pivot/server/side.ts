@@ -125,9 +125,8 @@ function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol
 }
 
 /**
- * Wraps a link transport, so that a leader without WebSocket links is followed by the pivot HTTP
- * protocol. The leader is asked again on each dial, so a Go server can be replaced by a Skerry
- * node.
+ * Wraps a replication transport with a fallback to the pivot HTTP protocol, for leaders without WebSocket replication.
+ * Each connection attempt checks the leader's support again, so a Skerry node can replace a Go server.
  */
 function withPivotFallback({ pivot, leaderHttp }: Side, links: Transport): Transport {
   return {

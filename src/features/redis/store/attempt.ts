@@ -37,7 +37,7 @@ export interface Request {
 export interface Accepted {
   readonly request: Request
   readonly result: unknown
-  /** The index of this request's first change in the commit's list of changes; `to` marks the end. */
+  /** The index of this request's first change among all changes of the commit. */
   readonly from: number
   readonly to: number
 }
@@ -55,14 +55,14 @@ export interface Attempt {
 export interface AttemptContext {
   readonly clock: HybridClock
   /**
-   * Timestamps reserved in Redis for retrying a commit. A retry needs them if another server has issued timestamps
-   * above those of the first attempt.
+   * Timestamps reserved in Redis for retrying a commit. They are needed when another server has issued newer timestamps
+   * than the commit's first attempt used.
    */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
   /**
-   * The newest sequence number known to this server. The commit's changes get provisional numbers after it, until Redis
-   * assigns the final ones.
+   * The newest sequence number known to this server. New changes are provisionally numbered from here. Redis assigns
+   * their final numbers at commit.
    */
   readonly provisional: number
   readonly remains: number
@@ -126,8 +126,8 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
 }
 
 /**
- * Returns the copy of a path's record with the higher sequence number. On a tie, prefers a copy whose newest version is
- * visible, rather than hidden for its future timestamp.
+ * Returns the newer of two copies of a record, by sequence number. On a tie, prefers the copy that is not hiding a
+ * future-dated version from readers.
  */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b

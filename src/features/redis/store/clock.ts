@@ -29,8 +29,8 @@ export class GroupClock extends HybridClock {
   }
 
   /**
-   * The first timestamp issued from the local clock. Redis must check it against the timestamps of other servers.
-   * Undefined if this clock issues timestamps from a range reserved in Redis.
+   * The first timestamp that this clock issued, for Redis to check against other servers' timestamps. Undefined if the
+   * timestamps were reserved in Redis beforehand, and so need no check.
    */
   get first(): bigint | undefined {
     return this.#grant === undefined ? this.#first : undefined

@@ -25,14 +25,14 @@ export interface Commit {
   /** The lease term to check as a fencing token; empty if the commit needs no lease. */
   readonly term: string
   readonly server: string
-  /** The revision of the tombstone metadata read for this commit. Redis rejects the commit if it is outdated. */
+  /** The revision of the tombstone metadata that this commit read. If it has changed, Redis rejects the commit. */
   readonly remains: number
   /**
    * The commit's first timestamp. Redis checks that no other server has issued a higher timestamp. If this field is
    * undefined, Redis skips the check.
    */
   readonly first: bigint | undefined
-  /** The number of timestamps that Redis reserves for a retry if another server has already issued higher ones. */
+  /** How many timestamps Redis should reserve for a retry if it rejects this commit's timestamps as too low. */
   readonly stamps: number
   readonly mark: bigint
   readonly channel: string

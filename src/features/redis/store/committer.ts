@@ -30,7 +30,7 @@ const MAX_QUEUED = 100_000
 /** Limit of requests per commit. */
 const MAX_GROUP = 1024
 
-/** The safety margin when a retried commit reserves timestamps: this many more than its first attempt used. */
+/** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
 
 /** Size of the record cache, in characters of paths and data. */
@@ -70,7 +70,7 @@ export class Committer {
   #draining: Promise<void> | undefined
   #unfinished = 0
   #commits = 0
-  /** The id of the commit in flight to Redis. `notified` is its pub/sub message, if received before the reply. */
+  /** The commit in flight to Redis: its id, and its pub/sub notification if that arrived before Redis's reply. */
   #sent: { readonly commit: number; notified?: { from: Point; to: Point } } = { commit: 0 }
   #closed = false
   #finished: () => void = () => undefined
@@ -276,8 +276,9 @@ export class Committer {
   }
 
   /**
-   * Reloads the cached epoch or tombstone GC metadata, after Redis refused a commit because that cache was stale.
-   * Returns the requests to retry.
+   * Refreshes this server's cached store metadata, after Redis refused a commit as outdated. Returns the write requests
+   * to retry.
+   * @param what `turned` reloads the change feed's epoch; `remains` reloads the tombstone GC metadata
    */
   async #reload(
     requests: readonly Request[],

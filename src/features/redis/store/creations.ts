@@ -7,7 +7,7 @@ import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
 const PAGE_ITEMS = 1000
 
-/** Limit of entries read by one Lua script call, and so of one consistent page. */
+/** The most entries that one Lua script call reads. Each call returns one consistent page. */
 const MAX_ITEMS = 16_384
 const PAGE_BYTES = 16 * 1024 * 1024
 

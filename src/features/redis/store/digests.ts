@@ -10,8 +10,8 @@ import type { Step } from './steps.ts'
 const MAX_BUILDS = 10
 
 /**
- * A Redis key range already scanned for a hash tree. `to` is the range's end, and `seq` is the change feed's position
- * during the scan.
+ * A range of Redis keys that was scanned to build a hash tree. The range ends at the key `to`. The scan saw the changes
+ * up to sequence number `seq`.
  */
 interface ScannedRange {
   readonly to: string
@@ -22,7 +22,7 @@ interface ScannedRange {
 class CachedDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
-  /** Key ranges scanned so far to build the hash tree, so that a concurrent change is not counted twice. */
+  /** The key ranges already read while building the hash tree. Used to avoid hashing a concurrent change twice. */
   scanned: ScannedRange[] = []
   waiting: Step[] = []
   building = true
@@ -73,8 +73,8 @@ export class RedisDigests {
   }
 
   /**
-   * Drops each hash tree's record of the ranges scanned to build it, once the change feed position `point` is past that
-   * scan.
+   * Frees the list of scanned key ranges that was needed to build each hash tree. A list is freed once the change-feed
+   * position `point` has caught up with all of its scans.
    */
   reached(point: Point): void {
     for (const cached of this.#digests.values()) {

@@ -13,8 +13,8 @@ import { type Step, unpackSteps } from './steps.ts'
 const GAP_MS = 50
 
 /**
- * Limit of commit notifications buffered while an earlier one is missing. Beyond it, the changes
- * are read from Redis.
+ * The maximum number of out-of-order commit notifications to buffer. On overflow, this server reads the changes from
+ * Redis instead.
  */
 const MAX_WAITING = 1000
 
@@ -40,8 +40,8 @@ export interface FollowerHost {
   /** Called when this server has skipped part of the change feed, so that `seen` was not called for every change. */
   missed(): void
   /**
-   * Called when Redis pub/sub announces a commit made by this server. The announcement may arrive before Redis replies
-   * to the commit, or although that reply is lost.
+   * Called when Redis pub/sub announces one of this server's own commits. The announcement may arrive before Redis's
+   * reply to the commit. It may also arrive when that reply is lost.
    */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** Called when Redis signals a new lease holder, or a new epoch of the change feed. */
@@ -270,8 +270,8 @@ export class Follower {
   }
 
   /**
-   * Reads the versions that were hidden for a future timestamp and have become visible since the given feed position.
-   * Reading a version twice is harmless.
+   * Reads the future-dated versions that have become visible since the given change-feed position. May return a version
+   * that was already read, which is harmless.
    */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)

@@ -13,7 +13,7 @@ export interface Lease {
 export interface Point {
   readonly seq: number
   /**
-   * The number of store updates that got no sequence number. These occur when a future-dated version becomes visible,
+   * The number of store updates that do not advance `seq`. There are two kinds: a future-dated version becomes visible,
    * or a tombstone is purged.
    */
   readonly released: number

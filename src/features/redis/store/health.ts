@@ -58,8 +58,8 @@ export class RedisHealth implements DiskHealth {
 }
 
 /**
- * Reports writes that Redis has lost, through the same interface as disk damage. `list()` and `paths()` name corrupt
- * records on a disk, so here they are always empty.
+ * Reports writes that Redis has lost. Implements the interface for disk damage, but `list()` and `paths()` are always
+ * empty: they list corrupt disk records, which don't apply to Redis.
  */
 class Loss implements DamageHealth {
   readonly count = 0

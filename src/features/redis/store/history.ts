@@ -23,7 +23,7 @@ interface Renewal {
   readonly mark?: bigint | undefined
   readonly next: Identity
   /**
-   * True to treat all stored changes as acknowledged by peers, because Redis may have lost the record of their
+   * True to assume that peers have acknowledged every stored change. Used when Redis may have lost the saved
    * acknowledgements.
    */
   readonly all?: boolean
@@ -101,8 +101,8 @@ export class History {
   }
 
   /**
-   * A random id for this server's current term as leader of the shared Redis store. The id is included in the
-   * change-feed positions sent to peers.
+   * A random id for this server's current term as leader of the servers sharing a Redis store. Peers receive this id
+   * with each position in the change feed.
    */
   get run(): string {
     return this.#run
@@ -121,7 +121,7 @@ export class History {
     return remembersRun(this.#identity, position)
   }
 
-  /** True if the metadata `head`, just read from Redis, shows no Redis restart, lost writes or new feed epoch. */
+  /** True if `head`, the store's metadata in Redis, shows no Redis restart, no lost writes and the same epoch. */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
@@ -199,7 +199,7 @@ export class History {
     this.#host.renewed(head, lost, own)
   }
 
-  /** Lists the newest versions in this server's memory that Redis may have lost. */
+  /** Lists the cached changes after sequence number `rewoundTo`, which Redis may have lost. One version per path. */
   #lostSince(rewoundTo: number): Entry[] {
     const { follower } = this.#host
     const lost = new Map<string, Entry>()
@@ -216,7 +216,7 @@ export class History {
   }
 }
 
-/** The change feed's last sequence number in `epoch` that no later rollback undid. Higher ones may be reused. */
+/** Returns the highest sequence number of `epoch` that survived all rollbacks. Higher numbers may be reused. */
 function lastSurvivingSeq(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
   return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))

@@ -140,9 +140,9 @@ export class Keyspace {
   }
 
   /**
-   * Lists the paths that changed without a new write: a future-dated version became visible, or a tombstone was purged.
-   * Redis numbers these events, and keeps the latest 10,000.
-   * @param released only events with a higher number are listed
+   * Lists the paths that changed without a write. That happens when a tombstone is purged, or when a version with a
+   * future timestamp becomes visible. Redis numbers these changes, and keeps the latest 10,000.
+   * @param released the number of the last change to skip
    */
   async releasedAfter(released: number): Promise<string[]> {
     const range = [`(${released}`, '+inf'] as const
@@ -164,8 +164,8 @@ export class Keyspace {
   }
 
   /**
-   * Scans future-dated versions by due time, or tombstones in feed order. Pages do not share a
-   * snapshot.
+   * Scans either future-dated versions, soonest first, or tombstones, in change-feed order. The pages are read
+   * separately, so they don't form a consistent snapshot.
    */
   async *walk(walk: Walk): AsyncGenerator<readonly Held[]> {
     const { by, limit = Infinity } = walk

@@ -17,9 +17,9 @@ export interface LeaseHost {
 }
 
 /**
- * A lease in Redis that elects one server to run replication and tombstone collection. Each heartbeat of the holder
- * increments a counter, and extends the lease from the heartbeat's send time. Another server takes over if the counter
- * stays unchanged for a whole lease period. No wall clock is used. The lease's term is the fencing token.
+ * A lease in Redis that elects one server to run replication and tombstone collection. The holder renews it by
+ * heartbeats, which increment a counter. A renewal counts from the time of sending. If the counter stalls for a whole
+ * lease period, another server takes over. No wall clock is used. The election term is the fencing token.
  */
 export class Lease {
   readonly #keyspace: Keyspace

@@ -4,8 +4,8 @@ import type { LeaderRelay, LeaderRequest } from '../../../store/store.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /**
- * The first line of a pub/sub message that one server forwards to another. Older releases see its prefix `lease`, and
- * treat the message as a harmless notice of a lease change.
+ * The first line of a pub/sub message forwarded between servers. It starts with `lease` so that older releases mistake
+ * the message for a harmless lease notification.
  */
 export const RELAYED = 'lease relayed'
 

@@ -35,14 +35,14 @@ end
 `
 
 /**
- * Seconds without a heartbeat after which any change of Redis's replication id is treated as a failover. The previous
- * id could show that a change is harmless, but Redis keeps it only for a limited time.
+ * Longest gap between heartbeats, in seconds, for which a change of Redis's replication id can still be recognised as
+ * harmless. After a longer gap, any change counts as a failover, since Redis may have forgotten its previous id.
  */
 const MAX_ABSENCE_S = 60
 
 /**
- * Lua that detects a restart or failover of Redis, and so possible data loss, by a changed
- * replication id. It ignores the harmless change caused by attaching a first replica.
+ * A Lua function that detects possible data loss from a Redis restart or failover. It checks whether Redis's
+ * replication id has changed. Attaching the first replica also changes that id, but is ignored as harmless.
  */
 const SAME_REDIS = `
 local function sameRedis()
@@ -220,12 +220,11 @@ return tellHead()
   skerryCommit: COMMIT,
 
   /**
-   * Starts a new epoch of the change feed by compare-and-set, and drops the peers' replication
-   * checkpoints. Returns 1 on success.
+   * A Lua script that starts a new epoch (identity) of the change feed, if the stored epoch is still the expected one.
+   * It also deletes the peers' replication checkpoints. Returns 1 on success.
    *
-   * Arguments: old epoch, new epoch, run id, highest known sequence number, lease term or '',
-   * server id, channel, lowered clock value or '', earlier epochs, last acknowledged sequence
-   * number ('' for all).
+   * Arguments: expected epoch, new epoch, run id, highest known sequence number, lease term (or ''), server id, pub/sub
+   * channel, new clock value (or '' to keep it), earlier epochs, last acknowledged sequence number ('' for all).
    */
   skerryRenew: `
 local known, epoch, run, seen, term, me, channel, mark, formerly, acknowledged = unpack(ARGV)
@@ -250,8 +249,8 @@ return 1
 `,
 
   /**
-   * Acquires the lease by compare-and-set. Returns the new term, or 0.
-   * Arguments: server id; the holder, term and heartbeat count last seen; the new run id.
+   * Lua script that acquires the lease by compare-and-set. Returns the new election term, or 0 on failure. Arguments:
+   * server id, expected holder, expected term, expected heartbeat count, id of the new holder's tenure.
    */
   skerryCampaign: `
 local me, holder, term, beat, run = unpack(ARGV)
@@ -290,10 +289,10 @@ return 1
 `,
 
   /**
-   * Lua script that reads one page of a key range. Returns the change feed's position, a last-page flag (1 or 0), the
-   * feed's epoch, then key-value pairs.
-   * Arguments: from, to (exclusive), key limit, byte limit, the offset at which the path starts in an entry key, and
-   * the same offset for a hash index key.
+   * Lua script that reads one page of a key range.
+   * Returns: the change feed's position, 1 for the last page or else 0, the feed's epoch, then key-value pairs.
+   * Arguments: start key, end key (exclusive), key limit, byte limit, and two offsets. The offsets say where the path
+   * begins in an entry key and in a hash index key.
    */
   skerryPage: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
@@ -345,8 +344,8 @@ return page
 
   /**
    * Lua script that adds missing keys to the creation-time index. Skips records changed since the caller read them.
-   * Arguments: the change feed's epoch, the sequence number indexed so far, the sequence number indexed after this
-   * call, then triples of path, sequence number and index key.
+   * Arguments: the change feed's epoch, the index's old and new positions in that feed, then for each record its path,
+   * sequence number and index key.
    */
   skerryIndex: `
 if field('epoch') ~= ARGV[1] or ARGV[1] == '' or number('indexedTo') ~= tonumber(ARGV[2]) then return 0 end

@@ -51,7 +51,7 @@ export class NodeServer {
   #deferred: DeferredVersions
   #durable: boolean
   #available = true
-  /** Redis's sequence number at the last heartbeat. If this server is still behind it, a notification was missed. */
+  /** The sequence number read from Redis at the last heartbeat. Used to detect missed change notifications. */
   #seqAtLastBeat = 0
   #lost: readonly Entry[] = []
   /** True if Redis has lost writes, and listeners have not yet been told to reload. */
@@ -144,7 +144,7 @@ export class NodeServer {
 
   /**
    * Gives the change feed a new epoch id, which makes peers resynchronise. This server must hold the leader lease.
-   * @param mark a lower value for the store's highest timestamp, to correct for a clock that ran ahead
+   * @param mark if given, the store's highest timestamp is lowered to this value, to correct for a fast clock
    */
   async renewEpoch(mark?: bigint): Promise<void> {
     const { term } = this.lease

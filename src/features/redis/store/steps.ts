@@ -38,8 +38,8 @@ export interface Step {
 
 /**
  * Returns a commit's changes, renumbered with the sequence numbers that Redis assigned.
- * @param provisional the store's last sequence number before the commit, as this server assumed it
- * @param seq the store's actual last sequence number before the commit
+ * @param provisional this server's guess of the last sequence number before the commit
+ * @param seq the actual last sequence number before the commit
  */
 export function stepsOf(group: Group, provisional: number, seq: number): Step[] {
   const newest = new Map<string, Entry | undefined>()
@@ -59,7 +59,7 @@ export function stepsOf(group: Group, provisional: number, seq: number): Step[] 
   return [...gone, ...done]
 }
 
-/** Encodes a commit's changes for other servers, with relative sequence numbers. Empty for a large commit. */
+/** Encodes a commit's changes for publishing to other servers. Returns an empty buffer for a large commit. */
 export function packSteps(group: Group, provisional: number): Buffer {
   if (group.characters > MAX_MESSAGE_CHARACTERS) return Buffer.alloc(0)
   return pack(stepsOf(group, provisional, 0).map(packStep)) as Buffer

@@ -121,7 +121,7 @@ export class RedisStore implements port.Store {
     return listing(this.#server.keyspace, pattern)
   }
 
-  /** Calls `visitor` for each matching entry. Loads all of them first, since only a full listing is consistent. */
+  /** Calls `visitor` for each matching entry. Loads all matches into memory first, to get a consistent snapshot. */
   async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     const { seq, entries } = await this.list(pattern)
     await (turns ?? new Turns(this.#server.env)).each(entries, visitor)

@@ -17,7 +17,7 @@ type SyncStatus = NodeStatus['sync']
 /** Limit on the printed writes that lost a conflict; `--json` lists more. */
 const MAX_OVERRULED = 5
 
-/** The pivot status of a node that was built without that feature. */
+/** An empty status, used for nodes built without support for the pivot HTTP replication protocol. */
 const NO_PIVOT: PivotStatus = { nodes: [], leaders: [] }
 
 export function addStatus(program: Command): void {
@@ -188,7 +188,7 @@ function lagFigures({ entries, seconds, more }: Omit<Lag, 'key'>): string {
   return `${changes}, the oldest written ${uptime(seconds * 1000)} ago`
 }
 
-/** Formats the lag by key, for peers that share more than one key. */
+/** Formats the replication lag per path or glob. Skips peers that replicate only one path or glob. */
 function lagLines(sync: SyncStatus, pivot: PivotStatus): string[] {
   const peers = sync.peers.map(({ peer, lag }) => ({ peer, lag }))
   const nodes = pivot.nodes.map(({ address, lag }) => ({ peer: address, lag }))
@@ -203,7 +203,7 @@ function lagLines(sync: SyncStatus, pivot: PivotStatus): string[] {
   return lines
 }
 
-/** Formats the traffic of each metered link, with its three largest keys; `--json` has all links, keys and days. */
+/** Formats one row per metered (pay-per-byte) connection: its traffic, and its three costliest paths or globs. */
 function trafficRows({ links, traffic }: SyncStatus): string[][] {
   const sum = (days: readonly number[]) => days.reduce((total, bytes) => total + bytes, 0)
   const kB = (bytes = 0) => `${Math.ceil(bytes / 1000).toLocaleString('en-GB')} kB`

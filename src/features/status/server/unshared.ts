@@ -1,13 +1,13 @@
 import { EVERYTHING, literalPrefix, matches } from '../../../core/path.ts'
 import type { Commit, EntryStore } from '../../../store/entry-store.ts'
 
-/** Limit on the reported groups of unreplicated entries, one per first path segment. The rest are named ''. */
+/** Limit on the groups of unreplicated entries in the status. Further entries go into one unnamed group. */
 const MAX_GROUPS = 100
 
 /** The largest edit distance that counts as a typo. */
 const MAX_TYPOS = 2
 
-/** A group of entries that are not replicated, because no shared key covers their paths. */
+/** A group of entries that stay on this node, because their paths match no replicated path or glob. */
 export interface UnsharedEntries {
   /** The first path segment that the entries of this group share, such as `users`. */
   readonly below: string
@@ -18,7 +18,7 @@ export interface UnsharedEntries {
   readonly nearest?: string
 }
 
-/** Counts the entries outside of the shared keys: once at the start, and then with each commit. */
+/** Counts the entries that this node does not replicate. Scans once at startup, then updates on each commit. */
 export class Unshared {
   readonly #store: EntryStore
   readonly #keys: readonly string[]
@@ -92,7 +92,7 @@ export class Unshared {
   }
 }
 
-/** Finds the replicated key whose first path segment is most like `name`; undefined unless a typo is plausible. */
+/** Finds a replicated path or glob whose first segment resembles `name`, to suggest it as the fix for a typo. */
 function nearestOf(name: string, keys: readonly string[]): string | undefined {
   const found = keys
     .map((key) => ({ key, typos: editDistance(name, literalPrefix(key).split('/')[0]!) }))

@@ -27,8 +27,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   /**
-   * For each principal that inherits the rights of anonymous callers: the anonymous principal at that time. If a reload
-   * of the token file changes those rights, the inheriting principal's sessions end.
+   * Maps each principal to the anonymous principal whose rights it inherited. Used to end the principal's sessions when
+   * a reload of the token file changes the anonymous rights.
    */
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
@@ -121,8 +121,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   /**
-   * Returns an anonymous principal for a caller whose token was rejected with `error`. The principal throws `error`
-   * when asked for a right that anonymous callers lack.
+   * Treats a caller with a rejected token as anonymous. If the caller needs more than anonymous rights, the permission
+   * check throws `error`, the reason for the rejection.
    */
   #asAnonymous(error: unknown): Principal {
     const anonymous = this.#tokens?.anonymous

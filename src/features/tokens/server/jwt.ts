@@ -24,7 +24,7 @@ const DEFAULT_RIGHTS_CLAIM = 'skerry'
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-/** The time for which a verified token is cached, and so may outlive a withdrawn key. */
+/** How long a verified token is cached. A token may stay valid this long after its signing key is withdrawn. */
 const CACHE_MS = 60_000
 
 const MAX_CACHED_TOKENS = 10_000
@@ -116,7 +116,7 @@ export class Jwt {
   }
 }
 
-/** The suffix that turns the name of the JWT's rights claim into the name of its claim with node ids. */
+/** The suffix of the JWT claim that lists node ids. It is appended to the name of the claim for access rights. */
 const NODES = '_nodes'
 
 const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)

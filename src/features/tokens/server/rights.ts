@@ -6,8 +6,9 @@ import { type Principal, type Verb, VERBS } from '../../../server/access/access.
 export interface Right {
   readonly verbs: readonly Verb[]
   /**
-   * Paths, globs, `users/**` for all below `users`, or `**` for everything. The segment `{sub}` stands for the
-   * token's holder, `{node}` for each of its nodes. Default `['**']`.
+   * The paths and globs to which the right applies. `users/**` means everything below `users`, and `**` means all
+   * paths. A segment `{sub}` is replaced by the token holder's user id. A segment `{node}` is replaced by each node id
+   * listed in the token. Default `['**']`.
    */
   readonly paths?: readonly string[]
 }

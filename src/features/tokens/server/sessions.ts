@@ -11,7 +11,7 @@ const LOOK_MS = 5_000
 export interface Tracked {
   /** The user or node identified by the connection's current token. */
   readonly principal: Principal
-  /** Switches this connection to the principal of a renewed token, which must belong to the same caller. */
+  /** Updates this connection's principal after a token renewal. The caller's identity must stay the same. */
   renew(principal: Principal): void
   close(): void
 }
@@ -54,7 +54,7 @@ export class Sessions {
     }
   }
 
-  /** Starts polling the HTTP responses in flight, and ends each one whose caller's token has expired. */
+  /** Starts a periodic check of the HTTP responses in flight. The check ends a response if its token has expired. */
   include(answers: () => Iterable<Open>): void {
     this.#answers = answers
     const look = (): void => {
@@ -71,7 +71,7 @@ export class Sessions {
     this.#cancel()
   }
 
-  /** Ends each session for which `holds` returns false, meaning that its token was revoked or its rights changed. */
+  /** Ends the sessions whose tokens were revoked or changed. `holds` tests whether a principal is still valid. */
   withdraw(holds: (principal: Principal) => boolean): void {
     for (const { principal, end } of [...this.#open, ...this.#answers()]) {
       if (!holds(principal)) end('the token was withdrawn, or its rights have changed')

@@ -33,7 +33,7 @@ export function isKeyFile(jwks: string): boolean {
   return !/^https?:\/\//.test(jwks)
 }
 
-/** Validates the location of JWT signing keys. Plain HTTP to other hosts is refused, as keys could be forged. */
+/** Validates the file path or URL of the JWT signing keys. Remote URLs must use HTTPS, to prevent forged keys. */
 const keySource = text(
   '<url>',
   'the path of a file, or https:// (http:// on loopback only)',

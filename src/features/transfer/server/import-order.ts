@@ -16,13 +16,13 @@ interface Outcome {
 interface Import {
   /** The outcomes of recent requests, by request number. */
   readonly outcomes: Map<number, Outcome>
-  /** The position, within the import, of the latest request that was allowed to store its entries. */
+  /** The number of the last request of this import that was allowed to write its entries; -1 before the first. */
   reached: number
 }
 
 /**
- * Merges the concurrent requests of an import in order, so the node can parse one while it commits the previous one.
- * After a refused request, no later one is merged.
+ * Applies the pipelined requests of a bulk import in order. The node can parse one request while it commits the
+ * previous one. Once a request fails, all later requests are rejected.
  */
 export class ImportOrder {
   /** The bulk imports in progress, by the name that the client gave each. Least recently used first. */
@@ -76,8 +76,8 @@ export class ImportOrder {
 }
 
 /**
- * Starts tracking an import, given the sequence number of its first request seen here. Throws unless that is 0: the
- * earlier requests then went to another node, or arrived before a restart.
+ * Creates the state that keeps an import's requests in order. Throws if the request's `number` is not 0, because the
+ * earlier requests must have gone to another node or preceded a restart.
  */
 function newImport(number: number): Import {
   if (number > 0) throw skerryError('IMPORT_UNORDERED')

@@ -21,7 +21,7 @@ const EXPORT_PAGE = 1000
 /** The most entries in one request to import. */
 export const MAX_IMPORT_LINES = 10_000
 
-/** The bounds of all path hashes, which are hexadecimal, for paging by hash. */
+/** The lower bound of all path hashes, which are hexadecimal. An export starts paging here. */
 const FIRST_HASH = '0'
 const AFTER_LAST_HASH = 'g'
 
@@ -94,8 +94,8 @@ function* importedBy(
 }
 
 /**
- * Builds the access rule of an import or export route: `verbs` are required on each requested path or glob. These
- * routes bypass read filters, so the `read` right alone is not enough.
+ * Builds the access rule of an import or export route. The caller needs every permission in `verbs` on each requested
+ * path or glob. The `read` permission alone is not enough, because these routes bypass read filters.
  */
 function onKeys(...verbs: readonly Verb[]): Access {
   return ({ query }: FastifyRequest) => {

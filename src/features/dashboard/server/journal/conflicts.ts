@@ -13,7 +13,7 @@ export const MAX_VALUE_CHARACTERS = 8192
 
 const KEPT_MS = 30 * 86_400_000
 
-/** The winner or loser of a logged conflict. `data` is omitted if too long, or if the entry can be evicted. */
+/** The winning or losing version in a logged conflict. `data` is omitted for large values and expiring entries. */
 export interface LoggedVersion extends Author {
   readonly created: string
   readonly updated: string

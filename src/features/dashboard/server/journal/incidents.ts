@@ -4,12 +4,12 @@ import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_INCIDENTS = 5000
 
-/** The grace period after this node's start before an unlinked peer counts as away. */
+/** The time that peers have to reconnect after this node starts, before their absence counts as an incident. */
 export const RELINK_MS = 60_000
 
 /**
- * Maximum delay in detecting a lost connection. An outage is recorded as starting at most this long before the previous
- * status poll. An earlier start time can only come from a wrong clock.
+ * Limits how far an outage's start is backdated: at most this long before the previous status poll. A lost connection
+ * is always detected within this time, so an earlier start would come from a wrong clock.
  */
 const NOTICE_MS = 60_000
 

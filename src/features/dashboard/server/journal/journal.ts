@@ -11,7 +11,7 @@ import { Samples } from './samples.ts'
 
 export const SURVEY_INTERVAL_MS = 5000
 
-/** Interval between saves of an idle journal. It limits the precision of crash times, taken from the last save. */
+/** Interval between saves of an idle journal. After a crash, the last save serves as the estimated crash time. */
 export const SAVE_INTERVAL_MS = 300_000
 
 export interface JournalOptions {

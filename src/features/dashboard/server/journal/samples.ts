@@ -28,7 +28,7 @@ export class Samples extends NoteLog<Sample> {
     }
   }
 
-  /** Adds the nodes' figures to the current sample. `events` counts the events acknowledged since startup. */
+  /** Adds each node's metrics to the current sample. `events` is the total of acknowledged events since startup. */
   observe({ nodes, nowMs }: Survey, events: number): void {
     const fromMs = nowMs - (nowMs % SAMPLE_MS)
     const before = this.records.get(sortable(fromMs))

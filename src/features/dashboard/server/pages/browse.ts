@@ -41,7 +41,7 @@ export async function browsePage(
   return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
 }
 
-/** Searches all entries that the user may read. The result also counts values too long to be searched in full. */
+/** Searches all entries that the user may read. Also counts the long values that were only partly searched. */
 async function scan(
   inspector: Inspector,
   principal: Principal,

@@ -15,14 +15,14 @@ import type { PagesSource } from './source.ts'
 // Nodes differ mostly while they can't reach each other. So these pages ask no peer: they compare this node's feed
 // with the place that the peer has acknowledged.
 
-/** Limit on the changes scanned for one answer, and the batch size of the scan. */
+/** The maximum number of changes that one request scans. */
 const MAX_CHANGES = 100_000
 const CHANGES_AT_ONCE = 256
 
 /** Limit on the number of lagging peers for which the dashboard shows their version of a path. */
 const MAX_COMPARED_PEERS = 20
 
-/** Lists a page of the changes that the peer `node` has not acknowledged, oldest first. */
+/** Lists a page of the changes not yet acknowledged by a peer, oldest first. The query's `node` names the peer. */
 export async function differencesPage(
   source: PagesSource,
   query: URLSearchParams,

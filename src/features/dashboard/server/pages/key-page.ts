@@ -10,7 +10,7 @@ export interface KeyPageRange extends Required<Omit<KeyRange, 'after'>> {
   readonly maxHeld?: number
 }
 
-/** Returns a page of paths, and the total number of paths. Late pages take several scans, to bound memory. */
+/** Returns a page of paths and the total path count. A large offset is skipped in several scans to save memory. */
 export async function keyPage(
   keysOf: (range: KeyRange) => Promise<string[]>,
   { skip, limit, accepts, maxHeld = MAX_HELD }: KeyPageRange,

@@ -18,7 +18,7 @@ export function previewOf({ path, data }: Entry, matcher: Matcher) {
   return { characters, text: data!.slice(0, MAX_TEXT_CHARACTERS), excerpt }
 }
 
-/** Describes one side of a comparison. `text` is null for a delete, and absent for a long value. */
+/** Describes an entry version for a side-by-side diff. `text` is null if deleted, and undefined if too long. */
 export function sideOf(inspector: Inspector, entry: Entry) {
   const { data, by, via } = entry
   const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined

@@ -13,7 +13,7 @@ export const MAX_SEARCHED_CHARACTERS = 256 * 1024
 const MAX_FILTER_CHARACTERS = 1100
 const MAX_TERMS = 16
 
-/** The characters shown in a search result's excerpt before and after the start of the matching word. */
+/** The number of characters that a search excerpt shows before the matching word. */
 const EXCERPT_BEFORE = 30
 const EXCERPT_AFTER = 70
 
@@ -73,7 +73,7 @@ export class Matcher {
   }
 }
 
-/** The beginning of a JSON text with its escapes resolved: many programs write `ë` as `\u00eb`. */
+/** Returns the searchable prefix of a JSON text. Decodes escapes, so that a search for `ë` finds `\u00eb`. */
 function searched(data: string): string {
   const text = data.slice(0, MAX_SEARCHED_CHARACTERS)
   if (!text.includes('\\')) return text

@@ -19,7 +19,7 @@ const MAX_PATTERNS = 1000
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
 
-/** The handlers of `GET /?api=NAME`, by name. Names shared with the Go server "ooo" keep its response format. */
+/** The handlers of `GET /?api=NAME`, by name. Those that the legacy Go server also has use its response format. */
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
@@ -51,8 +51,8 @@ const pages: Readonly<Record<string, Page>> = {
 }
 
 /**
- * Returns the dashboard data requested by `GET /?api=NAME`. With the option `static`, a node serves only allow-listed
- * paths; this request then fails unless all paths are readable.
+ * Returns the dashboard data requested by `GET /?api=NAME`. Fails if the node's option `static` blocks reads of any
+ * path.
  * @throws SKERRY_REQUEST_INVALID if NAME is unknown, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED
  */
 export function apiPage(

@@ -73,7 +73,7 @@ export async function conflictsPage(
   return { conflicts, total }
 }
 
-/** Applies the read filters to a conflict; undefined if they hide its winner, its loser or the current version. */
+/** Prepares a logged write conflict for display. Returns undefined if read filters hide any version involved. */
 async function shownConflict({ state, inspector }: PagesSource, logged: LoggedConflict) {
   const { atMs, path, members } = logged
   const winner = inspector.shown(entryOf(path, logged.winner))

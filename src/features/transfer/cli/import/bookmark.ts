@@ -6,7 +6,7 @@ import { fileFailure } from '../../../../cli/file.ts'
 
 export interface Destination {
   readonly url: string
-  /** The identity of the target store's history, if known. It differs between nodes, and changes after data loss. */
+  /** The id of the target node's change feed, if known. It is unique per node, and changes after data loss. */
   readonly epoch: string | undefined
   /** The keys to import; undefined means all. */
   readonly key?: readonly string[] | undefined
@@ -21,8 +21,8 @@ interface BookmarkState extends Destination {
 const SAVE_EVERY_MS = 1000
 
 /**
- * Progress of an import, saved beside the input file so that an interrupted import can resume. Valid only for the
- * same node epoch, the same keys and an unchanged file.
+ * The progress of an import, saved beside the input file so that an interrupted import can resume. It becomes invalid
+ * if the file or the selected paths change, or if the target node loses or replaces its data.
  */
 export class Bookmark {
   readonly #file: string

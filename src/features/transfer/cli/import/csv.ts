@@ -82,7 +82,7 @@ function delimiterOf(text: string): string {
   return best
 }
 
-/** Scores a CSV delimiter: the largest count of lines with equally many fields. One-field lines are ignored. */
+/** Scores a CSV delimiter by how many lines have the most common field count. Ignores lines with one field. */
 function agreeingLines(text: string, delimiter: string): number {
   const lines = new Map<number, number>()
   try {

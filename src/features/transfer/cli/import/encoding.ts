@@ -9,9 +9,9 @@ export interface Decoded {
 }
 
 /**
- * Decodes a user's file. Falls back to Windows-1252, in which Excel saves CSV in half of Europe.
+ * Decodes a user's file as text. If no encoding is given or detected, uses Windows-1252, which is common in Excel CSVs.
  * @param encoding the encoding named by the user
- * @throws TypeError if the bytes are not in that encoding
+ * @throws TypeError if the bytes are invalid in the chosen encoding
  */
 export function decodedFile(bytes: Buffer, encoding?: string): Decoded {
   const name = encoding ?? encodingOf(bytes)

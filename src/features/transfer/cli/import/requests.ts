@@ -12,7 +12,7 @@ interface Merged {
 
 interface Sent {
   readonly batch: Batch
-  /** The node's pending response to this batch; undefined if the batch must be resent after all earlier ones. */
+  /** The server's pending response. Undefined if the batch is waiting to be resent. */
   readonly answer: Promise<Merged> | undefined
 }
 
@@ -84,8 +84,8 @@ export class ImportRequests {
   }
 
   /**
-   * Stops pipelining, and marks all unanswered requests to be resent one at a time. Needed if several nodes share the
-   * address, or if the node's limit on request size is low.
+   * Stops pipelining, so that all unanswered import requests are resent one at a time. This fallback is needed if
+   * several nodes share the target address, or if the target accepts only small requests.
    */
   #goOneByOne(): void {
     this.#abort.abort()
