@@ -82,11 +82,19 @@ async function expectUnlocked(data: string): Promise<void> {
 
 // A locked `cluster` fails no start: the node keeps trying to join in the background.
 test.each(['.', 'events', 'hints'])(
-  'a start that fails at the database in %s unlocks the others',
+  'a start that fails at the database in %s unlocks the others, and leaves no timer',
   async (name) => {
     const options = await withAllDatabases()
     const taken = await openEngine(join(options.data, name))
-    await expect(createServer(options)).rejects.toMatchObject({ code: 'SKERRY_DATA_DIR_IN_USE' })
+    const timers = new Set<object>()
+    const setTimer: Env['setTimer'] = (delayMs) => {
+      const timer = { delayMs }
+      timers.add(timer)
+      return () => timers.delete(timer)
+    }
+    const started = createServer(options, { ...machineEnv, setTimer })
+    await expect(started).rejects.toMatchObject({ code: 'SKERRY_DATA_DIR_IN_USE' })
+    expect([...timers]).toEqual([])
     await taken.close()
     await expectUnlocked(options.data)
   },

@@ -166,14 +166,14 @@ async function sendTail(tail: Tail, stream: LiveStream): Promise<void> {
  */
 export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
   const { env, id, options, directory, headers, tls, reach } = parts
-  const engines: Engine[] = []
+  const toClose: { close(): unknown }[] = []
   const open = async (name: string): Promise<Engine> => {
     const converting = logConversion(parts.logger, name)
     const opened =
       directory === undefined
         ? new MemoryEngine()
         : await openEngine(join(directory, name), { converting })
-    engines.push(opened)
+    toClose.push(opened)
     return opened
   }
   try {
@@ -181,6 +181,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     const { beforeDrop, subject } = options.coordinator
     const engine = await open('events')
     const log = await openEventLog(engine, { env, interval, closeGraceMs, subject })
+    toClose.push(log)
     const hints = await open('hints')
     const transport = new HttpTransport({ headers, tls, reach })
     const coordinator: Coordinator = new Coordinator(log, {
@@ -195,7 +196,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     })
     return new EventNode(parts, { engine, hints, log, transport, coordinator })
   } catch (error) {
-    for (const opened of engines) await opened.close()
+    for (const opened of toClose.toReversed()) await opened.close()
     throw error
   }
 }
