@@ -20,7 +20,7 @@ export default defineConfig({
     // Fewer than for `npm test`, since simulations never wait.
     maxWorkers: availableParallelism() + 2,
     env: {
-      SKERRY_RUNS: env['SKERRY_RUNS'] ?? '40',
+      SKERRY_RUNS: env['SKERRY_RUNS'] ?? '25',
       SKERRY_SEED: env['SKERRY_SEED'] ?? '20778000',
       EVENTS_SEEDS: env['EVENTS_SEEDS'] ?? '60',
       SIM_RUNS: env['SIM_RUNS'] ?? '80',

@@ -2,7 +2,14 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** Paths of the files that compute longest, in that order. */
 const CALCULATE = [
-  ...['/test/repo/without', '/test/sim/topologies', '/test/sim/upheavals', '/test/sim/deletes'],
+  ...[
+    '/test/repo/without',
+    '/test/budget/bulk',
+    '/test/sim/clocks',
+    '/test/sim/topologies',
+    '/test/sim/upheavals',
+    '/test/sim/deletes',
+  ],
   ...['/test/sim/', '/test/rollouts/simulation'],
   ...['/test/cluster/simulation', '/test/cluster/keepers', '/test/cluster/worlds', '/sim/events/'],
   ...['/test/store/sqlite', '/test/store/conversion', '/test/released/'],
@@ -12,7 +19,7 @@ const WAIT = [
   ...['/test/cluster/restarts', '/chaos.test', '/test/guides/', '/test/operation/'],
   ...['/test/dashboard/', '/test/events/six-nodes', '/test/events/nodes', '/test/cluster/example'],
   ...['/test/cluster/together', '/test/interop/', '/test/redis/', '/test/budget/', '/test/faults/'],
-  ...['/test/backup/', '/test/server/events', '/test/pivot/defects', '/test/pivot/operation'],
+  ...['/test/backup/', '/test/events/server', '/test/pivot/defects', '/test/pivot/operation'],
   ...['/test/cli/', '/test/browser/', '/test/offline/', '/test/app/', '/test/server/proxy'],
 ]
 

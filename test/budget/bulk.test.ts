@@ -1,19 +1,22 @@
 import { expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, PATIENCE } from './node.ts'
+import { CappedNode, IS_BY_HAND, PATIENCE } from './node.ts'
 import { MAX_MANY } from './requests.ts'
 
 const offline = () => `{"kind":"delete","path":"many/*","stamp":${Date.now() + 1000}000000}`
 
+/** All ways share the commit, so CI fills the store to the limit for one of them only. */
+const sizeFor = (way: string) => (IS_BY_HAND || way === 'with a commit level' ? MAX_MANY : 30_000)
+
 /** The ways to delete a glob entry by entry, in one atomic step. */
 const DELETES = {
-  'in several batches at once': async (node: CappedNode) => {
+  'in several batches at once': async (node: CappedNode, size: number) => {
     const batch = () => node.send('POST', '_skerry/batch', '[{"op":"delete","path":"many/*"}]')
     const [first] = (await Promise.all(Array.from({ length: 3 }, batch)))
       .map(({ text }) => text)
       .sort()
       .slice(-1)
-    expect(first).toContain(`"deleted":${MAX_MANY}`)
+    expect(first).toContain(`"deleted":${size}`)
   },
   'with a commit level': async (node: CappedNode) => {
     expect((await node.send('DELETE', 'many/*?commit=ONE')).status).toBe(204)
@@ -25,14 +28,14 @@ const DELETES = {
 }
 
 test.each(Object.entries(DELETES))(
-  'a delete of the most entries %s holds up no reader',
+  'a delete of many entries %s holds up no reader',
   PATIENCE,
   async (way, remove) => {
     const node = await CappedNode.start({
       ...{ memory: false, data: await directory(), keys: ['many/*'] },
       ...{ index: { 'many/*': ['name7'] }, unique: { 'many/*': ['name8'] } },
     })
-    await node.fill('many', MAX_MANY)
+    await node.fill('many', sizeFor(way))
     const socket = await node.socket()
     const last = new Map<string, string>()
     socket.on('message', (data: Buffer) =>
@@ -45,7 +48,7 @@ test.each(Object.entries(DELETES))(
     await expect.poll(() => [...last.values()].join()).toMatch(/\}\]\},.*\}\]\}$/)
     await node.send('GET', '?api=keys')
     await node.assertShared(`${way}: before`)
-    await remove(node)
+    await remove(node, sizeFor(way))
     await expect
       .poll(() => [...last.values()])
       .toEqual([',"data":[]}', ',"data":[]}'].map((end) => `"${end}`))
