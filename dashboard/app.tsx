@@ -22,7 +22,7 @@ import { views } from './views.ts'
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** The number of status polls between list reloads. Applies only if the user may not read the node's status. */
+/** The entry list reloads after this many polls if the user lacks access to the status, which signals changes. */
 const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
@@ -74,8 +74,8 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
 
 /**
  * Loads the dashboard user's permissions. Also returns the reason if the node denies access.
- * @param refusals the number of 401 responses so far. The first 401 reloads the permissions, as the token may have
- * expired.
+ * @param refusals counts the HTTP 401 responses so far. After the first one the permissions are loaded again, since the
+ * user's token may have expired.
  */
 function useRightsOf(session: Session, refusals: number) {
   const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])

@@ -12,7 +12,7 @@ export interface FleetView {
   readonly nodes: readonly FleetNode[]
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /** This node's unreachable leaders. For an isolated node without a leader, lists all unreachable nodes. */
+  /** The leaders that this node can't reach. If it has no leader and is isolated: all the nodes it can't reach. */
   readonly cutOffFrom: readonly FleetNode[]
 }
 

@@ -17,7 +17,7 @@ export interface Place {
   readonly open: string
   /** The time on which the timeline of incidents is centred, in milliseconds since the epoch. */
   readonly at: string
-  /** The end of the timeline's 24 hours, in milliseconds since the epoch. */
+  /** The end of the 24-hour period shown on the incident timeline, in milliseconds since the epoch. */
   readonly until: string
 }
 

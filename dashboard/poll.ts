@@ -11,7 +11,7 @@ export interface Loaded<T> {
   /** The time at which the value was loaded, in milliseconds since the epoch. */
   readonly loadedMs: number | undefined
   readonly error: RequestError | undefined
-  /** The time of the first failure in a row, in milliseconds since the epoch. */
+  /** The time since which every poll has failed, in milliseconds since the epoch. */
   readonly failingSinceMs: number | undefined
 }
 

@@ -26,7 +26,7 @@ interface Subscription {
   readonly subscribers: number
 }
 
-/** Shows the node's filters and subscribed paths. The paths reload on each status poll, signalled by `tick`. */
+/** Shows the node's filters and the paths that have subscribers. Reloads those paths whenever `tick` changes. */
 export function Rules({ session, tick }: { session: Session; tick: unknown }) {
   const filters = useLoaded<readonly Filter[]>(() => session.json('?api=filters'), [session])
   const state = useLoaded<readonly Subscription[]>(

@@ -22,7 +22,7 @@ export function Sync({ status }: { status: Status }) {
   )
 }
 
-/** Lists the entries outside the shared keys, which no other node receives. */
+/** A panel listing the entries that no other node receives, because their paths are not replicated. */
 function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
   return (
     <Panel title="Outside of the shared keys">

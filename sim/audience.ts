@@ -176,7 +176,7 @@ export class Audience {
     this.#disconnected = [...this.#disconnected, ...left].slice(-MAX_WATCHING)
   }
 
-  /** Checks that the data held by each of a node's subscribers matches the entries on the node's disk. */
+  /** Checks that each subscriber's copy of the data matches the entries on the node's disk. */
   async #compare(node: Node, counts = isUpToDate): Promise<void> {
     this.#removeEnded()
     const members = this.#members.filter((member) => member.node === node && counts(member))

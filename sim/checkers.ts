@@ -68,7 +68,8 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Checks that the node `by` really has all changes of the node `of`, up to the given feed position.
+ * Checks that one node (`by`) has merged all changes of another node (`of`), up to `position` in the latter's change
+ * feed.
  */
 function checkMerged(
   cluster: Cluster,
@@ -104,7 +105,7 @@ function checkMerged(
   }
 }
 
-/** True if the node may lack this version, because it has purged a tombstone at least as new. */
+/** True if the node has a valid reason to lack `entry`: it purged that tombstone, or quarantined that version. */
 function isPurged({ node, horizons }: State, entry: Entry): boolean {
   const stamp = stampOf(entry)
   if (entry.data === null) return stamp <= horizons.at(entry.path)
@@ -136,8 +137,8 @@ function positionOf(value: Uint8Array): Position {
 }
 
 /**
- * True if the node's change feed was reset by a clock correction or a rollback, so its earlier
- * acknowledgements no longer hold.
+ * True if the node has started a new change feed, after a clock correction or a rollback. That invalidates earlier
+ * acknowledgements.
  */
 function wasFeedReset({ node, contents }: State): boolean {
   const bytes = contents.get(IDENTITY_KEY)

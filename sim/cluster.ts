@@ -17,7 +17,7 @@ import type { World } from './world.ts'
 
 /** A variant of Skerry for a simulated node to run, such as an earlier release. */
 export interface Build {
-  /** Opens the store of this Skerry variant. Default: the store implementation of the current release. */
+  /** Opens a simulated node's store. Set it to test another store implementation. Default: the current release. */
   readonly open?: NonNullable<NodePlan['open']>
   readonly links: (options: SyncOptions) => Links
 }
@@ -29,8 +29,8 @@ export interface ClusterPlan {
   /** Returns the path patterns that a node replicates. Default: those of the topology. */
   readonly keys?: (node: number) => readonly string[]
   /**
-   * Returns whether a node accepts other nodes' changes to a path. Default: for every replicated
-   * path.
+   * Returns true if `node` accepts changes to `path` from other nodes. By default, a node accepts changes to all paths
+   * that it replicates.
    */
   readonly takes?: (node: string, path: string) => boolean
   /** Each node's clock offset. */
@@ -41,7 +41,7 @@ export interface ClusterPlan {
   readonly repairIntervalMs?: number
   readonly collectIntervalMs?: number
   readonly tombstoneTtlMs?: number
-  /** The globs where the leader's data wins over the data of a node that missed deletes while offline. */
+  /** Globs on which the leader's data wins automatically when a follower returns after missing deletes. */
   readonly leaderWins?: readonly string[]
   /** Values of at least this many characters are replicated in several messages. */
   readonly partsFrom?: number

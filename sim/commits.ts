@@ -100,8 +100,8 @@ class CommitChecker {
 }
 
 /**
- * True if the stored version `held` is at least as new as `entry`. Clock corrections can change timestamps. So for two
- * writes of one node, an equal or higher serial number in the data is also enough.
+ * True if the stored version `held` is at least as new as `entry`. Two writes of the same node are also compared by the
+ * serial number in their data, since a clock correction may have changed their timestamps.
  */
 function follows(held: Entry, entry: Entry): boolean {
   if (compareVersions(held, entry, sha256) >= 0) return true

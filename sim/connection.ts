@@ -42,9 +42,7 @@ export class Connection {
   readonly acceptor: End
   readonly #network: Medium
 
-  /**
-   * @param readyMs delay until the connecting side sees the connection; nothing reaches it earlier
-   */
+  /** @param readyMs the simulated connect latency. The connecting side receives nothing until it has passed. */
   constructor(network: Medium, from: Process, to: Process, readyMs: number) {
     this.#network = network
     this.dialler = new End(network, from)

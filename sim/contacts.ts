@@ -27,7 +27,7 @@ export class Contacts {
     this.#known.delete(node)
   }
 
-  /** Records that a node has purged a tombstone, with the peers that it knew at that time. */
+  /** Records that `node` has purged the tombstone `entry`. Also records which peers the node knew then. */
   collected(node: string, entry: Entry): void {
     const at = `${node} ${entry.path}`
     const before = this.#collected.get(at)?.entry

@@ -42,14 +42,14 @@ export class History {
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Fingerprints of the versions that have reached a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /** Fingerprints of late writes. These may reach a node after a newer tombstone for their path was purged. */
+  /** Fingerprints of writes first replicated after their path was deleted. The tombstone may be purged by then. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new RequestedDeletes()
   readonly #contacts = new Contacts()
   /** Fingerprints of the old versions that came back with a restored disk. */
   readonly #restored = new Set<string>()
-  /** Maps each node that is currently purging tombstones to all paths that the node has ever replicated. */
+  /** The path patterns that each node has ever replicated, by node name. Set only during a tombstone purge. */
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
@@ -212,7 +212,7 @@ export class History {
     }
   }
 
-  /** Excuses the loss of the acknowledged version `floor` if no simulated disk still has it. */
+  /** Stops requiring the acknowledged write `floor` to survive, if it is gone from all simulated disks. */
   #acceptLoss(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
@@ -234,9 +234,8 @@ export class History {
   }
 
   /**
-   * Records that a node has begun to purge tombstones.
-   * @param remembered the path patterns that the node has ever replicated. Pass undefined to record that the node is
-   * not purging.
+   * Records whether a node is purging tombstones.
+   * @param remembered all path patterns that the node has ever replicated; undefined if the node is not purging
    */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
@@ -266,7 +265,7 @@ export class History {
     this.#requested.decided(path)
   }
 
-  /** True if a correctly purged tombstone explains why `path` lacks `floor`, its oldest acceptable version. */
+  /** True if a legitimate tombstone purge explains why `path` no longer has version `floor` or a newer one. */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
@@ -302,8 +301,8 @@ export class History {
   }
 
   /**
-   * True if the node has a live, replicated entry at the path, so that peers must keep the path's tombstone. An entry
-   * restored from a backup doesn't count.
+   * True if the node stores a live, replicated entry at `path`. Its peers must then keep their tombstones for that
+   * path. Returns false for an entry restored from a backup.
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry
@@ -335,8 +334,8 @@ export class History {
   }
 
   /**
-   * Exempts late writes from the check that deleted entries stay deleted. A late write comes from a node that was
-   * offline until the tombstone was purged. Skerry prefers undoing a delete to losing such a write.
+   * Exempts late writes from the check that deleted entries stay deleted. A write is late if its node was offline until
+   * the path's tombstone was purged. Skerry keeps such a write, even though that undoes the delete.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
     // A late delete resurrects nothing, so it needs no allowance.
@@ -356,7 +355,7 @@ export class History {
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /** True if a delayed write may validly resurrect `entry`, because the node has purged the path's tombstone. */
+  /** True if `entry` is allowed to reappear: it is a delayed write, and the node has purged the path's tombstone. */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -370,7 +369,7 @@ export class History {
     return newest !== undefined && isTombstone(newest)
   }
 
-  /** True if the node that wrote this entry version may not know that a peer has received the version. */
+  /** True if the node that wrote `entry` may be unaware that the write has been replicated to a peer. */
   #isWriterUnaware({ origin, path }: Entry): boolean {
     const writers = this.#witnesses.filter(({ id }) => id === origin)
     return writers.some((writer) => writer.disk.losses > 0 || !writer.knowsAcknowledged(path))
@@ -384,7 +383,7 @@ export class History {
     })
   }
 
-  /** Records a node's own write. `inCommit` is an earlier version of the same path in the same commit, if any. */
+  /** Records a write made on this node. `inCommit` is the path's previous version, if the same commit wrote it. */
   #recordWrite(witness: Witness, entry: Entry, inCommit?: Entry): void {
     this.#written.add(fingerprint(entry, sha256))
     this.#paths.add(entry.path)
@@ -414,7 +413,7 @@ export class History {
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
-  /** Updates the version that the checker expects to survive at a path, after its timestamp was corrected. */
+  /** Makes `entry` the oldest acceptable version of its path, if a clock correction has lowered its timestamp. */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
     if (floor === undefined || compareVersions(entry, floor, sha256) >= 0) return

@@ -5,7 +5,7 @@ import { sha256 } from './env.ts'
 export class LostDeletes {
   /** The newest tombstone that each node ever had, by node name and path. */
   readonly #had = new Map<string, Entry>()
-  /** The newest tombstone of each path lost with a disk. */
+  /** The deletes that nodes lost in disk failures. Maps each path to its newest lost tombstone. */
   readonly #lost = new Map<string, Entry>()
 
   /** Records that a node has stored the tombstone `entry`. Does nothing if `entry` is not a tombstone. */
@@ -13,13 +13,13 @@ export class LostDeletes {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /** Records any delete that a node lost with its disk. `newest` is the disk's last version of the affected path. */
+  /** Records that a node lost a tombstone with its disk, if it had one. `newest` is the path's last version. */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)
   }
 
-  /** True if the node has ever stored a tombstone for the path of `entry` that is at least as new as `entry`. */
+  /** True if `node` has ever stored a tombstone that deletes this version of the entry. */
   reached(node: string, entry: Entry): boolean {
     return isCovered(entry, this.#had.get(`${node} ${entry.path}`))
   }

@@ -33,8 +33,8 @@ export function stopwatch(world: World, process: Process, disk: Disk, what: 'rea
 }
 
 /**
- * Checks that a committed range delete is durable as a whole: no entry from before it is still
- * visible on disk.
+ * Checks that a committed delete of a glob is fully durable. The disk must show no matching entry from before the
+ * delete.
  */
 export function checkDeleted(
   world: World,

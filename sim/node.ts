@@ -85,7 +85,7 @@ export class Node {
   #state: State | undefined
   /** The number of range deletes in progress since the node last started. */
   #pendingDeletes = 0
-  /** Records, per path, which version the store last found to be unacknowledged by all peers, and when. */
+  /** For each path: the sequence number of the last version that no peer had acknowledged, and when that was. */
   readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
@@ -305,7 +305,7 @@ export class Node {
     )
   }
 
-  /** Wraps writes so that their deletes are recorded as requested by a client. */
+  /** Wraps writes to record each delete as client-requested, so that the checker does not report it. */
   #recordingDeletes(writes: readonly Write[]): Write[] {
     return writes.map((write) => {
       const { path, decide } = write

@@ -18,12 +18,12 @@ const SERVING_MS = 5000
 /** Interval between convergence checks; long enough for pending writes to reach the disks. */
 const POLL_MS = 500
 
-/** How long the test lets repairs and reconnects run, to check that they don't bring deleted entries back. */
+/** The time to wait while checking that anti-entropy repairs and reconnects do not resurrect deleted entries. */
 const OFFERED_MS = 60_000
 
 const PATHS = 4
 
-/** The faults to inject. None loses a disk, so that each node's expected data is known. */
+/** The kinds of fault to inject. Disk loss is left out, so that each node's expected data is predictable. */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause'] as const),
   ...(['part', 'isolate', 'deafen', 'reset', 'tarPit'] as const),

@@ -6,8 +6,8 @@ export class RequestedDeletes {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
   /**
-   * The paths on which an operator has accepted or dropped a quarantined version. A delete of these paths is valid even
-   * if no client requested it.
+   * The paths where an operator has ruled on a suspect old version. Such a ruling may delete the entry, so deletes of
+   * these paths need no client request.
    */
   readonly #decided = new Set<string>()
 
@@ -18,7 +18,7 @@ export class RequestedDeletes {
     deletes.set(path, (deletes.get(path) ?? 0) + 1)
   }
 
-  /** Records an operator's decision on a quarantined version of the path. The decision may delete the entry. */
+  /** Records that an operator has reviewed a quarantined entry. Deletes of its path then count as requested. */
   decided(path: string): void {
     this.#decided.add(path)
   }
@@ -34,7 +34,7 @@ export class RequestedDeletes {
     return true
   }
 
-  /** Drops a node's open requests when its process ends. */
+  /** Discards the uncommitted delete requests of a node. Called when the node's process ends. */
   ended(node: string): void {
     this.#deletes.delete(node)
   }

@@ -24,13 +24,13 @@ const STEP_MS = 1000
 const STORM_MS = 120_000
 
 /**
- * The longest outage of a shop. It is long enough for its link to time out and its reconnect
- * backoff to reach the maximum.
+ * The longest outage of a simulated shop node. The outage is long enough for the shop's connection to time out, and for
+ * its reconnect backoff to reach the maximum.
  */
 const LONGEST_ABSENCE_MS = 150_000
 const LONGEST_OFFICE_CRASH_MS = 40_000
 
-/** Time allowed after the last fault for all shops to return and get the newest version. */
+/** Time allowed after the last injected fault for all simulated nodes to reconnect and get the newest settings. */
 const CALM_MS = LONGEST_ABSENCE_MS + 2 * LIMIT_MS
 
 /** A shop's report that it has applied or refused a version of the settings. */
@@ -71,13 +71,13 @@ class RolloutRun {
   readonly #cluster: Cluster
   readonly #office: Node
   readonly #rollouts = new WeakMap<Links, Rollouts>()
-  /** The rollout versions that simulated shops (nodes) have applied, each as the string `<shop name> <version>`. */
+  /** The settings versions applied so far by the simulated shop nodes, as strings `<shop name> <version>`. */
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
   /** The version of a setting that each simulated node has started to apply, by node and the setting's path. */
   readonly #applying = new Map<Node, Map<string, string>>()
   readonly #absences = new Map<string, Absence>()
-  /** For each canary version of a setting, the names of the nodes that must apply it before the others get it. */
+  /** Maps each canary release of a setting to the names of its canary nodes, which must apply it first. */
   readonly #trials = new Map<string, readonly string[]>()
   /** The time at which each version first appeared in the rollout status. */
   readonly #shownMs = new Map<string, number>()
@@ -232,8 +232,8 @@ class RolloutRun {
   }
 
   /**
-   * Checks whether the rollout status reflects a simulated shop's state in time. Returns a description of the overdue
-   * update, such as a disconnect, or else undefined.
+   * Checks that the rollout status shows a simulated shop's events, such as a disconnect, within a time limit. Returns
+   * a description of an overdue event, or undefined if there is none.
    */
   #missedEvent({ node, state, linked }: RolloutNode, version: string): string | undefined {
     const { nowMs } = this.#world

@@ -80,7 +80,7 @@ const delayedWrites: NonNullable<NodePlan['open']> = async (engine, env, options
 const deadTimers: NonNullable<NodePlan['open']> = (engine, env, options) =>
   LocalStore.open(engine, { ...env, setTimer: () => () => undefined }, options)
 
-/** Defect: while a future-dated version is pending, the store shows the path's oldest version. */
+/** Injected bug: when a version is hidden for its future timestamp, watchers get the path's oldest version. */
 const showsOldestVersion = replaced({
   watch: (store, listener: (commit: Commit) => void) => {
     const first = new Map<string, Entry>()

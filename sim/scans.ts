@@ -1,9 +1,6 @@
 import type { World } from './world.ts'
 
-/**
- * A scan that is not read for this long counts as leaked. No simulated fault stalls a process for
- * so long.
- */
+/** The idle time after which an open disk scan counts as leaked. It is longer than any simulated process stall. */
 const ABANDONED_MS = 120_000
 
 /** The open scans of one process. On a real disk, each holds a snapshot that keeps the log from being trimmed. */

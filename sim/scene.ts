@@ -45,8 +45,8 @@ export interface Act {
 }
 
 /**
- * Makes a runnable scenario from the description of a randomised test. `base` overrides the cluster's configuration, to
- * inject defects.
+ * Creates a runnable scenario from `scene`, the description of a randomised test.
+ * @param base overrides for the simulated cluster's configuration; tests use them to inject bugs
  */
 export function played(scene: Scene, base: Partial<ClusterPlan> = {}): Scenario {
   const { name, summary } = scene

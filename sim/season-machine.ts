@@ -23,8 +23,8 @@ interface Surroundings {
 }
 
 /**
- * A simulated node for the scenario in which shops share a stock count. The simulator's usual consistency checks are
- * skipped, since they can't handle versions merged from several writes.
+ * A simulated node for the scenario where shops update a shared stock count. This node skips the simulator's usual
+ * consistency checks, because those can't handle a value merged from several writes.
  */
 export class SeasonMachine {
   readonly name: string
@@ -124,8 +124,8 @@ export class SeasonMachine {
 
   /**
    * Replaces the disk of a stopped machine with one of its backups.
-   * @param isByHand true to only copy the files; false to also tell the node of the restore, as
-   * `skerry restore` does
+   * @param isByHand true simulates a manual file copy, so the node is not told of the restore. False simulates `skerry
+   * restore`, which tells the node.
    */
   restore({ isByHand }: { isByHand: boolean }): void {
     const { world } = this.#shared

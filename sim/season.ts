@@ -22,7 +22,7 @@ const TRADE_MS = 25
 /** A pause long enough for nodes to measure each other's clocks and save their acknowledgements. */
 const LULL_MS = 12_000
 
-/** The number of sales on a shop's busy day. It is high enough to trigger compaction of a replicated counter. */
+/** The number of sales that a simulated shop makes in a burst: enough to make its CRDT stock counter compact. */
 const RUSH = 10
 
 /** Time limit for linked nodes to converge. */

@@ -94,8 +94,8 @@ export class ThinLine {
   }
 
   /**
-   * Waits until `count` more entries of this kind have reached one side. Returns the seconds and
-   * bytes that this took.
+   * Waits until `count` more entries with the path prefix `kind` have reached the node `side`. Returns the elapsed
+   * seconds and the bytes transferred.
    */
   async arrival(side: Side, kind: string, count: number) {
     const { world, network } = this
@@ -111,9 +111,9 @@ export class ThinLine {
   }
 
   /**
-   * Estimates the bytes that an idle replication connection sends in 30 days, headers included. Meanwhile, the node
-   * `office` writes to unreplicated paths and polls its status.
-   * @param watch a callback that runs every 30 s of simulated time
+   * Estimates the bytes that an idle replication connection sends in 30 days, headers included. During the measurement,
+   * the simulated node `office` only writes to unreplicated paths and polls its own status.
+   * @param watch called every 30 s of simulated time
    */
   async monthAtRest(measuredHours: number, watch?: () => void): Promise<number> {
     const { carried } = this.network

@@ -1,5 +1,5 @@
 /**
- * Test tools for adapters and embedders: simulated outages, virtual time, and the conformance suites of the ports.
+ * Test tools for custom storage or embedded use of Skerry: simulated outages, virtual time and conformance suites.
  *
  * @module
  */

@@ -6,7 +6,7 @@ import type { Session } from '../session.ts'
 import { Changes, type Side } from './changes.tsx'
 import type { VersionedEntry } from './watched.ts'
 
-/** Limit on the peers listed individually. */
+/** The most peers to list as possibly having a different value of an entry. Further peers are only counted. */
 const MAX_LINES = 4
 
 /** A row of `GET /?api=copies`. */

@@ -49,7 +49,7 @@ export function History({ path, loaded: { value, error }, loadOlder, restore }: 
   )
 }
 
-/** Finds the version that a write replaced. Skips other nodes' conflict losers, which the writer never saw. */
+/** Finds the version that a write replaced. Skips conflict losers from other nodes: the writer never saw them. */
 function baseOf({ origin, kind }: Version, older: readonly Version[]): Version | undefined {
   return older.find(
     (one) => one.kind !== 'overruled' || (kind === 'overruled' && one.origin === origin),

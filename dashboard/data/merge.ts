@@ -55,7 +55,7 @@ class Merging {
     this.#choices = choices
   }
 
-  /** Merges one value. The texts must be compact, so that equal values compare equal. */
+  /** Three-way merges one JSON value. Values are compared as text, so they must have no extra whitespace. */
   merge(name: string, before?: string, theirs?: string, mine?: string): string | undefined {
     if (theirs === mine) return theirs
     if (isObject(theirs) && isObject(mine) && (before === undefined || isObject(before))) {
@@ -88,8 +88,8 @@ class Merging {
 }
 
 /**
- * Computes the merge patch (RFC 7396) between two compact JSON texts.
- * @returns undefined if a value is not an object or a member is set to null, which a patch can't express
+ * Computes the merge patch (RFC 7396) between two JSON texts without white space.
+ * @returns undefined if no merge patch can express the change: either text is not an object, or a field becomes null
  */
 export function mergePatchOf(before: string, after: string): string | undefined {
   if (!isObject(before) || !isObject(after)) return undefined

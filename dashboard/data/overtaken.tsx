@@ -14,7 +14,7 @@ export interface OvertakenProps {
   /** The entry when the edit began. */
   readonly base: VersionedEntry | null
   readonly entry: VersionedEntry | null
-  /** The history record of the concurrent change that overtook the user's edit; supplies its author and time. */
+  /** The version that someone else saved while the user was editing. Used to show its author and time. */
   readonly current: Version | undefined
   /** The edited text; undefined while it is not valid JSON. */
   readonly mine: string | undefined
@@ -77,7 +77,7 @@ function headlineOf({ entry, current }: OvertakenProps): string {
 
 interface Choosing {
   readonly choices: ReadonlyMap<string, Choice>
-  /** Picks "theirs" or "mine" for a conflicting JSON field; undefined if the user has no conflict to resolve. */
+  /** Records the user's choice of "theirs" or "mine" for a conflicting field; undefined if there is no conflict. */
   readonly choose: ((name: string, choice: Choice) => void) | undefined
 }
 

@@ -13,7 +13,7 @@ export interface Version extends Written {
   readonly isFirst: boolean
   /** The JSON text; null for a delete. */
   readonly data: string | null
-  /** Who last changed each JSON field, and when. Each key is a change as JSON, which is stable across versions. */
+  /** The author and time of each JSON field's last change. The map key is the JSON text describing that change. */
   readonly memberChanges: ReadonlyMap<string, Written>
 }
 

@@ -22,7 +22,7 @@ type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<voi
 
 export interface WithheldProps {
   readonly session: Session
-  /** A value that changes whenever the withheld versions do, to trigger a reload. */
+  /** A value that triggers a reload. It changes whenever the list of quarantined entry versions changes. */
   readonly change: unknown
 }
 

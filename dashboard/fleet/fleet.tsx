@@ -13,7 +13,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** Recent incidents share a panel with the open problems only if there are at most this many problems. */
+/** The most open problems that still leave room for the list of recent incidents in the same panel. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6

@@ -1,7 +1,7 @@
 import type { Incident, JournalPage } from '../../src/features/dashboard/journal.ts'
 import { counted, listed, spanOf } from '../../src/core/fleet/words.ts'
 
-/** Conflicts within this time of each other share a log line, since a returning node causes many at once. */
+/** Time window for grouping write conflicts into one log line. A reconnecting node causes many at once. */
 const CONFLICTS_APART_MS = 60_000
 
 export interface LogLine {

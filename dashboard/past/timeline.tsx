@@ -83,7 +83,7 @@ export function Timeline({
   )
 }
 
-/** Finds the outages of the nodes on the route to `node`, including the node that serves the dashboard. */
+/** Finds the outages of all nodes through which the dashboard reaches `node`, including the dashboard's own. */
 function upstreamOutagesOf(
   node: FleetNode,
   nodes: readonly FleetNode[],

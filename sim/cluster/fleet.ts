@@ -69,7 +69,7 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
     this.#timing = timing
   }
 
-  /** Starts a simulated process that either runs health checks or works for the member `name`. */
+  /** Starts a simulated process called `name`. A monitor runs health checks; a worker runs a member's jobs. */
   async start(name: string, kind: 'monitor' | 'worker'): Promise<Process> {
     const host = new Host(this.world, name)
     const options = resolveClusterOptions(

@@ -26,7 +26,7 @@ export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outc
 /** Deliberate defects, to test the checkers. */
 export interface Broken {
   readonly KeeperClass?: typeof Keeper
-  /** How long a new registry leader waits for old leases to expire. Tests shorten the wait to inject a defect. */
+  /** The time that a new registry leader waits for old leases to expire. A test can shorten it to inject a bug. */
   readonly leaseMs?: number
 }
 

@@ -100,9 +100,7 @@ class Scenario {
     return this.#outcome()
   }
 
-  /**
-   * Empties the registry once all faults have ended, and checks that its data is restored in time.
-   */
+  /** Erases the cluster registry after fault injection ends. Checks that its data is back within two lease periods. */
   async #emptyInQuiet(): Promise<void> {
     const { state } = this.#server
     const before = structuredClone(state.read())

@@ -11,9 +11,7 @@ import type { Engine, EngineItem, EngineOp, EngineRange } from '../../src/store/
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { VirtualEnv } from './env.ts'
 
-/**
- * The clocks and timers of a simulated node from one start to the next crash, when the timers stop.
- */
+/** The clocks and timers of one run of a simulated node. The timers stop when the node crashes. */
 export class Life implements Env {
   isOver = false
   readonly #env: VirtualEnv

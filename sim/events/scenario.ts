@@ -13,9 +13,9 @@ export interface ScenarioReport {
   readonly acknowledged: number
   readonly faults: number
   readonly scans: number
-  /** The number of event writes that were guaranteed at least two replicas in one region. */
+  /** The number of event writes whose commit level required two or more replicas within the same region. */
   readonly promises: number
-  /** The number of events that nodes had recorded as under-replicated during outages and full disks. */
+  /** The number of events that nodes marked as under-replicated while other nodes were down or disks were full. */
   readonly listed: number
   /** The number of events whose only replica was on the permanently removed node. */
   readonly singleCopiesLost: number
@@ -29,8 +29,8 @@ interface Put {
   /** The number of disks that had the event when it was acknowledged. */
   copies: number
   /**
-   * Two snapshots of the number of replicas that this write must get in each region. One is taken when the write starts
-   * and one just after, since the set of peers may change in between.
+   * The number of replicas that this write must get, by region. Computed twice, when the write starts and just
+   * afterwards, since the set of peers may change in between.
    */
   readonly promised: ReadonlyMap<string, number>[]
 }

@@ -5,7 +5,7 @@ import type { StateOptions } from '../../src/state/options.ts'
 import type { Node } from '../node.ts'
 import type { World } from '../world.ts'
 
-/** The indexed members of simulated nodes, by glob. Queries of other globs scan. */
+/** The JSON fields that simulated nodes index, by glob. Queries on other globs use a full scan. */
 const INDEXED = { 'users/*': ['n', 'of'], 'log/*': ['n'] }
 
 const byStore = new WeakMap<object, Indexes>()

@@ -5,14 +5,14 @@ import type { World } from '../world.ts'
 import type { Machine } from './machine.ts'
 
 /**
- * Writes within this time of each other may win in either order, since timestamps are taken only at
- * commit.
+ * The checker treats two writes this close in time as concurrent, and accepts either as the winner. The reason is that
+ * a write gets its timestamp only when it commits.
  */
 const SAME_TIME_MS = 10
 
 /**
- * The longest time for a delete to reach the leader. A leader running the Go server ignores the delete's timestamp, so
- * the delete can remove writes made during that time.
+ * The longest time that a delete takes to reach the leader. A legacy Go leader ignores the timestamps of deletes. It
+ * may therefore lose writes made while the delete was in transit.
  */
 const DELETE_TRANSIT_MS = 1500
 
@@ -23,8 +23,8 @@ export interface ClientWrite {
   readonly data: string | null
   readonly atMs: number
   /**
-   * The entry's creation time as stored by a Skerry node. Set only if this write created or re-created the entry. May
-   * be later than the client's request.
+   * The creation time that a Skerry node stored for the entry. It may be later than the time of the client's request.
+   * Undefined unless this write created or re-created the entry.
    */
   createdMs?: number
   /** True if a Skerry node has acknowledged or stored the write. */
@@ -37,8 +37,8 @@ export interface ClientWrite {
 }
 
 /**
- * Records all client writes during a migration from Go servers, and checks that only those allowed
- * to be lost are lost.
+ * Records all client writes during a simulated migration from Go servers to Skerry. Checks that no write is lost that
+ * was required to survive.
  */
 export class Ledger {
   readonly #world: World
@@ -70,13 +70,13 @@ export class Ledger {
     if (created >= updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
   }
 
-  /** Marks a written value as allowed to disappear, because a client overwrites or deletes it at a Go server. */
+  /** Tells the checker that a written value may be lost: a client overwrote or deleted it on a legacy Go server. */
   replaced(data: string | undefined): void {
     const write = this.#writeOf(data)
     if (write !== undefined) write.mustSurvive = false
   }
 
-  /** Records that the leader, a Go server, has stopped. Excuses the loss of writes that none of `goNodes` has. */
+  /** Records that the leader, a Go server, has stopped. A write may now be lost unless one of `goNodes` has it. */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {
@@ -85,8 +85,8 @@ export class Ledger {
   }
 
   /**
-   * Records that a Go follower has pulled from its leader. Writes that it made during the pull may
-   * be lost.
+   * Records that the Go follower `host` has pulled from its leader. The follower is allowed to lose its own writes made
+   * during the pull.
    */
   fetched(host: string, sinceMs: number): void {
     const isFromGo = sinceMs < this.#goLeaderEndedMs

@@ -15,7 +15,7 @@ const SETTLE_MS = 90_000
 /** The time without writes that the migration guide requires before a Go node is stopped. */
 const DRAIN_MS = 10_000
 
-/** Deliberate violations of the migration guide, to test that the checks notice them. */
+/** Operator errors to simulate in a migration from Go servers, to test that the simulation's checks catch them. */
 export type Mistake = 'wipe a node' | 'stop Go nodes unread'
 
 /**
@@ -141,8 +141,8 @@ class Replacement {
   }
 
   /**
-   * Triggers a read or a full sync on a simulated follower that runs the Go server. Never picks the full sync if the
-   * leader also runs the Go server, since that would delete entries.
+   * Makes a simulated Go follower read a path or run a full sync, at random. If the leader is a Go server too, the
+   * follower always reads, since a full sync would delete entries.
    */
   #readOrSynchronize(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine

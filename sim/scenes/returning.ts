@@ -10,7 +10,7 @@ import { converge, CONVERGENCE_LIMIT_MS } from '../settle.ts'
 
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** A path deleted during a partition. The leader must reject its stale copy without an operator's help. */
+/** A path deleted while one node is cut off. The leader must reject that node's stale copy automatically. */
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 
@@ -101,8 +101,8 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
 }
 
 /**
- * Discards the path's withheld versions on all nodes, as an operator would, and checks that no
- * node serves it.
+ * Acts as an operator who discards the quarantined versions of `path` on all nodes. Then checks that no node returns an
+ * entry for that path.
  */
 async function drop(cluster: Cluster, path: string): Promise<void> {
   const { world, history, nodes } = cluster

@@ -14,7 +14,7 @@ const SECRETS = {
   new: 'the secret that takes its place, two',
 }
 
-/** The contents of a node's secret file at each step. */
+/** The secrets in a node's secret file, listed for each step of a secret rotation. */
 type Steps = readonly (readonly (keyof typeof SECRETS)[])[]
 
 /** The secrets that a node holds at each step of a rotation. Nodes one step apart can still connect. */

@@ -35,7 +35,7 @@ const SUMMARIES: Readonly<Record<Exclude<Topology, 'mixed'>, string>> = {
 }
 
 /**
- * Creates the scenario for a topology. It first checks that changes are not sent twice, then runs a
+ * Creates the test scenario for a network topology. The scenario checks that no change is sent twice, and then runs a
  * random workload with faults.
  */
 export function topologyScene(topology: Exclude<Topology, 'mixed'>): Scene {

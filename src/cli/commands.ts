@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 
-/** Adds the commands of one file. `main` is the entry file of the CLI. */
+/** A function that registers one module's commands with the CLI. `main` is the CLI's entry file. */
 type Adder = (program: Command, main: string) => void
 
 interface CommandFile {

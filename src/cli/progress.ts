@@ -10,8 +10,7 @@ export class Progress {
 
   /**
    * Starts the progress bar.
-   * @param what the label of the counted items, or a whole format string for the library cli-progress if `notes` is
-   * given
+   * @param what the name of the counted items. With `notes`, pass a cli-progress format string instead.
    * @param total the number of items; undefined if unknown
    */
   constructor(what: string, total: number | undefined, notes?: ProgressNotes) {

@@ -25,7 +25,7 @@ export interface Asked {
   readonly signal?: AbortSignal
 }
 
-/** The feature whose routes a command uses. */
+/** Describes an optional server feature that a CLI command depends on. */
 export interface RemoteFeature {
   /** Makes the error for a node that runs without the feature. */
   missing(url: string): SkerryError
@@ -65,7 +65,7 @@ export class Remote {
   readonly token: string | undefined
   readonly #timeoutMs: number
   readonly #feature: RemoteFeature | undefined
-  /** True if responses lack `x-skerry-node`: the server predates 0.2.0, or serves only one feature's routes. */
+  /** True if the server omits the `x-skerry-node` header. It is then older than 0.2.0, or not a full Skerry node. */
   #lacksNodeHeader = false
 
   /** Creates a client for one node. @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate */

@@ -30,7 +30,7 @@ function flagFor(name: string, option: Option): Flag {
   return flag.helpGroup(`${option.group}:`)
 }
 
-/** Shortens the text of an option to its first sentence and its default, without Markdown. */
+/** Builds an option's command-line help: the first sentence of its description and its default, as plain text. */
 function helpOf(option: Option): string {
   const [sentence] = option.text.split(/\.(?: |$)/)
   const again = option.kind.repeats ? '; again for more' : ''

@@ -50,7 +50,7 @@ export function resolveSettings({ config, ...given }: Flags, env: NodeJS.Process
   return nestOptions(writable, settings, flagOf)
 }
 
-/** Validates the options from one origin, such as a config file. A bad path throws SKERRY_OPTION_INVALID. */
+/** Validates options from one source, such as a config file. An invalid data path throws SKERRY_OPTION_INVALID. */
 function checked({ values, label }: Source): Flags {
   let current = ''
   try {

@@ -17,7 +17,7 @@ export interface ClientTls {
   readonly ca?: readonly string[]
 }
 
-/** Adds the TLS flags, with the environment variables of `serve`: a node's certificate doubles as a client's. */
+/** Adds the TLS client flags. They default to the variables of `skerry serve`, to reuse a node's certificate. */
 export function addTlsFlags(command: Command): Command {
   const cert = new Option('--tls-cert <file>', 'certificate to show to the node, in PEM')
   const key = new Option('--tls-key <file>', 'its private key')

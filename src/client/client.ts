@@ -126,7 +126,7 @@ export class Client {
   }
 
   /**
-   * Creates an entry under a fresh index, which replaces the glob's `*`.
+   * Creates an entry at a new path. The path is `glob` with a generated id in place of the `*`.
    * @throws ClientError
    */
   push(glob: string, data: unknown, options?: WriteOptions): Promise<Written> {
@@ -195,7 +195,7 @@ export class Client {
     listener?: (entry: Entry<T> | null) => void,
     failed?: (error: ClientError) => void,
   ): Watch<Entry<T> | null, ClientError>
-  /** Watches a part of a list, with the options of {@link Client.list}: `{ limit: 100 }` is the newest hundred. */
+  /** Watches a query with the options of {@link Client.list}. `{ limit: 100 }` watches the newest 100 entries. */
   watch<T = unknown>(
     glob: string,
     options: ListOptions<NoInfer<T>>,
@@ -299,8 +299,8 @@ export class Client {
   /**
    * Answers a read from the offline cache while the client is disconnected. Returns undefined if the read must go to
    * the server.
-   * @param find looks up the result in the cache. Its argument `whole` is the unfiltered data from an open watch, if
-   * any.
+   * @param find performs the cache lookup. It receives `whole`, the current data of an unfiltered watch on the same
+   * path, if one is open.
    */
   #readLocally<T>(
     target: string,
@@ -381,7 +381,7 @@ export class Client {
     this.sync.change({ online: false, lastError: reason })
   }
 
-  /** Fails waiting requests and watches when the token is refused. Writes stay in the outbox. */
+  /** Fails pending requests and watches after the node rejects the access token. Queued writes are kept. */
   #refused(reason: ClientError): void {
     this.sync.change({ lastError: reason })
     this.#requests.close(reason)

@@ -14,7 +14,7 @@ import {
 
 const CONNECT_TIMEOUT_MS = 10_000
 
-/** Timeout of the token callback, after which offline mode starts without a token. */
+/** How long the client waits for the app to supply an access token before it opens offline storage without one. */
 const TOKEN_WAIT_MS = 2000
 
 /** The time without any message from the node after which the client sends a ping. */
@@ -42,7 +42,7 @@ export interface Hello {
   readonly leader?: LeaderStanding
   /** True if the node supports conditions, ordering and paging when listing entries. */
   readonly finds?: boolean
-  /** True if a client can tell this node which version of a setting it has applied. */
+  /** True if the node accepts receipts: a client's reports that it has applied a version of a settings entry. */
   readonly receipts?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint

@@ -7,7 +7,7 @@ import type { Hello } from './connection.ts'
 import { type ClientError, clientError } from './error.ts'
 
 /**
- * Encodes a path or glob and its list options as one string, like a URL with a query.
+ * Encodes a path pattern and its query options as one string, like a URL with a query string.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function targetFor(pattern: string, options: object | undefined): string {
@@ -27,7 +27,7 @@ export function answerIn(target: string, json: string): [Value, Source?] {
   return [readValue(target, members.get('entries')!), JSON.parse(members.get('source')!) as Source]
 }
 
-/** Returns SKERRY_FIND_UNSUPPORTED if the node is too old for the requested query. Otherwise returns `error`. */
+/** Replaces `error` with SKERRY_FIND_UNSUPPORTED if the read was a query and the node is too old for queries. */
 export function explained(
   error: ClientError,
   target: string,

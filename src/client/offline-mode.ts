@@ -13,12 +13,12 @@ export interface OfflineMode {
    * the token is unavailable.
    */
   identify(token: string | undefined): void
-  /** Starts delivering queued writes after connecting. May switch the offline storage, so watches wait for this. */
+  /** Starts sending queued writes on a new connection. Watches must await it, as it may switch offline databases. */
   opened(hello: Hello): Promise<void>
   lost(): void
   /**
    * Reads a path, glob or query from the cache, and applies pending writes. Returns undefined on a cache miss.
-   * @param whole all entries of the queried glob, from an open watch. These entries are newer than the cache.
+   * @param whole the glob's current entries, if a subscription has them. They are used instead of the older cache.
    */
   read(target: string, whole?: Value): Promise<Value | undefined>
   count(target: string, whole?: Value): Promise<Count | undefined>
@@ -39,7 +39,7 @@ export interface OfflineMode {
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineUser {
-  /** The name of the first user's offline storage on this device. Later users get it with a number appended. */
+  /** The base name of the offline storage. The device's first user gets this name; later users get it numbered. */
   readonly name: string
   readonly directory: string
   /** True to also deliver the writes of earlier users of this device. */

@@ -45,7 +45,7 @@ export class Requests {
     })
   }
 
-  /** Settles the request `id` with the JSON members of its response. */
+  /** Resolves or rejects the pending request `id`. `members` holds the response's fields as JSON text. */
   answer(id: number, members: ReadonlyMap<string, string>): void {
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) return

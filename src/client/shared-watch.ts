@@ -6,8 +6,8 @@ import { notify } from './platform.ts'
 import type { Watched } from '../core/watch.ts'
 
 /**
- * Applies a client's undelivered writes to the value of a path, glob or query. For a query, `whole` is the list before
- * filtering.
+ * A function that applies a client's undelivered writes to `value`. `target` is the path, glob or query that was read.
+ * For a query, `whole` holds all entries of the queried glob.
  */
 export type Overlay = (target: string, value: Value, whole?: Value) => Value
 
@@ -16,7 +16,7 @@ export class SharedWatch implements Watched<ClientError> {
   readonly id: number
   /** The watched path or glob. Any query options follow it as JSON, after a line feed. */
   readonly pattern: string
-  /** The unfiltered entries of a watched query's glob; undefined if this device does not have them all. */
+  /** For a watched query, all entries of its glob before filtering; undefined if this device lacks some. */
   whole: Value | undefined
   /** The number of open `watch()` subscriptions that share this object. */
   watches = 0
@@ -129,14 +129,14 @@ export class SharedWatch implements Watched<ClientError> {
     return this.#cached === undefined ? this.#blank() : this.#cached
   }
 
-  /** Returns an empty value on which to show pending writes before data has loaded. Undefined if none apply. */
+  /** Returns an empty placeholder for data not yet loaded. Returns undefined unless local writes would change it. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank
   }
 }
 
-/** Finds an open, unfiltered watch on the same glob as the query `target`. Undefined if `target` is no query. */
+/** Finds an open watch on the whole glob that the query `target` filters. Undefined if `target` has no query. */
 export function wholeOf(
   watches: ReadonlyMap<string, SharedWatch>,
   target: string,

@@ -62,7 +62,10 @@ export class SyncStatus {
   readonly #listeners = new Set<(state: SyncState) => void>()
   readonly #decide: Decide
 
-  /** @param ready true if there is no outbox to load */
+  /**
+   * Creates the tracker of a client's sync state.
+   * @param ready true if no saved offline writes need to be loaded first
+   */
   constructor(decide: Decide, ready: boolean) {
     this.#decide = decide
     this.#state = Object.freeze({ ...UNCONNECTED, ready })

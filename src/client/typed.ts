@@ -32,7 +32,7 @@ export type DataAt<S, P> = string extends P
     ? S[P]
     : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
 
-/** The path `P` if the schema `S` covers it. Otherwise the keys of `S`, so that the type error lists them. */
+/** Yields `P` if it is a valid path in schema `S`. Otherwise yields the valid paths, to show in the type error. */
 export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
 
 export type ListAt<S, P> = readonly Entry<DataAt<S, P>>[]

@@ -8,7 +8,7 @@ const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
 /** Size limit of a write: a node's limit for messages, less room for the envelope. */
 const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
 
-/** A requested write, before it has a stamp. */
+/** A write as the application requested it, before the client assigns a timestamp. */
 export interface Draft {
   readonly op: Exclude<PendingWrite['kind'], 'batch'> | 'push'
   readonly path: string
@@ -31,8 +31,8 @@ export interface Written {
 
 export interface WriteOptions {
   /**
-   * The nodes that must have the write durably: `ONE`; `QUORUM`, more than half; or `ALL` known nodes that share the
-   * path. Not with `offline`. Default: the connected node.
+   * How many nodes must store the write durably: `ONE`, `QUORUM` (more than half) or `ALL`. Only known nodes that
+   * replicate the path count. Not available in offline mode. Default: only the connected node.
    */
   readonly commit?: CommitLevel
   /** Timeout for `commit`, from 1 to 60,000 ms. Default 5,000. */
@@ -52,8 +52,8 @@ export interface PendingWrite {
   /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
   /**
-   * The client id to send with this write, in place of the current client's id. Set for a retry of a refused write, and
-   * for a write taken over from another user of the device.
+   * Overrides the client id sent with this write. Set when a refused write is retried, or when the write came from
+   * another user's queue on this device.
    */
   readonly client?: string
   /** The id of the original client. Set only if the write was moved to another user's queue on this device. */

@@ -5,7 +5,7 @@ const ADDRESS =
 /** Matches user and password in URLs, except in the usage text `[user:password@]`. */
 const CREDENTIALS = /(:\/\/)[^\s/?#'"]*@(?!\])/g
 
-/** Matches credentials in mistyped URLs: without a scheme, or with `/` or `#` in the password. */
+/** Matches the user and password in a malformed URL: the scheme is missing, or the password has `/` or `#`. */
 const MISTYPED = /(^|[\s'"]|:\/\/)[\w.%-]{0,64}:(?!\/\/)\S{1,256}@(?!\])/g
 
 /** Redacts user and password from the URLs in a text. */

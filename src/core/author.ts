@@ -1,4 +1,4 @@
-/** Limit on the characters of a principal's name in a version. */
+/** The maximum length of the author's name stored with each version of an entry. */
 export const MAX_AUTHOR_LENGTH = 256
 
 /** The author of a version. Ordering and hashing of versions ignore the author, because older nodes drop it. */

@@ -14,8 +14,8 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
 /**
- * The size at which the encoder's shared buffer counts as large. A result is copied out of a large buffer if it fills
- * at most half of it. Otherwise a small result would keep the whole buffer alive, and carry all of it to other threads.
+ * From this size of the encoder's shared buffer, small results are copied out of the buffer. Small means at most half
+ * the buffer. Without the copy, a result would keep the whole buffer in memory, and send all of it to other threads.
  */
 const SHARED_BYTES_MAX = 64 * 1024
 
@@ -87,8 +87,8 @@ export function readEntry(value: unknown): Entry {
 }
 
 /**
- * Attaches `members`, the encoded metadata for merging JSON fields, to an entry. Does nothing if it is undefined.
- * Copies the bytes, so that the entry does not keep a whole network message in memory.
+ * Returns the entry with `members` attached, the encoded metadata for merging JSON fields. Returns the entry unchanged
+ * if `members` is undefined. Copies the bytes, so that the entry does not keep a whole network message in memory.
  */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry

@@ -28,14 +28,14 @@ export interface Commitment {
   readonly missing: readonly string[]
 }
 
-/** A permit for one write to await acknowledgements from other nodes. Reserve it first: permits are limited. */
+/** A reservation that lets one write wait for other nodes' acknowledgements. Only so many may wait at once. */
 export interface CommitPlace {
   /**
    * Waits until enough nodes have these changes, or time runs out. Never rejects.
    * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
-  /** Cancels this reservation to wait for acknowledgements. Call it instead of `wait` if nothing was written. */
+  /** Frees the write's place among those awaiting replication. Call it instead of `wait` if nothing was written. */
   release(): void
 }
 

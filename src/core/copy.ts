@@ -26,8 +26,8 @@ export class Copy {
   /**
    * Updates this local copy of watched data from a snapshot or patch message.
    * @param members the message's fields, each as JSON text
-   * @param before the previous value; parts unchanged in a snapshot keep their object identity
-   * @throws if a patch is out of sequence or does not fit; the copy is then unchanged
+   * @param before the previous value; its objects are reused wherever a snapshot has the same content
+   * @throws if a patch is out of sequence or can't be applied; the copy is then unchanged
    */
   take(members: ReadonlyMap<string, string>, before = this.#snapshot?.value): void {
     const version = text(members.get('version'))
@@ -73,7 +73,7 @@ function readOperation(pattern: string, json: string): Operation {
   }
 }
 
-/** Parses a JSON Patch operation's value. The target path decides its type: entry, bigint timestamp or JSON. */
+/** Parses the value of a JSON Patch operation. Depending on the target, returns an entry, a timestamp or JSON. */
 function readAt([, member, inner]: readonly string[], json: string): unknown {
   if (member === undefined) return readEntry(json)
   const isTime = inner === undefined && (member === 'created' || member === 'updated')
@@ -105,7 +105,7 @@ function patched(value: unknown, { op, names, value: given }: Operation, depth =
   return copy
 }
 
-/** Structural sharing: returns the new value, reusing the old objects of unchanged entries and data. */
+/** Returns a value equal to `after` that reuses the unchanged objects of `before` (structural sharing). */
 export function sharedValue(before: Value | undefined, after: Value): Value {
   if (before === undefined || !isList(before) || !isList(after)) return shared(before, after)
   const known = new Map(before.map((entry) => [entry.path, entry]))

@@ -18,9 +18,9 @@ export interface Entry extends Author {
   /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * True if readers see this version immediately, despite its future timestamp. Versions with future timestamps are
-   * normally hidden until that time. The flag is set on a write that overwrites such a version, and so needs an even
-   * later timestamp.
+   * True if readers see this version immediately, although its timestamp is in the future. Normally a future-dated
+   * version stays hidden until its time. A write gets this flag when it overwrites a future-dated version, because it
+   * must then take an even later timestamp.
    */
   readonly overrules?: true
   /** Metadata for merging writes field by field; set by field-level writes. Only `core/members` reads it. */

@@ -1,4 +1,4 @@
-/** Names the responding node, so that another server's page is not mistaken for a node's response. */
+/** HTTP header that names the responding node. It tells Skerry's responses apart from those of other servers. */
 export const NODE_HEADER = 'x-skerry-node'
 
 /**

@@ -4,21 +4,21 @@ import { NS_PER_MS } from './env.ts'
 export const DEFAULT_MAX_CLOCK_DRIFT_MS = 60_000
 
 /**
- * A hybrid logical clock. Its timestamps are wall time in nanoseconds, but always exceed every timestamp seen on this
- * node. A write therefore wins over any version read before it, whatever the wall clocks say.
+ * A hybrid logical clock. Timestamps follow wall time in nanoseconds, but always exceed every timestamp seen on this
+ * node. A write therefore wins over any version read before it.
  *
- * Timestamps too far in the future are ignored, so that one bad clock can't drag all nodes along. The limit is measured
- * from the corrected time: the wall clock plus its offset to the leader or the peers. If the local clock is off by more
- * than that limit, new timestamps use the corrected time too.
+ * Timestamps too far in the future are ignored, so that one bad clock can't drag all nodes along. They are judged
+ * against the cluster's time, as estimated from the leader's or the peers' clocks. If the local wall clock is itself
+ * too far off, new timestamps follow the cluster's time instead.
  *
- * After: Kulkarni et al., "Logical Physical Clocks" (2014).
+ * Based on Kulkarni et al., "Logical Physical Clocks" (2014).
  */
 export class HybridClock {
   readonly #now: () => bigint
   readonly #maxDrift: bigint
   #last: bigint
   #correction = 0n
-  /** The correction currently added to the wall clock. It is 0 while the clock is within the allowed drift. */
+  /** The offset added to the wall clock to correct it. It is 0 if the clock's error is within the allowed drift. */
   #applied = 0n
 
   /**
@@ -81,7 +81,7 @@ export class HybridClock {
     if (mark < this.#last) this.#last = mark
   }
 
-  /** Raises the clock's last timestamp to at least `mark`. Used to undo `lower` when a clock correction fails. */
+  /** Raises the clock's last issued timestamp to at least `mark`. Used to roll back a failed clock correction. */
   raise(mark: bigint): void {
     if (mark > this.#last) this.#last = mark
   }

@@ -5,7 +5,7 @@ export const MAX_JOINED = 100
 
 const MAX_CHARACTERS = 64 * 1024
 
-/** Matches the list of lengths that starts a batch of messages. Repeats are capped to avoid a stack overflow. */
+/** Matches the first line of a batch of messages, which lists their lengths. The cap prevents a stack overflow. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Batches several outgoing text messages into one socket message. */
@@ -40,8 +40,8 @@ export class Joining {
 }
 
 /**
- * Splits a combined message into the texts packed in it. Above the limit of {@link MAX_JOINED} texts, returns the
- * message unsplit; the caller then rejects it as malformed.
+ * Splits a message that bundles several texts. A bundle of more than {@link MAX_JOINED} texts is returned unsplit, so
+ * that the caller rejects it as malformed.
  */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]

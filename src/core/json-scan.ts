@@ -10,7 +10,7 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
-/** Limit on a request's JSON fields and array elements, excluding entry data. Allows 1,000 writes with 50 each. */
+/** The most JSON fields and array elements in a request, not counting entry data: 50 for each of 1,000 writes. */
 const MAX_ENVELOPE_PARTS = 50_000
 
 interface JsonCounts {
@@ -53,7 +53,7 @@ export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<vo
   return new JsonScan(text, REQUEST_BOUNDS, tooLarge).steps()
 }
 
-/** Checks the JSON syntax of a peer's entry. Any nesting depth is accepted, or the nodes would never converge. */
+/** Checks the JSON syntax of a peer's entry. Has no depth limit, since a rejection would prevent convergence. */
 export function scanEntry(text: string): void {
   new JsonScan(text, NO_BOUNDS, tooManyParts).advance()
 }
@@ -80,11 +80,11 @@ export function scanningData(text: string): Steps<void> {
 /** The length from which a regular expression skips characters faster than a loop. */
 export const LONG_RUN = 32
 
-/** Valid characters of a string. The repetitions are bounded, since each takes room on the stack. */
+/** Matches valid characters and escapes in a JSON string. The limit of 1,024 repeats prevents a stack overflow. */
 const CHARACTERS = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}){0,1024}/y
 const TEXT = /"[ !#-[\]-\uffff]{0,256}"/.source
 const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
-/** Matches up to 256 numbers or strings in an array, with commas, to skip them fast without counting them. */
+/** Matches up to 256 array elements (numbers or strings), each with its comma. Lets the scanner skip them fast. */
 const ELEMENTS = new RegExp(`(?:${SCALAR},){0,256}`, 'y')
 const MEMBERS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
 const BLANKS = /[ \t\r\n]*/y
@@ -176,7 +176,7 @@ class JsonScan {
     return true
   }
 
-  /** Counts one JSON field or array element, unless it is inside `data`. True once the count exceeds the limit. */
+  /** Counts a JSON field or array element outside of entries' `data`. Returns true if there are too many. */
   #exceedsEnvelope(close: number): boolean {
     const open = this.#open
     if (open.length <= (open[0] === CLOSE_ARRAY ? 2 : 1)) {

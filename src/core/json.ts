@@ -159,7 +159,7 @@ const QUOTE = 34
 const COMMA = 44
 const BACKSLASH = 92
 
-/** `[` and `{`, and `]` and `}`, differ from each other by this bit only. */
+/** The bit that turns the character code of `[` into that of `{`, and of `]` into that of `}`. */
 const BRACE = 32
 const OPEN = 91 | BRACE
 const CLOSE = 93 | BRACE
@@ -209,7 +209,7 @@ export function valueEnd(text: string, at: number): number {
   return at
 }
 
-/** How many characters after an escaped quote are scanned in a loop, which is faster than `indexOf` there. */
+/** Characters to check one by one after an escaped quote. For closely spaced quotes, that beats `indexOf`. */
 const NEARBY = 8
 
 /** The end offset of the string that starts at `at` in valid JSON. */

@@ -42,7 +42,7 @@ export function isGlob(pattern: string): boolean {
   return pattern.includes('*')
 }
 
-/** The last segment: the `index` of an entry. */
+/** Returns the last segment of a path, such as `42` for `users/42`. Entries expose it as `index`. */
 export function lastSegment(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
@@ -134,7 +134,7 @@ export function assertWritable(pattern: string): void {
 }
 
 /**
- * Checks a key that nodes share: a path, a glob, `users/**` for all below `users`, or `**` for everything.
+ * Validates a pattern of paths to replicate: a path, a glob, a subtree such as `users/**`, or `**` for everything.
  * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function assertKey(key: string): void {

@@ -11,7 +11,7 @@ interface PlainAnswer extends AsyncIterable<unknown> {
   readonly statusCode?: number | undefined
 }
 
-/** Explains a failed WebSocket handshake. A proxy that drops the `Upgrade` header turns it into a plain request. */
+/** Returns the error message for a failed WebSocket handshake. Detects a proxy that drops the `Upgrade` header. */
 export async function upgradeFault(answer: PlainAnswer): Promise<string> {
   let text = ''
   try {

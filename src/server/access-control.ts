@@ -127,9 +127,8 @@ export class AccessControl {
   }
 
   /**
-   * Checks and authenticates a WebSocket upgrade.
-   * @param from `pages` for a client, `nodes` for a peer. If a cluster secret is set, a peer may sign its frames with
-   * that secret instead of presenting a token.
+   * Authenticates a WebSocket upgrade request. A peer needs no token if it authenticates with the cluster secret.
+   * @param from the kind of caller: `pages` for a client, `nodes` for a peer
    * @throws SKERRY_RATE_LIMITED, SKERRY_HOST_REFUSED, SKERRY_ORIGIN_REFUSED, SKERRY_UNAUTHENTICATED
    */
   async admit(request: IncomingMessage, from: 'pages' | 'nodes'): Promise<Principal> {
@@ -155,7 +154,7 @@ export class AccessControl {
     return this.#authentication?.follow({ principal, end })
   }
 
-  /** Monitors the HTTP responses in flight, and aborts each one when its caller's token expires or is revoked. */
+  /** Aborts unfinished HTTP responses, as listed by `answers`, when their caller's token expires or is revoked. */
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
     this.#authentication?.followAnswers(function* () {
       for (const [response, request] of answers()) {

@@ -38,7 +38,7 @@ export function logDamage(logger: Logger, part: string, damage: DamageHealth): v
   })
 }
 
-/** The number of records converted from an older data format between two progress messages in the log. */
+/** The interval between progress messages while old data is converted, as a number of records. */
 const CONVERSION_NOTE = 100_000
 
 /** Logs the progress of converting an earlier release's data. */

@@ -84,7 +84,7 @@ export interface BuiltInFeature extends Feature {
   readonly site?: {
     /** Returns the URL by which to route a request. A request for one of the site's files gets a rewritten URL. */
     targetOf(request: IncomingMessage): string
-    /** Returns the version of the site's files, which this node reports to other nodes. `watch` signals a change. */
+    /** Returns the version of the hosted web app's files. This node reports that version to other nodes. */
     version(): string
     watch(listener: () => void): void
   }
@@ -96,7 +96,7 @@ export interface NodeParts {
   readonly app: FastifyInstance
   readonly links: Links
   readonly features: readonly BuiltInFeature[]
-  /** The built-in features and those of the program; the list grows until the node listens. */
+  /** All features of the node, both built-in and added by the application. More may be added until it listens. */
   readonly allFeatures: readonly Feature[]
   /** Measures the replication lag again, and waits a short time for the result. */
   fresh(): Promise<void>
@@ -107,11 +107,11 @@ export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 
 /** An additional replication protocol, for peers that don't speak Skerry's own protocol. */
 export interface PeerProtocol {
-  /** A separate data store with the status of this protocol's peers. Clients read the status at `STATUS_PATH`. */
+  /** A separate database that publishes the status of this protocol's peers to clients, at `STATUS_PATH`. */
   readonly board: State
   /** Adjusts Skerry's replication options for this protocol. `linked` lists the peers on Skerry's own protocol. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
-  /** Called before each REST read, so that this protocol can start a background pull. The read is not delayed. */
+  /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void
   /** Measures replication lag: counts the changes that this protocol's peers have not received. */
   measureLag(): Promise<unknown>
@@ -141,9 +141,9 @@ export interface Plugin {
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
-  /** Creates the token authenticator, before the store opens. Called only if `adjust` has set `authenticates`. */
+  /** Creates the token authenticator before the store opens. Called only if the option `authenticates` is true. */
   authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
   open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
-  /** Prepares the feature's parts of a restored backup for their first start. */
+  /** Called after a backup is restored, to prepare this feature's databases for the node's first start. */
   restored?(engines: ReadonlyMap<string, StoreEngine>): Promise<void>
 }

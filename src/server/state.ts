@@ -38,7 +38,7 @@ export function stateOn(
   )
 }
 
-/** Warns of retention limits with `order: 'asc'`. They evict the newest entries; legacy Go evicted the oldest. */
+/** Warns that a size limit with `order: 'asc'` evicts the newest entries. The Go server evicted the oldest. */
 function warnOfOrder({ filters, logger }: ResolvedOptions): void {
   for (const [pattern, filter] of Object.entries(filters)) {
     const { order, keep } = filter?.limit ?? {}

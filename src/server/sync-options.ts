@@ -19,7 +19,7 @@ interface SyncParts {
   readonly log: LinkLog
   /** Supplies this node's report on its own health, which is gossiped to all nodes. */
   readonly about: () => OwnFacts
-  /** Notified of each measurement of clock offsets. */
+  /** The node's clock. It is notified whenever the clock offsets to peers are measured. */
   readonly clock: SteadyClock
   /** Notifies the server's feature modules that a version of an entry has lost to a concurrent write. */
   readonly conflict: (conflict: Conflict) => void

@@ -60,7 +60,7 @@ export class Hooks {
   }
 
   /**
-   * Runs a generator that reads the result of a user's hook, and turns its errors into a refusal of the request.
+   * Runs `steps`, which process the result of a user-defined hook. If they throw, the request is refused.
    * @throws SKERRY_FILTER_REFUSED
    */
   *guard<T>(hook: string, path: string, steps: Steps<T>): Steps<T> {

@@ -10,16 +10,16 @@ import type { EntryStore } from '../store/entry-store.ts'
 export interface SecondaryIndexes {
   /** Enforces unique constraints on JSON fields; undefined if no index declares one. */
   readonly uniqueness: Uniqueness | undefined
-  /** True if an index covers a field that the query filters on. With a limit, the sort field also qualifies. */
+  /** True if an index exists on a field that the query filters by, or on the sort field of a query with a limit. */
   serves(glob: string, query: Query): boolean
-  /** Visits a query's candidate entries. The caller can set `selection.last` to skip those that sort after it. */
+  /** Visits the entries that may match a query, found by an index. Skips those that sort after `selection.last`. */
   select(
     glob: string,
     query: Query,
     selection: { readonly last: Place | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
-  /** Calls `visitor` for each possible match of a query, with the fields that `members` or the query names. */
+  /** Calls `visitor` for each possible match of a query. Passes the JSON fields in `members` and in the query. */
   each(
     glob: string,
     query: Query,

@@ -13,7 +13,7 @@ export interface StateOptions {
   readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
-  /** Limit on the characters of all watched lists: paths and data, plus 90 per entry. Default: no limit. */
+  /** Total size limit of all subscribed lists, in characters of paths and data, plus 90 per entry. Default: none. */
   readonly maxWatchedCharacters?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters

@@ -117,9 +117,9 @@ export class State extends Queries {
   }
 
   /**
-   * True if the operation `verb` is allowed on a path or glob. By default, every operation is allowed. With the option
-   * `static`, the node denies an operation unless one user-defined filter covers the whole pattern. Reads and writes
-   * already include this check.
+   * True if the operation `verb` is allowed on a path or glob. Reads and writes make this check themselves.
+   * By default, every operation is allowed. With the node option `static`, an operation is allowed only if a single
+   * configured filter covers all paths that match `pattern`.
    */
   isOpen(pattern: string, verb: StateVerb): boolean {
     return this.#rules.isOpen(pattern, verb)
@@ -134,7 +134,7 @@ export class State extends Queries {
   }
 
   /**
-   * Refuses raw access to data that a read filter may hide or change.
+   * Throws if a read filter applies to `pattern`, a path or glob. Call it before any read that bypasses filters.
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN
    */
   assertUnfiltered(pattern: string): void {
@@ -242,8 +242,8 @@ export class State extends Queries {
   }
 
   /**
-   * Returns JSON receipts for an offline client's counter increments, covering the counters in `items`. The client
-   * attaches the receipts to later increments, so that any node can apply each increment exactly once.
+   * Returns receipts as JSON: an offline client's applied increments to each counter in `items`. The client sends the
+   * receipts along with later increments. Any node can then avoid counting an increment twice.
    */
   receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
     return receiptsOf(this.parts.store, client, items)

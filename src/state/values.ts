@@ -51,7 +51,7 @@ export interface ValueVersion<T = unknown>
   /** The entry's creation time in this version, in nanoseconds since the Unix epoch. `updated` has the same unit. */
   readonly created: bigint
   readonly updated: bigint
-  /** The id of the writing node; `client.<digits>` for an offline client; empty for a Go-protocol (pivot) peer. */
+  /** The writer's node id, or `client.<digits>` for an offline client. Empty if written over the legacy protocol. */
   readonly origin: string
   /** True if this version deleted the path; then the data is null. */
   readonly deleted: boolean

@@ -2,7 +2,7 @@ import type { Entry } from '../core/entry.ts'
 
 /** A range of creation times, and the direction to read it in. */
 export interface CreationRange {
-  /** Inclusive lower bound of the creation time; `to` is the inclusive upper bound. */
+  /** The earliest creation time to include. `to` is the latest creation time to include. */
   readonly from?: bigint | undefined
   readonly to?: bigint | undefined
   /** True to read from newest to oldest. */

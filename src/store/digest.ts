@@ -29,7 +29,10 @@ export type DigestScope = 'all' | 'live'
 export class Digest {
   readonly #hash: Hash
   readonly #live = newSums()
-  /** Hash sums of tombstones, allocated lazily. Separate from live entries, since nodes purge at different times. */
+  /**
+   * The hash sums of the tombstones, allocated on first use. They are kept apart from the sums of live entries, because
+   * nodes purge tombstones at different times.
+   */
   #deleted: Uint32Array | undefined
 
   constructor(hash: Hash) {
@@ -88,7 +91,7 @@ export class Digest {
   }
 }
 
-/** Layout of a hash tree node: three 32-bit words, two for the sum of entry hashes and one for the entry count. */
+/** Word offsets in a hash tree node: two halves of the hash sum, then the entry count. `LANES` is the size. */
 const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
 
 function addSums(sums: Uint32Array, more: Uint32Array): void {

@@ -17,7 +17,7 @@ export interface EngineRange {
   readonly reverse?: boolean
   /** True if only keys are needed, so the storage engine may return empty values. */
   readonly keysOnly?: boolean
-  /** Gets the key of each damaged record that the scan skips. */
+  /** A callback for each corrupt record that the scan skips. It receives the record's key. */
   readonly damaged?: DamageListener | undefined
 }
 
@@ -38,7 +38,7 @@ export type DamageListener = (key: string) => void
 export interface Loss {
   /** A human-readable explanation of why acknowledged writes are missing. */
   readonly why: string
-  /** True if records of any age may be lost, including metadata; false if only the latest writes were lost. */
+  /** True if the data loss may affect any record, even old ones and metadata. False if it hit only recent writes. */
   readonly isOfAnyAge: boolean
   /** Marks this data loss as repaired. Until then, the engine reports the loss again at each start. */
   settle(): Promise<void>

@@ -30,24 +30,24 @@ export function authorName(writer: Writer | undefined): string | undefined {
   return principalName(writer)?.slice(0, MAX_AUTHOR_LENGTH)
 }
 
-/** A local write; the store stamps it. */
+/** A write made on this node. The store assigns its timestamp. */
 export interface Write {
   /** The principal that makes the write; change listeners check its rights. Default: this process. */
   readonly by?: Writer | undefined
   /** The path to write, or a function that generates it from a timestamp. The function is retried on a collision. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
-  /** An optional warm-up for the callback `decide`. Does the slow work in advance, yielding to the event loop. */
+  /** Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional. */
   readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
-  /** Returns the JSON fields that the write changes, for a field-by-field merge. Default: the whole entry is replaced. */
+  /** Returns the JSON fields that this write changes, so they can merge one by one. Default: replace the entry. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
-   * Marks an automatic delete, such as an expiry. The tombstone copies the timestamp and origin of the deleted version.
-   * All nodes thus create the same tombstone, and any newer write beats it. A path with a future-dated version is not
-   * deleted.
+   * Marks this write as an automatic delete, such as an expiry. Its tombstone reuses the timestamp and origin node of
+   * the deleted version, so all nodes create the same tombstone. Any newer write wins over it. The delete is skipped if
+   * the path has a future-dated version.
    */
   readonly inferred?: true
-  /** True to rewrite unchanged data with a new timestamp, so that it wins on peers. Adds no history version. */
+  /** True to write the same data again with a newer timestamp, to override peers' versions. History skips it. */
   readonly restated?: true
 }
 
@@ -68,11 +68,11 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   readonly path: string
   readonly stamp: bigint
   readonly decide: Decide
-  /** Computes the data to keep in the history if a newer version beats this write. By default none is kept. */
+  /** Computes the data to record in the path's history if this write loses a conflict. Default: record nothing. */
   readonly lost?: Decide
-  /** The client's earlier increments of this entry's counters, as confirmed by a node. Set only for increments. */
+  /** For a counter increment: this client's earlier increments of the same entry that a node has confirmed. */
   readonly receipts?: Receipts | undefined
-  /** The write's position in the offline client's queue. Stable across client id changes. Old clients omit it. */
+  /** The write's position in the client's offline queue, unaffected by a new client id. Old clients omit it. */
   readonly place?: OutboxPlace | undefined
 }
 
@@ -80,7 +80,7 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
 export interface OutboxPlace {
   /** The offline client's id when it first sent the write. The client may have a different id now. */
   readonly outbox: string
-  /** The timestamps that this write covers. `after` is that of the client's previous unconfirmed write, or 0. */
+  /** The time range from the client's previous unconfirmed write (0 if none) to this write's last timestamp. */
   readonly span: readonly [after: bigint, last: bigint]
 }
 
@@ -89,12 +89,12 @@ export interface Delivered {
   readonly path: string
   /**
    * The result of an offline client's write:
-   * - `written`: the write was applied.
-   * - `overruled`: a newer version exists.
-   * - `known`: the write is a duplicate.
-   * - `left`: the write's `decide` callback changed nothing.
-   * - `ahead`: not applied, because the timestamp is too far in the future.
-   * - `passed`: never applied, and the same client has since delivered later writes.
+   * - `written`: applied.
+   * - `overruled`: not applied, because a newer version exists.
+   * - `known`: a duplicate of an earlier delivery.
+   * - `left`: processed, but it left the entry unchanged.
+   * - `ahead`: not applied, because its timestamp is too far in the future.
+   * - `passed`: not applied, because later writes from the same client were delivered first.
    */
   readonly outcome: 'written' | 'overruled' | 'known' | 'left' | 'ahead' | 'passed'
 }
@@ -107,7 +107,7 @@ export interface Change {
   readonly after: Entry | undefined
   /** The id of the peer that sent the change. Empty for a local write; `+` if this node merged two versions. */
   readonly from: string
-  /** The earlier range delete for which this tombstone was written. Readers already see the entry as deleted. */
+  /** Set if this tombstone only completes an earlier range delete. Readers already saw the entry as deleted. */
   readonly range?: RangeDelete
   /** The principal that made the write, if known. Neither stored nor replicated. */
   readonly by?: Writer | undefined
@@ -118,13 +118,13 @@ export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
-  /** Set if this commit skips intermediate versions. The `before` field of its changes may then be wrong. */
+  /** Set if this is a summary of missed commits, with only the newest versions. A change's `before` may be wrong. */
   readonly summarized?: true
-  /** Globs that this commit deletes before it applies its other changes. Later commits write the tombstones. */
+  /** Globs whose entries this commit deletes before its other changes. The tombstones follow in later commits. */
   readonly deleted?: readonly string[]
   /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
   readonly bulk?: Bulk
-  /** True for a delayed part of a large commit. That commit is already readable, and was announced with `bulk`. */
+  /** True if this is a later batch of an already readable large commit. The first notification had `bulk` set. */
   readonly late?: true
   /** Set if the store has lost data and can't tell which entries changed. Listeners must reload cached entries. */
   readonly rewound?: true

@@ -1,15 +1,16 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * The timestamps of a path's earlier versions, including a purged tombstone. Correcting a clock error gives the current
- * version a new timestamp. That timestamp must exceed these, or an earlier version could win on a peer.
+ * The timestamps of a path's earlier versions, including any purged tombstone. They are needed when the current version
+ * gets a new timestamp after a clock error. The new timestamp must be higher than all of them. Otherwise an earlier
+ * version could win on a peer.
  */
 export interface Replaced {
-  /** The highest timestamp among the path's overwritten versions that reached a peer; 0 if there are none. */
+  /** The highest timestamp of any earlier version of this path that was replicated to a peer; 0 if none was. */
   readonly known: bigint
   /**
-   * A summary of the local writes that were overwritten before any peer acknowledged them. `seq` is their lowest
-   * sequence number, and `stamp` is their highest timestamp.
+   * Describes this path's local writes that were overwritten before any peer acknowledged them. `seq` is the lowest
+   * sequence number among these writes. `stamp` is the highest timestamp.
    */
   readonly own?: { readonly seq: number; readonly stamp: bigint }
 }
@@ -24,7 +25,7 @@ export interface Held {
   readonly seq: number
   /** The version's source: a peer's id, empty for a local write, or {@link JOINED} if merged on this node. */
   readonly from: string
-  /** The entry that readers see while a future-dated version is hidden. Null if they see no entry. */
+  /** The older entry shown to readers while the newest version has a future timestamp. Null if none is shown. */
   readonly visibleEntry?: Entry | null
   readonly replaced?: Replaced | undefined
 }

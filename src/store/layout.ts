@@ -19,7 +19,7 @@ import type { Held, Replaced } from './held.ts'
  * characters. Two more prefixes are taken: `m` for the store's own metadata, and `e` for entries in backups.
  */
 export const KIND = {
-  /** Key prefix for future-dated versions that were overwritten while still hidden. `<stamp><path>` follows it. */
+  /** Prefix of the keys `<timestamp><path>`. They hold future-dated versions overwritten before becoming visible. */
   overruled: 'o',
   /** Prefix of keys `<peer> <path or glob>`, which record how far this node has merged the peer's change feed. */
   checkpoint: 'c',
@@ -29,17 +29,17 @@ export const KIND = {
   note: 'n',
   /** Key prefix for the progress of tombstone garbage collection. A replicated path or glob follows it. */
   horizon: 'z',
-  /** `<path>`: a peer's version that may resurrect a deleted entry, hidden until an operator decides. */
+  /** Key prefix of quarantined versions from peers, which might resurrect deleted entries. The path follows it. */
   withheld: 'w',
-  /** Key prefix for deletes of a whole glob whose tombstones are not all written yet. A timestamp follows it. */
+  /** Key prefix that records an unfinished delete of a whole glob. The rest of the key is a timestamp. */
   rangeDelete: 'r',
   /** Key prefix of clock samples. The rest of the key is the sequence number of the write that was sampled. */
   clockSample: 'p',
-  /** Key prefix, followed by `<path>`, of the record that summarises a path's version history. */
+  /** Key prefix of the record that summarises a path's version history. The rest of the key is the path. */
   history: 'u',
-  /** `<path> <position>`: one version in a path's history. */
+  /** Key prefix of one version in a path's history. The rest of the key is `<path> <position>`. */
   earlierVersion: 'v',
-  /** Prefix of the keys `<timestamp><path>`. They index deleted paths of which only the history remains. */
+  /** Key prefix of the index of deleted paths that still have a version history. `<timestamp><path>` follows. */
   gonePath: 'y',
 } as const
 
@@ -146,7 +146,7 @@ export function patternRange(pattern: string): EngineRange {
   return prefixRange(prefix)
 }
 
-/** The placeholder for an absent `visibleEntry` field in the encoded tuple of a record. */
+/** Stored in a record's tuple in place of `visibleEntry` when that optional field is absent. */
 const NOT_DEFERRED = false
 
 export function packHeld({ entry, seq, from, visibleEntry, replaced }: Held): Uint8Array {

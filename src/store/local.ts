@@ -37,7 +37,7 @@ import type { StoreEngine } from './store-engine.ts'
 import type { LocalStoreOptions } from './opener.ts'
 import type { WithheldVersions } from './withheld/withheld.ts'
 
-/** A store on an engine that one process owns: in memory or embedded on the disk. */
+/** A store whose storage engine belongs to a single process. The data is in memory or in an embedded database. */
 export class LocalStore implements port.Store {
   readonly keepsOrder = true
   readonly #env: Env
@@ -356,7 +356,7 @@ export class LocalStore implements port.Store {
     await this.#engine.close()
   }
 
-  /** Starts a new change feed epoch. Peers then compare all entries with this store, and restore missing ones. */
+  /** Recovers from damaged or lost data: gives the change feed a new id, so that peers resend missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     if (loss !== undefined) this.pages.clearCache()

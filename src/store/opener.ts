@@ -8,7 +8,7 @@ export interface StoreNode {
   readonly nodeId?: string
   /** A peer's entry stays hidden while its timestamp is more than this far in the future. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
-  /** The policy for keeping earlier versions. Default: none, and the store must then have no `history` method. */
+  /** The policy for keeping earlier versions. Default: none. A store without a policy must not offer `history`. */
   readonly history?: HistoryPolicy
 }
 

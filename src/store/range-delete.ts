@@ -14,13 +14,13 @@ export interface RangeDelete {
   readonly by?: string | undefined
 }
 
-/** Finds the oldest range delete that applies to a stored record. Deletes older than the record don't apply. */
+/** Finds the oldest range delete that matches the record's path and happened after the record was written. */
 export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDelete | undefined {
   const { path } = held.entry
   return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))
 }
 
-/** Returns the unfinished glob delete that removes `held`, if any. Skips entries already hidden from readers. */
+/** Returns the unfinished range delete that covers the record `held`, if any. Only visible records count. */
 export function deletedBy(
   held: Held | undefined,
   deletes: readonly RangeDelete[],

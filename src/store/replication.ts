@@ -2,7 +2,7 @@ import type { Entry } from '../core/entry.ts'
 import type { Digest } from './digest.ts'
 import type { Change, Writer } from './entry-store.ts'
 
-/** A position in a store's change feed: the feed's id (`epoch`), a startup's id (`run`) and a sequence number. */
+/** A position in a store's change feed. `epoch` identifies the feed, and `run` the process that wrote to it. */
 export interface Position {
   readonly epoch: string
   readonly run: string
@@ -10,8 +10,8 @@ export interface Position {
 }
 
 /**
- * The reserved key of a special checkpoint: the furthest position ever seen in a peer's change feed. This checkpoint is
- * used to detect a rollback of the peer. Unlike other checkpoints, it survives a new epoch of the local store.
+ * The reserved checkpoint key for the highest position ever seen in a peer's change feed. That position is used to
+ * detect a rollback of the peer. It is kept when data loss makes this store discard its other checkpoints.
  */
 export const HIGH_WATERMARK = ''
 
@@ -22,8 +22,8 @@ export interface Checkpoint {
   readonly key: string
   readonly position: Position
   /**
-   * The id (epoch) of this store's change feed when replication from the peer began. The id changes after data loss,
-   * which invalidates this checkpoint.
+   * The epoch (id) of this store's own change feed when replication from the peer began. Local data loss changes the
+   * epoch, and so invalidates this checkpoint.
    */
   readonly ownEpoch: string
 }
@@ -34,17 +34,17 @@ export interface Acknowledgement {
   readonly key: string
   readonly epoch: string
   /**
-   * Tombstones up to this sequence number are safe to purge as far as this peer is concerned. The peer has acknowledged
-   * them, and this store has received all the changes that the peer made before that.
+   * The sequence number up to which this peer no longer needs this store's tombstones. The peer has acknowledged those
+   * tombstones. This store has also received every change made by the peer before that acknowledgement.
    */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number
-  /** This store's epoch id when the acknowledgement arrived. After data loss, a new id invalidates this record. */
+  /** This store's change feed id when the peer acknowledged. Data loss changes the id, which voids this record. */
   readonly ownEpoch: string
 }
 
-/** The changes that a peer has acknowledged for one replicated path or glob: `after` < seq ≤ `upTo`. */
+/** A peer's acknowledgement of the sequence numbers `after` < seq ≤ `upTo`, for one replicated path or glob. */
 export interface AckRange {
   readonly peer: string
   readonly peerRun?: string | undefined
@@ -63,13 +63,13 @@ export interface MergeSource {
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
   /**
-   * Paths at which an incoming entry might undo a delete. The entry is quarantined for an operator's review if two
-   * conditions hold. This store lacks the path, and the entry is no newer than the newest purged tombstone.
+   * Paths at which an incoming entry might resurrect deleted data. Such an entry is quarantined for an operator's
+   * review, unless this store has the path or the entry is newer than all purged tombstones.
    */
   readonly doubted?: ReadonlySet<string>
   /**
-   * Paths that this store is known to have had in the past. Their tombstones may have been purged. If an incoming entry
-   * would resurrect such a path, the entry is deleted again without asking an operator.
+   * Paths that once existed in this store, but whose tombstones may have been purged. A merge that would resurrect one
+   * of these paths deletes it again, without operator review.
    */
   readonly deleted?: ReadonlySet<string>
   /** True if the entries come from anti-entropy repair. Such a merge leaves quarantined entries in quarantine. */
@@ -80,11 +80,11 @@ export interface MergeSource {
 export interface StoredConflict {
   readonly winner: Entry
   readonly loser: Entry
-  /** The JSON fields in which the losing version was overwritten; absent if it lost the conflict as a whole. */
+  /** The names of the JSON fields that lost the write conflict. Absent if the entire version lost. */
   readonly members?: readonly string[]
-  /** Set if per-field metadata proves that the two writes were concurrent. Acknowledgements then don't matter. */
+  /** True if per-field metadata proves the two writes concurrent, even if the peer acknowledged the local one. */
   readonly isCertain?: true
-  /** The sequence number of the locally written version. */
+  /** The change feed sequence number of this node's own version in the conflict. */
   readonly seq: number
 }
 
@@ -110,8 +110,8 @@ export interface Horizon {
   /** The timestamp of the newest purged tombstone. It may have been adopted from a peer during a resync. */
   readonly stamp: bigint
   /**
-   * The highest sequence number of any purged tombstone. A peer that has not replicated this far may have missed a
-   * delete. Adopting a peer's horizon sets this field to the store's next sequence number.
+   * The highest sequence number of any purged tombstone. A peer behind this number may have missed a delete. When this
+   * store takes over a peer's purge timestamp, the field is set to the store's next sequence number.
    */
   readonly seq: number
 }
@@ -130,11 +130,11 @@ export interface HashedEntry extends SequencedEntry {
 /** A page of entries in order of path hash. */
 export interface HashedPage {
   readonly entries: readonly HashedEntry[]
-  /** The cursor for the next page of entries: the hash of a path, since entries are listed in hash order. */
+  /** The path hash at which this page ends. Entries are listed in hash order, so the next page starts there. */
   readonly upTo: string
 }
 
-/** Reads of entries in their physical storage order, which is by far the cheapest order to scan. */
+/** Methods that read entries in their order on disk. This is by far the fastest way to scan a store. */
 export interface OrderedReads {
   /** Streams the entries of {@link EntryStore.list} in chunks, with backpressure. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
@@ -154,9 +154,9 @@ export const MAX_OVERRULED = 1000
 
 /** The part of a store that replication needs: epochs, digests, checkpoints and tombstone collection. */
 export interface ReplicationStore {
-  /** The previous ids (epochs) of this store's change feed, newest first. Omits epochs that ended in data loss. */
+  /** The ids that this store's change feed had earlier, newest first. Omits ids replaced because of data loss. */
   readonly formerly: readonly string[]
-  /** Paged reads of entries in their order on disk. Absent if the store can't scan cheaply in any order. */
+  /** Reads entries in their physical order, for fast scans. Absent if the store has no such fast order. */
   readonly pages?: OrderedReads
   /** The newest version at the path, tombstones and deferred versions included. */
   newest(path: string): Promise<Entry | undefined>
@@ -176,36 +176,40 @@ export interface ReplicationStore {
   acknowledged(peer: string, key: string): Acknowledgement | undefined
   /** True if any peer has ever acknowledged the change to `path` with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean
-  /** Records a peer's acknowledgement in memory only. `wasAcknowledged` takes it into account immediately. */
+  /** Records in memory, without a disk write, that a peer has acknowledged a range of this store's changes. */
   hear(heard: AckRange): void
   /** Stores how far peers have acknowledged the feed. The stored positions may be out of date, but never too high. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
   /** True if `position` is in the history of this store's change feed. Used to detect a rollback of the store. */
   knows(position: Position): boolean
-  /** True if this store still remembers the process run that issued `position`. Resuming from it requires that. */
+  /** True if the process run that issued `position` is still on record. Otherwise replication can't resume there. */
   remembers(position: Position): boolean
   /**
-   * Gives the change feed a new epoch (identity) after data loss, so that peers compare all entries again. Deletes the
-   * replication checkpoints, but keeps the furthest position seen in each peer's feed ({@link HIGH_WATERMARK}). Treats
-   * all changes from before this startup as replicated.
+   * Gives the change feed a new identity (epoch) after data loss, so that peers compare all entries again. Forgets
+   * where to resume each peer's feed, but keeps the furthest position seen ({@link HIGH_WATERMARK}). Changes from
+   * before this startup then count as replicated.
    */
   renewEpoch(): Promise<void>
   /** Purges a batch of the tombstones that `rule` selects, and saves the purge's progress in the same commit. */
   collect(rule: CollectionRule): Promise<number>
-  /** The garbage-collection horizons: how far tombstones have been removed, per replicated key. */
+  /** Lists how far tombstones have been purged, for each replicated path or glob. */
   horizons(): readonly Horizon[]
-  /** Raises the timestamps up to which tombstones count as purged, to a peer's. A `stamp` of 0 only adds `key`. */
+  /**
+   * Adopts a peer's tombstone purge timestamps where they are higher than this store's. A horizon with `stamp` 0 only
+   * registers its `key`, a replicated path or glob.
+   */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
    * Lists the versions withheld for an operator's decision, in path order.
    * @param after the path to continue after
    */
   withheld(limit: number, after?: string): Promise<Withheld[]>
-  /** The number of versions withheld because they may undo a delete. */
+  /** The number of versions from peers that are quarantined because they might resurrect deleted entries. */
   readonly withheldCount: number
   /**
-   * Decides on versions that were withheld because they may undo a delete, and returns how many it decided. `release`
-   * accepts them. `drop` deletes them on all nodes, by tombstones with the same timestamps.
+   * Applies an operator's decision to quarantined versions. These versions might resurrect deleted entries. `release`
+   * accepts them. `drop` deletes them on all nodes, using tombstones with the versions' own timestamps.
+   * @returns the number of versions released or dropped
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
   /** Reports how far the leader's clock is ahead of this node's. Offsets within the allowed drift are ignored. */
@@ -214,31 +218,31 @@ export interface ReplicationStore {
   restamp(): Promise<number>
   /** Versions hidden because their timestamps are in the future, soonest due first. */
   aside(limit: number): Promise<Entry[]>
-  /** Lists the last {@link MAX_OVERRULED} future-dated versions overwritten before being visible, oldest first. */
+  /** Lists the last {@link MAX_OVERRULED} future-dated versions that were replaced while hidden, oldest first. */
   overruled(limit: number): Promise<Entry[]>
 }
 
 /** The conditions under which tombstones are collected. */
 export interface CollectionRule {
-  /** The peers that must acknowledge a tombstone before it is collected, if they replicate its path. */
+  /** The peers that must acknowledge a tombstone before it is purged. Each peer counts only for paths it shares. */
   readonly waitFor: readonly {
     readonly peer: string
     readonly epoch: string
     /** The paths and globs replicated with the peer. */
     readonly keys: readonly string[]
-    /** Returns false if the peer can't store the path, and so has never acknowledged it. Default: always true. */
+    /** Returns true if the peer can store `path`. If not, its acknowledgements don't cover `path`. Default: true. */
     readonly takes?: ((path: string) => boolean) | undefined
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
   readonly expired: bigint
-  /** Returns true if a connected peer still awaits the tombstone at `path`. It is then kept even after expiry. */
+  /** Returns true if a connected peer still needs the tombstone at `path`. Such a tombstone is kept past expiry. */
   readonly isOwed?: (path: string, seq: number) => boolean
-  /** Returns true if a locally written tombstone at `path` must be kept until some peer acknowledges it. */
+  /** Returns true if a local delete of `path` needs a peer's acknowledgement before its tombstone is purged. */
   readonly isAwaited?: (path: string) => boolean
-  /** Returns true to keep the path's tombstone past its expiry. A send-only peer could otherwise undo the delete. */
+  /** Returns true to keep a path's tombstone after expiry. A peer that gets no deletes could resurrect the entry. */
   readonly stays?: (path: string) => Promise<boolean>
   /** The replicated paths and globs. For each one, the store records how far its tombstones have been purged. */
   readonly keys: readonly string[]
-  /** True if other nodes may hold copies of the entries. Only then are the timestamps of purged tombstones kept. */
+  /** True if other nodes may hold copies of the entries. If false, purging tombstones leaves no record. */
   readonly linked: boolean
 }

@@ -43,9 +43,9 @@ export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
   readonly maxLoadedCharacters?: number
   held(path: string): Held | undefined
-  /** Returns a generator that builds the index by path hash, if that is missing. No write may run meanwhile. */
+  /** Returns a generator that builds the path-hash index if it is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): Steps<void> | undefined
-  /** Streams the records of paths in chunks, from a snapshot taken when this method is called. */
+  /** Streams the stored records that `walk` selects, in chunks. Reads a snapshot taken at the time of the call. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
   /**
    * Applies the steps atomically, and calls `shown` when they become visible to readers.

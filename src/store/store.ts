@@ -19,7 +19,7 @@ export interface Note {
 /** Size limit of one page of results (entries, changes or history), in characters of paths and data. */
 export const MAX_PAGE_CHARACTERS = 256 * 1024
 
-/** A request for the leader among the servers that share a store, since only the leader runs replication. */
+/** A request forwarded to the server that runs replication. Used when several servers share one store. */
 export interface LeaderRequest {
   /** The id of a permanently removed node, for which tombstones need no longer be kept. */
   readonly forget: string
@@ -27,7 +27,7 @@ export interface LeaderRequest {
 
 /** Forwards requests to the leader among several servers that share one store. */
 export interface LeaderRelay {
-  /** Handles requests from the servers that share this store. Set only while this server is their leader. */
+  /** The callback for requests forwarded by other servers on the same store. Set only on their leader. */
   handler: ((request: LeaderRequest) => Promise<void>) | undefined
   /**
    * Sends a request to the leading server, and waits until it is handled.

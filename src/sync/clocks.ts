@@ -5,10 +5,10 @@ import type { Link } from './link/link.ts'
 import type { SyncOptions } from './options.ts'
 import { ClockOffsets } from './clock/offsets.ts'
 
-/** A clock warning clears below this fraction of the allowed drift. This hysteresis prevents flapping. */
+/** The fraction of the allowed clock drift below which a drift warning ends. This margin prevents flapping. */
 const STEADY_SHARE = 0.5
 
-/** Corrects the store's clock by the peers' clocks, and reports those that drift. */
+/** Corrects the store's clock from the measured offsets of peers' clocks. Reports peers whose clocks drift. */
 export class PeerClocks {
   readonly #options: SyncOptions
   readonly #emit: (event: SyncEvent) => void

@@ -39,15 +39,18 @@ export type SyncEvent =
     }
   | {
       /**
-       * The number of versions held for an operator's decision has changed. Such versions may undo a delete.
-       * `withheld`: this node holds the peer's versions. `unaccepted`: the peer holds this node's versions.
+       * The number of quarantined versions has changed. A version is quarantined for an operator's review if it may
+       * undo a delete. `withheld` counts the quarantine on this node. `unaccepted` counts this node's versions
+       * quarantined by the peer.
        */
       readonly type: 'withheld' | 'unaccepted'
       readonly peer: string
       readonly count: number
     }
   | {
-      /** `relocation`: the leader announced its new address. `relocation-known`: a follower replied to the leader. */
+      /**
+       * `relocation`: the leader announced a new address. `relocation-known`: a follower answered that announcement.
+       */
       readonly type: 'relocation' | 'relocation-known'
       readonly peer: string
       /** The leader's new address; undefined if the leader has withdrawn its announcement of an address change. */
@@ -57,8 +60,7 @@ export type SyncEvent =
     }
   | {
       /**
-       * This node gave its change feed a new epoch (identity), after a rollback of its data or a correction of its
-       * clock.
+       * This node has started a new epoch of its change feed. That happens after a data rollback or a clock correction.
        */
       readonly type: 'renewed'
       readonly epoch: string

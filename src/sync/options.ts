@@ -58,8 +58,8 @@ export interface SyncOptions {
    */
   readonly tombstoneTtlMs?: number
   /**
-   * Paths and globs where the leader's data wins over a peer that has missed deletes. This applies only once the
-   * tombstones of those deletes are purged. Default: an operator decides whether to keep the peer's entries.
+   * Paths and globs on which the leader's data overrides a stale peer's. A peer is stale if it missed deletes and their
+   * tombstones are already purged. Default: an operator decides whether to keep a stale peer's entries.
    */
   readonly leaderWins?: readonly string[]
   /**

@@ -19,11 +19,11 @@ export interface LinkStatus {
   /** True once the handshake is complete and changes flow. */
   readonly open: boolean
   readonly keys: readonly string[]
-  /** Shared keys that this node only receives. */
+  /** The replicated paths and globs that this node receives from the peer but does not send to it. */
   readonly pulled: readonly string[]
-  /** Shared keys that this node only sends. */
+  /** The replicated paths and globs that this node sends to the peer but does not receive from it. */
   readonly pushed: readonly string[]
-  /** Paths and globs that this node offers but the peer refuses, wholly or in part. `keys` has the accepted part. */
+  /** The paths and globs that this node offers to replicate, but the peer refuses wholly or in part. */
   readonly unshared: readonly string[]
   /** True if the peer restricts the replicated paths, because this node's token has limited rights. */
   readonly bounded?: true
@@ -35,8 +35,9 @@ export interface LinkStatus {
   readonly unrepaired: readonly string[]
   readonly repairing: RepairProgress | undefined
   /**
-   * The replicated paths and globs where this node may have missed deletes. The peer has already purged the tombstones.
-   * Until anti-entropy repair finishes, the peer quarantines old versions from this node for an operator's review.
+   * The replicated paths and globs where this node may have missed deletes, because the peer has purged their
+   * tombstones. Old entries from this node could undo those deletes. So the peer quarantines such entries for an
+   * operator's review until anti-entropy repair finishes.
    */
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured with each ping; undefined before the first pong. */
@@ -51,8 +52,8 @@ export interface LinkStatus {
   readonly bytesReceived: number
   readonly refused: { readonly count: number; readonly named: readonly RefusedEntry[] }
   /**
-   * The number and first paths of this node's versions that the peer has quarantined. These versions could undo
-   * deletes, so the peer hides them until an operator decides.
+   * This node's versions that the peer has quarantined: their count, and a sample of their paths. The versions might
+   * resurrect deleted entries, so the peer hides them until an operator accepts or drops them.
    */
   readonly unaccepted: WithheldFromPeer
   /** Entries not sent to the peer because they exceed the size limit of its software version. */
@@ -80,7 +81,7 @@ export interface PeerStatus {
   readonly durable: boolean
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
-  /** Time at which the peer last linked or was declared gone, in Unix milliseconds. */
+  /** When the peer last connected, or when an operator declared it permanently gone. In Unix milliseconds. */
   readonly sinceMs: number
   /** The end of the last link, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined

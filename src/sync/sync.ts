@@ -68,10 +68,10 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #admission: Admission
-  /** The last reported number of quarantined versions, per peer and direction. Only increases are reported. */
+  /** The last reported counts of quarantined versions, by peer and direction. Kept to detect increases. */
   readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
-  /** The epoch (identity) of the store's change feed at the last check, to detect a new one. */
+  /** The last seen id (epoch) of the store's change feed. Kept to detect that the store has started a new feed. */
   #epoch: string
   #stopped = false
 
@@ -233,11 +233,11 @@ export class Sync {
   }
 
   /**
-   * Reserves a place among the writes that wait for acknowledgements from replicas.
+   * Registers a write that will wait for acknowledgements from replicas. The number of waiting writes is limited.
    *
-   * This node counts as a replica, and so does every peer that stores the path on disk, reachable or not. A configured
-   * address counts even if it has never answered. Removed nodes and peers on the pivot HTTP protocol don't count.
-   * @throws SKERRY_COMMITS_TOO_MANY if too many writes wait
+   * The replicas are this node and all peers that store the path on disk, even unreachable ones. A configured peer
+   * address counts even if it has never answered. Removed nodes and legacy HTTP (pivot) peers don't count.
+   * @throws SKERRY_COMMITS_TOO_MANY if the limit is reached
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
     await this.#known.load()

@@ -24,8 +24,7 @@ export interface PeerReport {
   readonly id: string
   readonly linked: boolean
   /**
-   * The start of the link, or its end if it is down, in milliseconds since the epoch; omitted if
-   * unknown.
+   * The time at which the peer connected or, if now disconnected, was lost. In Unix milliseconds; omitted if unknown.
    */
   readonly sinceMs?: number | undefined
   /** The time at which the previous connection to the peer closed, in Unix milliseconds. */
@@ -34,7 +33,7 @@ export interface PeerReport {
   readonly leads?: boolean | undefined
   /** False if the peer keeps its data in memory only. Default true. */
   readonly durable?: boolean | undefined
-  /** The peer's clock minus the reporting node's, as last measured. */
+  /** The last measured offset of the peer's clock from the reporting node's clock; positive if the peer is ahead. */
   readonly clockOffsetMs?: number | undefined
   /** The peer's lag in changes; omitted if 0. */
   readonly missing?: number | undefined
@@ -49,7 +48,7 @@ export interface PeerReport {
 /** A node's description of itself and its peers. Nodes pass reports on to each other. */
 export interface NodeReport {
   readonly id: string
-  /** The time of the report by its node's clock, in milliseconds since the epoch. A later report replaces it. */
+  /** The report's creation time by the reporting node's clock, in Unix milliseconds. The newest report wins. */
   readonly madeMs: number
   readonly version: string
   /** The version of the web app that the node serves; see the option `app`. */
@@ -86,7 +85,7 @@ export function readReport(text: string): NodeReport | undefined {
 
 const MAX_VERSION_CHARACTERS = 64
 
-/** Matches scheme, host and port only. The dashboard links to a reported URL, so nothing else is safe. */
+/** Matches a URL of only scheme, host and port. The dashboard can't safely link to other URLs from peers. */
 const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>

@@ -16,7 +16,7 @@ export function amountOf(text: string): bigint | undefined {
   return BigInt(whole + fraction) * 10n ** BigInt(zeros)
 }
 
-/** Parses a number for a counter. Allows at most 30 digits before the decimal point, to leave room for sums. */
+/** Parses a counter amount as a fixed-point number. Allows at most 30 integer digits, to leave room for sums. */
 export function boundedAmountOf(text: string): bigint | undefined {
   const amount = amountOf(text)
   return amount !== undefined && amount / ONE / ONE === 0n ? amount : undefined

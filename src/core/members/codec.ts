@@ -119,7 +119,7 @@ export function unpackMembers(entry: Entry): Version {
   return { whole, members }
 }
 
-/** Rebuilds an object's fields in order. Fields in `placed` have fixed positions; `unchanged` fills the rest. */
+/** Restores an object's field order. `placed` maps positions to fields; the `unchanged` fields fill the gaps. */
 function interleaved(
   unchanged: ReadonlyMap<string, string>,
   placed: ReadonlyMap<number, [string, string]>,

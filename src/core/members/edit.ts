@@ -28,27 +28,27 @@ export type Edit = ReadonlyMap<string, bigint | undefined>
 /** Changes by member: the amount to add, the JSON text to assign, or undefined for a removal. */
 export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
-/** The author and timestamp of a field-level write, with settings for storing its counter increments. */
+/** Describes the writer of a change to single JSON fields: author, timestamp and settings for CRDT counters. */
 export interface Editor extends Stamped {
-  /** The id of the CRDT counter subtotal to which this writer's increments are added. See {@link Tally.slot}. */
+  /** A CRDT counter is a sum of subtotals. This id selects the subtotal for this writer. See {@link Tally.slot}. */
   readonly slot: number
-  /** Returns how many of this writer's increments of the counter `name` to keep separate. Older ones are summed. */
+  /** Returns how many recent increments to store individually for the counter `name`. Older ones are summed. */
   readonly steps: (name: string) => number
 }
 
-/** A map from each counter field of an entry to an offline client's increments, as confirmed by a node. */
+/** The counter increments of one offline client that a node has confirmed, keyed by the counter's field name. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** The id of an offline client's subtotal in a CRDT counter. It is constant, so all nodes use the same one. */
+/** The fixed id under which a CRDT counter stores an offline client's subtotal, so that all nodes agree on it. */
 export const CLIENT_SLOT = 0
 
-/** A counter keeps a subtotal (tally) per writer. Above this many subtotals, the old ones are compacted. */
+/** A CRDT counter stores one subtotal per writer. Old subtotals are compacted once there are more than this. */
 const MAX_UNSETTLED_TALLIES = 64
 
 /** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** Finds the JSON fields that a write changed. Compares the data, as filters may change fields beyond `edit`. */
+/** Finds the JSON fields that differ between `before` and `after`. These may be more than `edit` requested. */
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()
@@ -69,8 +69,8 @@ export function isSame(a: string | undefined, b: string | undefined): boolean {
 }
 
 /**
- * Returns the timestamp that a change to a JSON field must exceed to take effect. For an increment, other writers'
- * increments are ignored. This keeps one fast clock from pushing every writer's timestamps ahead.
+ * Returns the timestamp that a change to a JSON field must exceed to take effect. A counter increment need not exceed
+ * other writers' increments. Otherwise one fast clock would push all writers' timestamps ahead.
  */
 export function floorFor(
   { whole, members }: Version,
@@ -83,7 +83,7 @@ export function floorFor(
   return own === undefined ? (member.assignment ?? whole).stamp : lastStamp(own)
 }
 
-/** Merges edits of JSON fields into the stored version. A delayed edit thus can't overwrite a newer one. */
+/** Merges field edits into the stored version `held`. An edit that arrives late can't overwrite a newer one. */
 export function edited(held: Version, changes: Changes, editor: Editor): Version {
   const members = new Map<string, Member>()
   for (const [name, change] of changes) {
@@ -149,8 +149,8 @@ export function sumUpTo(
 }
 
 /**
- * Adds an offline client's confirmed counter increments to `held`. Other nodes may have received those increments, and
- * the client's next increments must build on them.
+ * Merges an offline client's already confirmed counter increments (`receipts`) into the stored version `held`. This
+ * node may lack them, because another node may have confirmed them. The client's next increments build on them.
  */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()

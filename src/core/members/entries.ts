@@ -10,24 +10,24 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
 /**
- * Limits on an entry's per-field merge metadata. Metadata above the limits is dropped. If the entry has counters, an
- * oversized write is refused instead.
+ * The maximum number of fields with their own merge metadata in one entry. Beyond this limit, the metadata is dropped.
+ * If the entry contains counters, the write is refused instead.
  */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/** Size limit of a peer's merge metadata. Higher than for local writes, since a merge can't be refused. */
+/** Size limit for an entry's CRDT metadata from a peer. It exceeds the local limit, as merges can't be refused. */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
 const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 
-/** Limits on the cache of decoded merge metadata: its number of entries, and its size in characters. */
+/** The maximum number of entries in the cache of decoded CRDT metadata. */
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
-/** Cache of decoded merge metadata, keyed by writer id, oldest first. One entry is often decoded many times. */
+/** Caches each writer's last decoded entry, oldest first, since the same entry is often decoded many times. */
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
@@ -108,7 +108,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** True if `entry` is a full overwrite, rather than an earlier copy of `merged` that lost its merge metadata. */
+/** True if `entry` is a real full write. False if it is just an older copy of `merged` without merge metadata. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -123,7 +123,7 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-/** The timestamp of the entry's last full overwrite. Deletes are compared with it, so patches can't undo them. */
+/** Returns the timestamp of the entry's last full write, ignoring patches. Only a full write can beat a delete. */
 export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }

@@ -11,8 +11,8 @@ export interface Loss {
 }
 
 /**
- * Finds the data that `entry` lost when it was merged into `result`. Returns undefined if nothing was lost. A value
- * does not count as lost if its overwriter had already seen it.
+ * Finds the values of `entry` that were overwritten in the merged `result`. Returns undefined if there are none.
+ * Ignores values that a writer had seen before replacing them.
  */
 export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   if (entry === result) return undefined
@@ -38,8 +38,8 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
 }
 
 /**
- * Lists the JSON fields of `entry` that lost in a merge. Returns undefined if none of the losing writes was made
- * through the node `nodeId`.
+ * Lists the JSON fields of `entry` whose writes were overridden in the merged `result`. Returns undefined unless the
+ * node `nodeId` accepted at least one of those writes.
  */
 export function ownLossOf(
   nodeId: string,
@@ -62,7 +62,7 @@ export function ownLossOf(
   return [...new Set([...lost, ...miscounted])]
 }
 
-/** Yields each counter that lost increments to a stale overwrite: its name, and the overwrite's timestamp. */
+/** Finds counters that lost increments to a concurrent overwrite. Yields [counter name, overwrite timestamp]. */
 function* miscounts(before: Version, after: Version): Generator<[name: string, stamp: bigint]> {
   let carried: ReadonlyMap<string, string> | undefined
   for (const [name, { assignment, tallies }] of before.members) {
@@ -78,9 +78,9 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * Finds the fields that a stale read-modify-write may have copied from `before` into `after`. These fields have the
- * same value in the last full overwrite of each version. An absent field counts as 0. If the two overwrites are
- * identical, returns no fields, since that may be a deliberate reset.
+ * Finds the fields that a stale read-modify-write may have copied unchanged from `before` into `after`. Compares the
+ * last whole-entry write of each version, and returns the fields with equal values. An absent field has the value 0.
+ * Returns no fields if both writes are identical, since the second may be a deliberate reset.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

@@ -3,10 +3,10 @@ import type { Step } from './tally.ts'
 import { lastWrite, type Member, type Version } from './version.ts'
 
 /**
- * Corrects the timestamps that a wrong clock put into an entry's version. All corrected timestamps keep their order, so
- * the entry's data is unchanged.
- * @param floor only timestamps above this one are corrected, and they stay above it
- * @param right the correct time of the newest write
+ * Corrects the timestamps in an entry's version after a clock error. Preserves their order, so the entry's data does
+ * not change.
+ * @param floor only timestamps above `floor` are corrected, and they stay above it
+ * @param right the correct time of the version's newest write
  */
 export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
   const shift = right - lastWrite(version).stamp

@@ -1,38 +1,38 @@
 import type { AuthorFields } from '../author.ts'
 import { compare } from '../entry.ts'
 
-/** The author of a change, with its origin: a node, or an offline client. */
+/** Identifies who made a change: the user, and in `origin` the id of the node or offline client. */
 export interface Signature extends AuthorFields {
   readonly origin: string
 }
 
-/** One or more consecutive additions to a number: the stamp of the first, and their sum. */
+/** One or more consecutive increments of a CRDT counter: the timestamp of the first, and the sum of all. */
 export type Step = readonly [stamp: bigint, amount: bigint]
 
-/** One writer's increments of one counter. Only that writer adds to it, so a newer copy includes older ones. */
+/** One writer's share of a CRDT counter. Only that writer adds to the share, so its newest copy is complete. */
 export interface Tally {
   /** The author of the latest increment in this tally. */
   readonly author: Signature
-  /** The id of this subtotal among its writer's subtotals. After data loss, a writer starts one with a new id. */
+  /** Distinguishes a writer's subtotals of one counter. A writer starts a new subtotal after it loses data. */
   readonly slot: number
   /** The version number of this tally, used to pick the newer of two copies. It grows with each increment. */
   readonly serial: bigint
-  /** This writer's increments, oldest first. Their timestamps order them against overwrites of the counter. */
+  /** One writer's increments, oldest first. Timestamps tell whether each came after an overwrite of the counter. */
   readonly steps: readonly Step[]
 }
 
-/** Increments kept separately per writer and counter while peers are in sync. Older increments are summed up. */
+/** How many of a writer's counter increments are stored individually while no peer lags. Older ones are summed. */
 export const STEPS_IN_TOUCH = 8
 
-/** How many of a writer's counter increments are stored individually while peers lag. Older ones are summed. */
+/** The number of increments that a CRDT counter keeps per writer while peers lag. Older increments are summed. */
 export const STEPS_CUT_OFF = 128
 
 /** Limit on the unconfirmed counter increments kept per offline client. They are kept to detect duplicates. */
 export const STEPS_UNCONFIRMED = 1024
 
 /**
- * Counter increments are compacted into sums only within one time window. A window lasts 2^PERIOD_BITS nanoseconds,
- * about 52 days.
+ * Sets the length of a compaction window: 2^PERIOD_BITS nanoseconds, about 52 days. Counter increments from different
+ * windows are never summed together.
  */
 const PERIOD_BITS = 52n
 
@@ -52,7 +52,7 @@ export function sumOf(steps: readonly Step[]): bigint {
   return steps.reduce((sum, [, amount]) => sum + amount, 0n)
 }
 
-/** Drops a writer's counter increments with timestamps up to `floor`. Returns undefined if none remain. */
+/** Returns one writer's counter increments with timestamps above `floor`; undefined if there are none. */
 export function above(tally: Tally, floor: bigint): Tally | undefined {
   if (tally.steps[0]![0] > floor) return tally
   const steps = tally.steps.filter(([stamp]) => stamp > floor)
@@ -60,16 +60,17 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
 }
 
 /**
- * True if `a` is newer than `b`. Both are copies of one writer's counter increments. The copy with more increments is
- * newer. On a tie, the lower final timestamp is newer, because clock corrections lower timestamps.
+ * Compares two copies of one writer's increments to a counter, and returns true if `a` is newer. The copy with more
+ * increments is newer. On a tie, the copy with the lower last timestamp is newer: its timestamp was lowered by a later
+ * clock correction.
  */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }
 
 /**
- * Adds an increment to one writer's share of a CRDT counter. Keeps the increments sorted by timestamp, since a retried
- * increment may arrive late.
+ * Adds an increment to one writer's subtotal in a CRDT counter. A retried increment may arrive late, so the increments
+ * are sorted by timestamp.
  * @param most the number of earlier increments to store individually; the others are merged into sums
  */
 export function extended(
@@ -83,8 +84,8 @@ export function extended(
 }
 
 /**
- * Shortens a counter's history to `most` increments by summing neighbours. Time is divided into 52-day periods, and
- * sums never cross them. Each period after the first allows one more increment.
+ * Compacts a counter's list of increments to `most` items by adding up adjacent ones. Only increments within the same
+ * 52-day period are added up. The limit grows by one item for each additional period in the list.
  */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps

@@ -21,15 +21,15 @@ export interface Whole extends Stamped {
 export interface Assignment extends Stamped {
   readonly text: string | undefined
   /**
-   * The timestamp of the last write to this field by another writer, as far as this write's author knew; 0 if none.
-   * Used to detect conflicts.
+   * The timestamp of the last write to this field that the writer had seen from other writers; 0 if none. Used to tell
+   * concurrent writes from ordinary overwrites.
    */
   readonly knew: bigint
 }
 
 export interface Member {
   readonly assignment?: Assignment | undefined
-  /** The counter increments to this JSON field, grouped by writer. The map's keys come from `tallyKey`. */
+  /** The counter increments to this JSON field, as one tally per writer. Keyed by the result of `tallyKey`. */
   readonly tallies: ReadonlyMap<string, Tally>
 }
 
@@ -79,7 +79,7 @@ function hasSameValues<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>):
   return true
 }
 
-/** Computes a version's JSON: the last full write plus later field changes. New fields go last, sorted by name. */
+/** Builds a version's JSON by applying field changes to its last full write. New fields come last, by name. */
 export function dataOf({ whole: { text }, members }: Version): string | null {
   if (members.size === 0 || !isObject(text)) return text
   const values = membersIn(text)

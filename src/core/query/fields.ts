@@ -2,7 +2,7 @@ import type { Entry } from '../entry.ts'
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../json.ts'
 import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 
-/** Makes a lazy reader of an entry's members. Each member is cut from the JSON text once, so integers stay exact. */
+/** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
 export function fieldsOf(entry: Pick<Entry, 'path' | 'data'>): Fields {
   const keys = new Map<string, Key>()
   return (member) => {

@@ -1,7 +1,7 @@
 /** The placeholder for any object or array in comparisons; queries can compare only the members inside. */
 export const COMPOSITE = Symbol('composite')
 
-/** The value of a member in the form that queries compare and sort; undefined if the member is missing. */
+/** A JSON field's value, normalised for comparing and sorting in queries. Undefined means the field is missing. */
 export type Key = undefined | null | boolean | number | bigint | string | typeof COMPOSITE
 
 /** The prefix length by which strings are compared. It bounds the size of indexes and cursors. */

@@ -75,7 +75,7 @@ export interface Total {
 }
 
 export interface Count extends Total {
-  /** The groups of `groupBy`, sorted by value. Entries without the member make a group without `value`. */
+  /** One total per value of the `groupBy` field, sorted. The group of entries without that field has no `value`. */
   readonly groups?: readonly (Total & { readonly value?: unknown })[]
   readonly source: Source
 }

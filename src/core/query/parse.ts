@@ -6,7 +6,7 @@ import type { Place, QueryOptions, Refuse } from './query.ts'
 /** The most characters of a query's options as JSON. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The maximum nesting depth of a query's JSON options. An `in` condition's list is the deepest valid case. */
+/** The maximum nesting depth of a query's JSON options. No valid option nests deeper than a list under `in`. */
 const MAX_DEPTH = 4
 
 const NAMES = [
@@ -25,7 +25,7 @@ const NAMES = [
 /** The options of a list query, or of a count query if `count` is set. */
 export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
 
-/** Parses the JSON query options after a glob and a line feed; undefined if absent. Values are not validated. */
+/** Parses the JSON query options on the line after the glob in `target`, if any. Does not validate the values. */
 export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {
   const at = target.indexOf('\n{')
   if (at === -1) return undefined

@@ -47,7 +47,7 @@ type Operator = readonly [takes: readonly string[], test?: (key: Key, operand: K
 
 const ORDERED = ['string', 'number', 'bigint']
 
-/** The definition shared by the operators `eq` and `in`. It has no test function, since both use a set lookup. */
+/** The operand types of the query operators `eq` and `in`. Both match by set lookup, so need no test function. */
 const ONE_OF: Operator = [[...ORDERED, 'boolean', 'null']]
 
 function comparison(holds: (sign: number) => boolean): Operator {

@@ -11,7 +11,7 @@ const SIGNS: Readonly<Record<string, string>> = {
   ...{ '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte' },
 }
 
-/** Operators of other query languages. The parser refuses them; otherwise `a:ne:5` would just match nothing. */
+/** Operators of other query languages. They are rejected, so `a:ne:5` fails instead of matching nothing. */
 const FOREIGN = 'ne|neq|not|nin|le|ge|like|contains|endsWith|startswith'
 
 const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')

@@ -48,7 +48,7 @@ export const backup: Plugin = {
   },
 }
 
-/** Throws if the directory `named` in a backup request is not this node's. Prevents backing up the wrong node. */
+/** Guards against backing up the wrong node: throws unless `named` is this node's data directory `data`. */
 async function assertSameData(named: string | undefined, data: string | undefined): Promise<void> {
   if (named === undefined) return
   const [theirs, ours] = await Promise.all([named, data ?? ''].map(realPath))

@@ -13,7 +13,7 @@ const ONLY_PART = 'store'
 /** Frames above this size are refused, so that a foreign file cannot exhaust the memory. */
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 
-/** A chunk of one backup section, with the keys skipped as damaged. Each section starts with an empty chunk. */
+/** A chunk of one database in a backup. `missing` lists damaged keys. Each database's first chunk is empty. */
 export type BackupPiece = readonly [
   part: string,
   items: readonly EngineItem[],

@@ -26,8 +26,8 @@ export interface ClusterParts {
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
   /**
-   * Creates the error for cluster methods to throw while the registry is not yet connected. Setting this option also
-   * allows calling `worker()` before the connection exists.
+   * Creates the error that cluster methods throw until the registry is connected. If this function is given, `worker()`
+   * may be called before the registry is connected.
    */
   readonly waiting?: (() => Error) | undefined
 }

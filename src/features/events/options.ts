@@ -66,7 +66,7 @@ export interface CoordinatorOptions {
    * field.
    */
   readonly subject?: string | undefined
-  /** Storage for hints and the list of under-replicated events; default: in memory. */
+  /** Storage for hinted handoff and for the list of under-replicated events. Default: in memory. */
   readonly engine?: Engine | undefined
   /**
    * Sends replicas to peers and reads them back. Without it, listeners of the `_put` event must

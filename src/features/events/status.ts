@@ -6,7 +6,7 @@ import type { RepairCounts } from './repair/anti-entropy.ts'
 import type { RetentionStatus } from './retention/retention.ts'
 
 export interface CoordinatorEvents {
-  /** Emitted to have a listener send an event to a peer. The listener calls `callback` or returns a promise. */
+  /** Asks the application's listener to send an event to a peer. It must call `callback` or return a promise. */
   _put: [peer: Peer, key: string, event: unknown, callback: Answer]
   /** Emitted when an event is found to have too few replicas. */
   underReplicated: [event: UnderReplicated]

@@ -3,10 +3,10 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import type { Row, Rows } from './rows.ts'
 
-/** The extra index rows to sort beyond a query's limit, since some may fail a condition on an unindexed field. */
+/** How many index rows to keep beyond a query's limit. They replace rows that fail an unindexed condition. */
 const SPARE_PLACES = 64
 
-/** Finds a query's candidate entries in an index. Sorts them for a query with a limit, so fewer are read. */
+/** Looks up a query's possible matches in an index. With a limit, sorts them so that reading can stop early. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
@@ -20,7 +20,7 @@ export function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Yields index matches in the query's order, sorting them on demand. A yielded undefined marks a pause point. */
+/** Lazily yields index matches in the query's order. Also yields undefined to let the caller pause. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
@@ -35,7 +35,7 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Plac
   }
 }
 
-/** Filters index rows by the query's indexed conditions. Yields undefined for a rejected row, to allow a pause. */
+/** Yields each index row that meets the query's conditions, and undefined for the others, so callers can pause. */
 export function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
   const clauses = query.clauses.filter(({ member }) => rows.has(member))
   for (const row of candidates) {

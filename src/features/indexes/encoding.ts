@@ -3,7 +3,7 @@ import { COMPOSITE, type Key, keyOfJson } from '../../core/query/key.ts'
 // Encodes keys as unsigned 32-bit words that sort as `compareKeys` does. No encoding is a prefix of another, so a
 // sequence of keys sorts by its first key, then by its second. After: the tuple layer of FoundationDB.
 
-/** The type tags, in sort order; a tag is the first byte of an encoded key. Bigints are the integers beyond 2^53. */
+/** The type tags that start each index key, in sort order. The bigint tags are for integers beyond ±2^53. */
 const MISSING = 0
 const NULL = 1
 const FALSE = 2
@@ -141,7 +141,7 @@ export class RecordReader {
     return BigInt(`0x${digits}`) - (tag === BIGINT ? 0n : 16n ** BigInt(digits.length))
   }
 
-  /** Reads a key that is known to be a text. */
+  /** Decodes the next index value as a string. The caller must know that the value is a string. */
   text(): string {
     const words = this.#words
     const units: number[] = []

@@ -60,7 +60,7 @@ export class Index {
   readonly definition: IndexDefinition
   readonly snapshot: IndexSnapshot | undefined
   state: IndexStatus['state'] = 'building'
-  /** The index rows that queries read. During a rebuild (state `checking`), they may include deleted entries. */
+  /** The index rows that queries read. While the index is being rebuilt, they may include deleted entries. */
   rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean
@@ -91,7 +91,8 @@ export class Index {
   }
 
   /**
-   * Waits until the index is built, and restarts a failed build. Readers wait because scanning would delay the build.
+   * Waits until the index is built, and restarts a failed build. Queries wait here instead of scanning the store, since
+   * a scan would slow the build.
    * @param isExact true to also wait until the rows of deleted entries are gone
    */
   async built(isExact: boolean): Promise<void> {
@@ -102,8 +103,8 @@ export class Index {
   }
 
   /**
-   * Waits until the index includes all writes acknowledged so far; resolves to false if that fails.
-   * @param isExact true to also wait until rows of deleted entries are removed, for callers that read only the index
+   * Waits until the index includes all writes acknowledged so far. Resolves to false if the index can't catch up.
+   * @param isExact true to also wait for the removal of deleted entries from the index. Index-only reads need this.
    */
   async isCurrent(isExact = false): Promise<boolean> {
     const { store, env } = this.#options

@@ -95,7 +95,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Visits the entries that may match a query. Reads none from the store if one index has all needed fields. */
+  /** Calls `visitor` for each possible match of a query. Skips reading the store if a covering index exists. */
   async each(
     glob: string,
     query: Query,
@@ -119,7 +119,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Finds an index on a field that the query filters by. If the query has a limit, its sort field also counts. */
+  /** Finds an index on one of the query's filter fields. For a query with a limit, the sort field qualifies too. */
   #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
     const members = clauses.map(({ member }) => member)
     if (orderBy !== undefined && limit < Infinity) members.push(orderBy)
@@ -127,7 +127,7 @@ export class Indexes implements SecondaryIndexes {
     return members.some((member) => index?.rows.has(member)) ? index : undefined
   }
 
-  /** Picks an index that covers the glob. Prefers the index containing the most JSON fields from `members`. */
+  /** Picks the best index for a glob: the one that includes the most of the JSON fields in `members`. */
   #best(glob: string, members: readonly string[]): Index | undefined {
     const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
     return this.#all

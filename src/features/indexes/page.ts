@@ -1,6 +1,6 @@
 import { RecordReader, type RecordWriter } from './encoding.ts'
 
-/** Layout of a record's 32-bit slot: bit 0 is `FRESH`, bits 1–11 the key length, bits 12–31 the end offset. */
+/** The bit position of a record's end offset in its 32-bit descriptor. Lower bits hold a flag and key length. */
 const END_SHIFT = 12
 const KEY_MASK = 0x7ff
 
@@ -31,7 +31,7 @@ export class Page {
     return (this.words[this.words.length - 1 - at]! >> 1) & KEY_MASK
   }
 
-  /** Returns {@link FRESH} if the key of record `at` is in no older run of the LSM tree; otherwise 0. */
+  /** Returns the flag {@link FRESH} if no older LSM run has the key of the record at index `at`; otherwise 0. */
   freshness(at: number): number {
     return this.words[this.words.length - 1 - at]! & FRESH
   }
@@ -49,17 +49,17 @@ export class Page {
     return this.#compare(at, other.words, other.start(otherAt), other.keyLength(otherAt))
   }
 
-  /** Compares record number `at` with a search key. Returns 0 if the record begins with that key. */
+  /** Compares the record at index `at` with a search key. Returns 0 if the search key is a prefix of the record. */
   compareTo(at: number, { words, keyLength }: RecordWriter): number {
     return this.#compare(at, words, 0, keyLength)
   }
 
-  /** Appends a new record. Returns false if the page has no room. */
+  /** Appends a record to this index page. Returns false if the page has no room. */
   add({ words, length, keyLength }: RecordWriter, freshness: number): boolean {
     return this.#append(words, 0, length, (keyLength << 1) | freshness)
   }
 
-  /** Appends a copy of record number `at` of the page `other`. Returns false if this page has no room. */
+  /** Appends a copy of the record at index `at` in the page `other`. Returns false if this page is full. */
   copy(other: Page, at: number, freshness: number): boolean {
     const start = other.start(at)
     const flags = (other.keyLength(at) << 1) | freshness
@@ -73,7 +73,7 @@ export class Page {
     target.set(words.subarray(words.length - count), offset + this.start(count))
   }
 
-  /** Compares the key of record number `at` with the `length` words of `key` that start at offset `from`. */
+  /** Compares the key of record number `at` with a search key: `length` words of `key`, starting at `from`. */
   #compare(at: number, key: Int32Array, from: number, length: number): number {
     const { words } = this
     const start = this.start(at)

@@ -15,7 +15,7 @@ import { RecordTree } from './tree.ts'
 /** An upper bound for range scans: it sorts after every indexed text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
-/** A condition that matches more rows than this is not selective. */
+/** If each condition matches at least this many rows, the query planner prefers the index of the sort order. */
 const MANY = 1000
 
 /** The cost of looking up one index row by its path, relative to reading one row in a range scan. */
@@ -25,7 +25,7 @@ const writer = new RecordWriter()
 
 /** An entry as an index stores it: path, time of creation and the indexed values. */
 export interface Row extends Place {
-  /** The entry's values for the indexed fields, in index order. A range scan may omit fields not in its query. */
+  /** The entry's values for the indexed fields, in index order. Fields that a query doesn't use may be missing. */
   readonly keys: readonly Key[]
 }
 
@@ -61,7 +61,7 @@ export interface Candidates {
 
 /** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed member. */
 export class Rows {
-  /** The index's trees: first one sorted by path, then one per indexed field. The first holds all indexed values. */
+  /** The index's search trees. Tree 0 is sorted by path and holds all values. The rest sort by one field each. */
   readonly trees: readonly RecordTree[]
   size = 0
   /** The values that violate uniqueness, by the name of each JSON field declared unique. */
@@ -231,7 +231,7 @@ export class Rows {
   }
 }
 
-/** Decodes an index record (value, path, creation time). `at` is the field's position among the indexed fields. */
+/** Decodes an index record into a row. The record's indexed value is placed at position `at` of the row's keys. */
 function memberRowIn(record: RecordReader, at: number): Row {
   const keys: Key[] = []
   keys[at] = record.key()

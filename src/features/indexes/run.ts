@@ -89,7 +89,7 @@ export class Cursor {
 export class MergedCursor {
   page!: Page
   at = 0
-  /** {@link FRESH} if the current key is known to be absent from all LSM runs older than these; otherwise 0. */
+  /** The flag {@link FRESH} if the current key is in no LSM run older than the merged runs; 0 if it may be. */
   freshness = 0
   #cursors: Cursor[]
   readonly #step: 1 | -1

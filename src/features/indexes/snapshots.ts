@@ -20,14 +20,14 @@ const MIN_CHANGES = 1000
 export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
-/** An index is rebuilt rather than loaded if its snapshot lacks more changes than this fraction of its rows. */
+/** The most changes that an index snapshot may lag, as a fraction of its rows. Beyond it, the index is rebuilt. */
 const LAG_USELESS = 1 / 4
 
-/** Each index row adds this much to the pause between snapshots, to keep saving at about 1 % of the time. */
+/** The delay between index snapshots, per index row. Chosen so that saving takes about 1 % of the time. */
 const PAUSE_MS_PER_ROW = 0.03
 const MIN_PAUSE_MS = 1000
 
-/** Limit on the future-dated versions in a store. Above it, index snapshots are neither saved nor restored. */
+/** Index snapshots are neither saved nor restored if more than this many versions have future timestamps. */
 const MAX_DEFERRED = 10_000
 
 const CHUNK_PAGES = 64
@@ -59,7 +59,7 @@ interface Source {
   readonly isUsable: boolean
 }
 
-/** The first chunk of a snapshot file: the position in the store's change feed, and sizes. */
+/** The header of an index snapshot file. It records the index's size and its position in the change feed. */
 interface Header {
   readonly epoch: string
   readonly run: string
@@ -73,8 +73,8 @@ interface Header {
 }
 
 /**
- * Saves an index to a file periodically, and restores the index at startup. A restored index misses no entry. It may
- * still list deleted entries, if their tombstones were purged from the change feed after the save.
+ * Saves a secondary index to a file periodically, and restores the index at startup. The restored index covers all
+ * current entries. It may also list entries deleted after the save, if their tombstones are already purged.
  */
 export class IndexSnapshot {
   readonly name: string
@@ -95,9 +95,9 @@ export class IndexSnapshot {
   }
 
   /**
-   * Loads the index from the snapshot file, and catches up from the store's change feed.
-   * @param attach a callback that starts applying new commits to the loaded rows. It returns a set, and keeps adding
-   * each changed path to that set.
+   * Loads the index from its snapshot file, then applies newer changes from the store's change feed.
+   * @param attach a callback that subscribes the loaded rows to new commits. It returns a live set of the paths changed
+   * by those commits.
    * @returns false if no saved snapshot matches the store
    */
   async restore(attach: (rows: Rows) => ReadonlySet<string>): Promise<boolean> {
@@ -174,7 +174,7 @@ export class IndexSnapshot {
     return { header, rows: Object.assign(new Rows(members, [], trees), { size: header.size }) }
   }
 
-  /** True if a saved index snapshot is usable: recent, from this store, and not ahead of the store's data. */
+  /** True if a saved index snapshot can be restored. It must be recent, and match a past state of this store. */
   #fits(header: Header): boolean {
     const { store } = this.#options
     const isRecent = store.seq - header.seq <= MIN_CHANGES + LAG_USELESS * header.size
@@ -246,7 +246,7 @@ function readHeader(chunk: Uint8Array): Header {
   }
 }
 
-/** Decodes the index pages in one chunk of a snapshot file, and appends each to `pages[LSM tree][sorted run]`. */
+/** Decodes the index pages in one chunk of a snapshot file. Adds them to `pages`, grouped by LSM tree and run. */
 function readPages(chunk: Uint8Array, pages: Page[][][]): void {
   const words = new Int32Array(chunk.buffer, chunk.byteOffset, chunk.length / 4)
   for (let at = 0; at < words.length;) {

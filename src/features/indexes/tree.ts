@@ -6,16 +6,16 @@ import { Merge, MergedCursor, Run } from './run.ts'
 const BUFFER_WORDS = 8192
 
 /**
- * Compaction threshold: a sorted run is merged with all newer runs once they total this multiple of its size. A higher
- * ratio means less copying, but slower reads. The oldest run uses a ratio of 1, to bound the memory held by replaced
- * records.
+ * Compaction threshold of the LSM tree. A sorted run is merged with all newer runs once their total size is this many
+ * times its own. A higher ratio means less copying, but slower reads. For the oldest run the ratio is 1, to limit the
+ * memory held by overwritten records.
  */
 const SIZE_RATIO = 3
 
-/** The weight of a tombstone, in records, when deciding on a full compaction. Tombstones slow down reads. */
+/** A tombstone counts as this many records towards triggering a full compaction, since tombstones slow reads. */
 const TOMBSTONE_WEIGHT = 8
 
-/** The number of records to compact per record flushed from the write buffer. A full flush takes about 1 ms. */
+/** Paces compaction: records merged per record flushed. Flushing a full write buffer then takes about 1 ms. */
 const MERGE_SPEED = 24
 const MIN_MERGE_STEP = 1024
 
@@ -27,7 +27,7 @@ const MIN_MERGE_STEP = 1024
 export class RecordTree {
   /** The sorted runs of the LSM tree, oldest first. */
   readonly #runs: Run[]
-  /** The compactions in progress, in the same order as the sorted runs that they merge. */
+  /** The LSM tree's compactions in progress, ordered by the age of their input runs, oldest first. */
   #merges: Merge[] = []
   #buffer: Page | undefined
 

@@ -25,12 +25,12 @@ interface Claim {
 }
 
 /**
- * Maps each path written so far in an atomic batch to its values of unique fields. The index does not yet contain these
- * values, so the batch's later writes are checked against this map.
+ * The values of unique fields written so far by one atomic batch, by path. These values are not yet in the index. Later
+ * writes of the batch are therefore checked against this map too.
  */
 type Call = Map<string, readonly Claim[]>
 
-/** The state of the write being checked for uniqueness. `held` is the entry that the write replaces. */
+/** The state of one write during its check against unique constraints. `held` is the entry being overwritten. */
 interface Decision {
   readonly call: Call
   held?: Entry | undefined
@@ -47,7 +47,7 @@ export class UniqueMembers implements Uniqueness {
   readonly #store: EntryStore
   readonly #env: Env
   readonly #unique: readonly Index[]
-  /** The reservations that uncommitted writes hold on values of unique fields, grouped by the reserved value. */
+  /** Maps each value of a unique field to the reservations that uncommitted writes hold on that value. */
   readonly #claims = new Map<string, Set<Claim>>()
   #deciding: Decision | undefined
 
@@ -111,7 +111,7 @@ export class UniqueMembers implements Uniqueness {
     )
   }
 
-  /** Waits for the indexes to catch up, calls `submit`, then waits until the new writes are indexed too. */
+  /** Runs the writes in `submit` once the indexes are up to date. Resolves after those writes are indexed too. */
   async #submitWhenCurrent<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()

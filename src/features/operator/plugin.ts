@@ -31,7 +31,7 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Adds the routes by which an operator forgets a node, decides on withheld versions, and moves the leader. */
+/** Adds admin routes to remove a node, accept or drop quarantined versions, and change the leader's address. */
 export const operator: Plugin = {
   async open({ store }) {
     const { tombstoneRoutes } = await import('./server/tombstones.ts')

@@ -9,14 +9,14 @@ import { feedPages, readNote } from '../../store/reading.ts'
 const PAGE = 1000
 
 /**
- * The furthest that a write's timestamp may lie in the future and still be published as the time of the last change.
- * Followers poll that time to detect changes, so a far-future value would hide later writes.
+ * Limit on how far ahead of the clock a write's timestamp may move the last-change time. Followers poll the last-change
+ * time to detect writes. A far-future value would hide later writes from them.
  */
 const MAX_AHEAD_NS = 300_000_000_000n
 
 /**
- * The time of the latest change under a replicated glob. `all` covers every entry. `go` covers only the entries that
- * legacy Go followers can accept.
+ * The time of the latest change under a replicated glob, in two variants. `all` considers every entry. `go` ignores
+ * entries that followers running the legacy Go server can't accept.
  */
 export interface Last {
   readonly all: bigint
@@ -36,7 +36,7 @@ export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
   #last: Last = { all: 0n, go: 0n }
-  /** The change feed's sequence number of the last change processed to compute the last-change times. */
+  /** The sequence number of the last change that this tracker has read from the change feed. */
   #seq = 0
   #saved: Last = { all: 0n, go: 0n }
   #saving = Promise.resolve()
@@ -49,8 +49,8 @@ export class Activity {
   }
 
   /**
-   * Loads the saved time of the last change to a replicated path or glob, and updates it from the change feed. The
-   * caller must already be passing new changes to the method `note`.
+   * Loads the time of the last change under this replicated path or glob. Starts from the saved time, and replays the
+   * change feed from there. Subscribe the method `note` to the store's changes before calling this.
    */
   async open(): Promise<void> {
     const { store } = this.#key
@@ -81,8 +81,8 @@ export class Activity {
   }
 
   /**
-   * Advances the last-change time of a replicated path or glob, without writing data. Followers poll that time, and
-   * fetch the entries again when it changes.
+   * Makes followers fetch this replicated path or glob again, by advancing the last-change time that they poll. Writes
+   * no data.
    * @param above a timestamp that the new last-change time must exceed
    */
   bump(above = 0n): void {
@@ -92,7 +92,7 @@ export class Activity {
     this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
   }
 
-  /** Returns the key's last-change time, once it is saved to the disk. */
+  /** Returns the time of the last change under the tracked path pattern. First saves that time to disk. */
   async lastEntry(): Promise<Last> {
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())

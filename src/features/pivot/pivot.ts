@@ -37,8 +37,8 @@ export interface PivotOptions
   /** The HTTP client for calling leaders. Their addresses come from the configuration. */
   readonly leaderHttp: HttpClient
   /**
-   * Returns the path patterns that this node replicates with a WebSocket peer. If that peer registers an HTTP follower,
-   * the follower may write only to these patterns. Default: none.
+   * Returns the path patterns replicated with a WebSocket peer. An HTTP follower registered by that peer may write only
+   * to these patterns. Default: none.
    */
   readonly sharedWith?: (peer: string) => readonly string[]
   /**
@@ -54,8 +54,8 @@ export interface PivotStatus {
   /** Number of registered followers above the limit of 1,024. The leader does not notify them of changes. */
   readonly ignoredNodes: number
   /**
-   * For each key, the number of entries that are not sent to Go followers because they can't parse
-   * them.
+   * For each replicated path or glob, the number of entries that followers written in Go can't parse. These entries are
+   * not sent to them.
    */
   readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
   readonly leaders: readonly FollowerStatus[]
@@ -68,13 +68,13 @@ export interface PivotStatus {
 
 export interface ListRequest {
   readonly caller?: Caller
-  /** A position in the change feed. Requests only the changes after it; the full list may still be returned. */
+  /** Asks for only the changes after this change-feed position. The leader may return the full list anyway. */
   readonly since?: string | undefined
   /** True to list every entry. Otherwise the list omits entries that followers written in Go can't parse. */
   readonly anyPath?: boolean
 }
 
-/** The context of a peer's write request: its sender, and the filter for its data. */
+/** Describes a write posted by a peer: who sent it, and how to validate its data. */
 export interface PostRequest {
   readonly caller?: Caller
   /** The value of the HTTP header that names the sending node. */
@@ -93,8 +93,8 @@ export interface AttachOptions {
 const PRUNE_INTERVAL_MS = 3_600_000
 
 /**
- * Replicates data with servers built on the Go library pivot, by its HTTP protocol. For each shared
- * key, this node is either the leader or a follower.
+ * Replicates data over HTTP with servers that use `pivot`, a Go replication library. For each replicated path or glob,
+ * this node is either the leader or a follower.
  */
 export class Pivot {
   readonly #options: PivotOptions
@@ -106,8 +106,8 @@ export class Pivot {
   readonly #removed: ReadonlyMap<Store, RemovedEntries>
   readonly #attached = new Map<Store, () => void>()
   /**
-   * For each key, the number of entries left out of the last response because Go followers can't
-   * parse them.
+   * The number of entries omitted from the last response to a follower, per replicated path or glob. Entries are
+   * omitted if the legacy Go server can't parse them.
    */
   readonly #unsupported = new Map<string, number>()
   #cancelPrune: () => void = () => undefined
@@ -165,8 +165,8 @@ export class Pivot {
   }
 
   /**
-   * Turns HTTP replication from the leader at `url` on or off, according to `byPivot`. It is turned off when a
-   * WebSocket connection takes over.
+   * Starts HTTP replication from the leader at `url` if `byPivot` is true, and suspends it otherwise. HTTP replication
+   * is suspended when a WebSocket connection replaces it.
    */
   async follow(url: string, byPivot: boolean): Promise<void> {
     const follower = this.#followers.find((one) => one.url === url)
@@ -179,8 +179,8 @@ export class Pivot {
   }
 
   /**
-   * Starts replicating a store's changes, and returns a function that detaches the store. Every store is attached
-   * automatically at startup, so call this only to set the `afterWrite` callback.
+   * Starts replicating a store's changes, and returns a function to stop. This happens automatically for every store at
+   * startup. Call it yourself only to set the `afterWrite` callback.
    * @throws SKERRY_STORE_UNUSED if no replicated path is configured to use the store
    */
   attach(store: Store, { afterWrite }: AttachOptions = {}): () => void {
@@ -215,7 +215,7 @@ export class Pivot {
   }
 
   /**
-   * Answers `GET /activity/{base}`, by which a follower polls the time of the last change under the path `base`.
+   * Answers a follower's poll, `GET /activity/{base}`. Returns the time of the last change under the path `base`.
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
   async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
@@ -226,24 +226,22 @@ export class Pivot {
     return { lastEntry: caller.isSkerry ? all : go, place }
   }
 
-  /**
-   * Returns the shared key that contains the path of a read request; undefined if there is none.
-   */
+  /** Returns the replicated path or glob that covers the requested path `target`; undefined if there is none. */
   keyOf(target: string): string | undefined {
     return readKey(this.#options.keys, target)?.path
   }
 
   /**
-   * Returns the replicated path or glob that a follower polls as `base`, such as `users/*` for `users`. Returns
-   * undefined if there is none.
+   * Maps the path in a follower's poll to the replicated path pattern, such as `users` to `users/*`. Returns undefined
+   * if no pattern matches.
    */
   keyOfBase(base: string): string | undefined {
     return polledKey(this.#options.keys, base)?.path
   }
 
   /**
-   * Answers a follower's pull, `GET /pivot/{…}`, with the key's entries as JSON text; undefined if
-   * a single entry does not exist.
+   * Handles `GET /pivot/{…}`, by which a follower fetches the entries under a replicated path or glob.
+   * @returns the entries as JSON text; undefined if the request names a single entry and that entry does not exist
    * @throws SKERRY_KEY_NOT_SHARED
    */
   async read(

@@ -96,9 +96,11 @@ const NEVER_ABORTED = new AbortController().signal
 setMaxListeners(0, NEVER_ABORTED)
 
 /**
- * Keeps repeated TLS socket errors from crashing the process. ioredis handles only a socket's first error, and hides
- * some sockets, so we can't add our own listener. As a workaround, this function adds an abort signal that never fires.
- * Node handles every error of a socket with such a signal.
+ * Returns TLS options that keep repeated socket errors from crashing the process.
+ *
+ * ioredis handles only the first error of a socket. Some of its sockets are private, so we can't add an error listener.
+ * Node.js, however, handles all errors of a socket that has an abort signal. So the options include a signal that never
+ * fires.
  */
 function guarded(tls: true | ConnectionOptions): ConnectionOptions & { signal?: AbortSignal } {
   return { signal: NEVER_ABORTED, ...(tls === true ? {} : tls) }

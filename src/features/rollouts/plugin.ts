@@ -12,7 +12,8 @@ export const rollouts: Plugin = {
 declare module '../../server/feature.ts' {
   interface FeatureNode {
     /**
-     * Reports that this node has applied the entry at a path, or refuses it.
+     * Reports whether this node's application has applied the setting stored at `path`. To report a refusal, pass an
+     * `error`.
      * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID, SKERRY_REQUEST_INVALID
      * @example
      * await node.applied('settings/till', { version: 12, error: 'no such printer' })

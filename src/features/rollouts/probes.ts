@@ -2,15 +2,15 @@ import type { Env } from '../../core/env.ts'
 import { UNANSWERED_MS } from '../../sync/fleet/fleet.ts'
 import type { Link } from '../../sync/link/link.ts'
 
-/** The minimum idle time before a peer gets an extra ping. Only links billed by the byte stay idle this long. */
+/** Minimum silence before a peer gets an extra ping. Only metered connections normally stay silent this long. */
 const QUIET_MS = 20_000
 
 /** Timeout of a ping. It is just long enough for a silent peer to be reported as unreachable. */
 const PROBE_MS = UNANSWERED_MS + 100
 
 /**
- * Capacity of each peer's token bucket for pings: enough for a dashboard to poll for an hour. The bucket gains one ping
- * every 30 minutes, which limits the traffic to 0.5 MB a month.
+ * Maximum burst of pings to one peer, enough for an hour of dashboard polling. The allowance refills by one ping every
+ * 30 minutes. That rate limits the traffic to 0.5 MB a month.
  */
 const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000
@@ -21,7 +21,7 @@ const REFILL_MS = 1_800_000
  */
 export class Probes {
   readonly #env: Env
-  /** The time at which each peer's token bucket for pings is full again. Reconnecting does not refill a bucket. */
+  /** Rate limit on pings: the time at which each peer's token bucket will be full. It survives reconnects. */
   readonly #refilledMs = new Map<string, number>()
 
   constructor(env: Env) {

@@ -24,7 +24,7 @@ function labelOf({ data }: Entry): string | undefined {
   return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
 }
 
-/** Identifies the setting version that a program reports. Any version but the current one gets an empty id. */
+/** Resolves the setting version that an app says it applied or refused. The id is empty unless it is current. */
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
@@ -71,8 +71,8 @@ export function amended(
 }
 
 /**
- * Returns a node's state for one version of a setting: refused, applied or in use. Undefined if the node's report
- * (`receipt`) does not mention that version.
+ * Returns whether a node has refused, applied or is using one version of a setting. Reads this from the node's report,
+ * `receipt`. Returns undefined if the report does not mention the version.
  */
 export function stateOf(
   receipt: Receipt | undefined,

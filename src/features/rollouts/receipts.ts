@@ -20,7 +20,7 @@ export class Receipts extends DurableMap<readonly Receipt[]> {
     return new Set([...this.values()].flat().map(({ path }) => path))
   }
 
-  /** Replaces a node's reports on the settings that it has applied. Returns false if nothing changed. */
+  /** Replaces the stored reports about which settings a node has applied. Returns false if nothing changed. */
   async replace(nodeId: string, receipts: readonly Receipt[]): Promise<boolean> {
     if (JSON.stringify(receipts) === JSON.stringify(this.of(nodeId))) return false
     await this.save(nodeId, receipts)

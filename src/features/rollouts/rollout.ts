@@ -10,7 +10,7 @@ export interface RolloutNode {
   readonly node: string
   /** How far the rollout of the configuration entry's current version has got on this node. */
   readonly state: RolloutState
-  /** The version of the setting that the node applied last. `sinceMs` says when, by that node's clock. */
+  /** The version of the configuration entry that the node applied last, at the time `sinceMs` by its own clock. */
   readonly version?: string | undefined
   readonly sinceMs?: number | undefined
   readonly error?: string | undefined

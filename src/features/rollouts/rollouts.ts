@@ -24,7 +24,7 @@ import { Receipts } from './receipts.ts'
 import type { Rollout, RolloutNode } from './rollout.ts'
 import { Trials } from './trials.ts'
 
-/** How long a new version of a setting counts as rolling out. During that time, pings are not rate-limited. */
+/** For this long after a setting changes, rollout status checks may ping peers without a rate limit. */
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
@@ -79,8 +79,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Tells a newly connected peer which versions of settings this node has applied or refused. The list is sent even if
-   * empty, to clear the peer's outdated copy after this node has lost its disk.
+   * Tells a newly connected peer which configuration versions this node has applied or refused. Even an empty list is
+   * sent: this node may have lost its disk, and the peer must then discard the previous list.
    */
   async opened(link: Link): Promise<void> {
     await this.#load()
@@ -140,7 +140,7 @@ export class Rollouts implements SyncExtension {
     return this.#rollout(path)
   }
 
-  /** The paths of up to 100 settings that some node has applied or refused. Omits per-node canary overrides. */
+  /** The paths of up to 100 settings reported as applied or refused by any node. Excludes canary copies of them. */
   get #reportedPaths(): string[] {
     const isOfTrial = (path: string) =>
       path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
@@ -148,7 +148,7 @@ export class Rollouts implements SyncExtension {
     return paths.sort().slice(0, MAX_RECEIPTS)
   }
 
-  /** Probes each linked peer that shares one of the settings. */
+  /** Pings the connected peers that replicate any of the settings at `paths`, to check that they still respond. */
   async #probe(paths: readonly string[]): Promise<void> {
     const { store, admitted } = this.#context
     const isUrgentByPeer = new Map<string, boolean>()

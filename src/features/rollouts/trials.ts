@@ -10,13 +10,13 @@ interface Plan {
   readonly trial: Trial
   /** The hash of the setting's new data, which the trial (a canary release) tests on some nodes. */
   readonly hash: string
-  /** The id of the setting's version when the trial (a canary release) began. */
+  /** The version id that the setting had when this canary release began. */
   readonly base: string
 }
 
 /**
- * Runs canary releases. Each canary node gets the new data in a separate entry. A release is saved as running for as
- * long as those entries may exist, so they can be cleaned up after a crash.
+ * Runs canary releases of settings. Each canary node gets the new data in a temporary entry. A release stays marked as
+ * running until its temporary entries are deleted. This allows cleanup after a crash.
  */
 export class Trials {
   readonly #store: Store

@@ -13,9 +13,9 @@ declare module '../../server/health/health.ts' {
   interface NodeStatus {
     /** The most recent versions that lost to a concurrent write. `sync.conflicts` has the total number. */
     readonly overruled: readonly OverruledVersion[]
-    /** Counter fields in entries that have become negative since the node started; limited to the latest 20 entries. */
+    /** The counters that have dropped below 0 since the node started. Covers only the latest 20 affected entries. */
     readonly belowZero: readonly NegativeCount[]
-    /** Entries that are not replicated, because no shared key covers their paths. */
+    /** The entries that stay on this node only, because their paths match no replicated path or glob. */
     readonly unshared: readonly UnsharedEntries[]
   }
 }

@@ -103,7 +103,7 @@ export interface FleetStatus {
   }
 }
 
-/** The reachability of a node. `far` means unknown: the only route to it leads through a node that is away. */
+/** A node's state: connected (`linked`), down (`away`), or unknown because it lies behind a down node (`far`). */
 export type NodeState = 'linked' | 'away' | 'far'
 
 /** A node's state, combined from the reports of all nodes. Unknown values are undefined. */
@@ -112,11 +112,11 @@ export interface FleetNode {
   readonly state: NodeState
   /** The start of the node's current state, in milliseconds since the epoch. */
   readonly sinceMs: number | undefined
-  /** True if the node's current state may have begun earlier than the reported start time, `sinceMs`. */
+  /** True if `sinceMs` is inexact: the node may have entered its current state before that time. */
   readonly atLeast: boolean
   /** The time at which the node's previous replication connection ended, in milliseconds since the epoch. */
   readonly endedMs: number | undefined
-  /** The id of the next hop from the described node towards the local node. Undefined for the local node itself. */
+  /** The id of this node's next hop on the route to the surveying node. Undefined for the surveying node itself. */
   readonly via: string | undefined
   readonly missing: number | undefined
   /** True if the node may lack more changes than the field `missing` counts. */
@@ -146,14 +146,14 @@ export interface Survey {
   readonly nowMs: number
 }
 
-/** True if a linked node has been missing changes for more than a moment. */
+/** True if a connected node lacks changes, and the oldest of them is at least `CATCHING_UP_MS` old. */
 export function isBehind({ state, missing, more, behindMs }: FleetNode): boolean {
   return state === 'linked' && ((missing ?? 0) > 0 || more) && behindMs >= CATCHING_UP_MS
 }
 
 /**
- * Combines the reports of all nodes into one view of the fleet.
- * @param nowMs the time, used if the status has no report
+ * Combines the health reports of all nodes into one view of the cluster.
+ * @param nowMs the current time; used only if `status` contains no health report
  */
 export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   const reports = new Map(reportsOf(status, nowMs).map((report) => [report.id, report]))
@@ -214,7 +214,7 @@ function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
 interface Route {
   readonly id: string
   readonly state: NodeState
-  /** The id of the previous hop on the route to node `id`; undefined for the queried node, where routes start. */
+  /** The id of the node just before `id` on this route. Undefined if `id` is the route's starting node. */
   readonly by: string | undefined
   readonly peer: PeerReport | undefined
   /** The offset of this route's destination clock from the local node's clock, in milliseconds. */
@@ -258,7 +258,7 @@ class Routes {
     if (!this.#routes.has(route.id)) this.#routes.set(route.id, route)
   }
 
-  /** Adds the peers named in the nodes' health reports, breadth first. State `linked` skips disconnected peers. */
+  /** Discovers nodes breadth first from the peer lists in health reports. With `linked`, follows only live links. */
   #follow(state: 'linked' | 'far'): void {
     for (const [by, { offsetMs: base }] of this.#routes) {
       const report = this.#reports.get(by)
@@ -307,8 +307,8 @@ class Routes {
 }
 
 /**
- * Computes how far the cluster's reference clock is from this node's clock. With three or more connected nodes, the
- * reference is the median clock. With fewer, it is the leader's clock, or this node's if no leader is connected.
+ * Returns the offset of the cluster's reference clock from this node's clock. The reference is the median clock if at
+ * least three nodes are connected. Otherwise it is the leader's clock. Without a connected leader, the offset is 0.
  */
 function referenceOffset(self: NodeReport, routes: Routes): number {
   const offsets = routes.all.flatMap(({ state, offsetMs }) => {
@@ -333,7 +333,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** Empty lag and clock-offset values. Shown for a node that is known only through a now unreachable peer. */
+/** Blank replication lag and clock offset, shown for a node once the peer reporting on it is unreachable. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {

@@ -6,7 +6,7 @@ import { counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
 
 // deploy/alerts.yaml has the same thresholds.
 
-/** A link flaps if it is lost this many times within the window. */
+/** A link is reported as flapping after this many disconnects within `LOSS_WINDOW_MS` (15 minutes). */
 export const FLAPPING_LOSSES = 5
 
 /** A link is slow if its peer lags for this long. */
@@ -210,7 +210,7 @@ function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
   ]
 }
 
-/** Reports entries that are not replicated although their path resembles a shared key: probably a typo. */
+/** Reports probable typos: entries that are not replicated, but whose paths resemble a replicated pattern. */
 function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
   return unshared
     .filter(({ nearest }) => nearest !== undefined)

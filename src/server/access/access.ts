@@ -44,8 +44,8 @@ export const EVERYONE: Principal = Object.freeze({
 })
 
 /**
- * The identity given to every caller on a node without access tokens, if the option `static` (deny by default) is set.
- * This identity has every right except `admin` and `monitor`.
+ * The identity of all callers when a node has no access tokens but runs in deny-by-default mode (option `static`). It
+ * has every right except `admin` and `monitor`.
  */
 const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
@@ -81,7 +81,7 @@ export interface TokenAuthenticator extends Authenticator {
   /** The error of the last attempt to reload the tokens or JWT signing keys, if it failed. */
   readonly fault: string | undefined
   follow(open: Open): Session
-  /** Registers a source of the HTTP responses in flight, so that each is ended when its token becomes invalid. */
+  /** Aborts an unfinished HTTP response when its token becomes invalid. `answers` lists the unfinished responses. */
   followAnswers(answers: () => Iterable<Open>): void
   close(): void
 }

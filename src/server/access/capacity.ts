@@ -18,7 +18,7 @@ const LARGE_BYTES = 1024 * 1024
 /** Size below which a write skips admission control. Even a burst of such writes can't block the event loop. */
 const TINY_BYTES = 1024
 
-/** The bytes of small writes to process before yielding to the event loop. A patch's bytes count four times. */
+/** The total bytes of small writes to process before yielding to the event loop. Patches count fourfold. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
 const PATCH_COST = 4
 
@@ -36,7 +36,7 @@ type Perform<T> = (turns?: Turns) => Promise<T>
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
-/** Multiplied by the heap size in bytes, this gives the maximum characters in one WebSocket message. */
+/** The size limit of one WebSocket message, in characters per byte of heap size. */
 const ONE_MESSAGE = 1 / 12
 
 /** The number of copies of a request body in memory: as bytes, as text, and encoded for the store. */
@@ -58,8 +58,8 @@ export class Capacity {
   /** The memory budget, in bytes, for the requests that are being received or executed. */
   readonly requests: Shares
   /**
-   * The memory budget for patches and responses, in characters. Code that holds part of this budget must not wait for
-   * the {@link requests} budget, or it could deadlock.
+   * The memory budget for patches and responses, in characters. To avoid deadlock, never wait for the {@link requests}
+   * budget while holding a share of this one.
    */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
@@ -67,7 +67,7 @@ export class Capacity {
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** The pending pause of each client. After reading a large entry, a client must wait one event-loop turn. */
+  /** Maps a client to a promise that delays its next read by one event-loop turn, after it read a large entry. */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
@@ -109,7 +109,7 @@ export class Capacity {
     raw.setTimeout(STUCK_MS, () => raw.destroy())
   }
 
-  /** Reads an entry for a response. If the entry is large, waits for memory and lets other clients go first. */
+  /** Reads an entry for a client. For a large entry, first waits for free memory and yields to other clients. */
   entry(client: string, read: () => Found, room: Room): Found {
     const pause = this.#pauses.size === 0 ? undefined : this.#pauses.get(client)
     if (pause !== undefined) return pause.then(() => this.entry(client, read, room))
@@ -129,7 +129,7 @@ export class Capacity {
     return found instanceof Promise ? found.then(admit) : admit(found)
   }
 
-  /** Builds a response of unknown size. Each caller may build only a few at once, which bounds the memory used. */
+  /** Builds a response body by calling `make`. Limits the concurrent builds per client, to bound memory use. */
   async text(reply: FastifyReply, make: () => Promise<string>): Promise<string> {
     const { principal, ip } = reply.request
     const release = await this.lists.take(clientOf(principal, ip), 1)
@@ -207,7 +207,7 @@ export class Capacity {
     return turns
   }
 
-  /** Waits until the event loop has polled for I/O again. That takes two `setImmediate`: one may run before the poll. */
+  /** Waits until the event loop has polled for I/O. Uses `setImmediate` twice, as the first may fire too early. */
   #ownTurn(): Promise<unknown> {
     this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(() => nextTurn())
     return this.#lastTurn

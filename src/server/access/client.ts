@@ -6,7 +6,7 @@ import type { Connection } from '../../core/commitment.ts'
 /** The number of 16-bit groups in the /64 prefix of an IPv6 address. */
 const IPV6_GROUPS = 4
 
-/** Identifies an unauthenticated client: by its IPv4 address, or by its IPv6 /64, since a subscriber owns all of it. */
+/** Identifies an anonymous client by IP address. IPv6 uses the /64 prefix, as one customer owns all of it. */
 export function addressOf(remote: string | undefined): string {
   if (remote === undefined) return 'gone'
   const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(remote)
@@ -34,7 +34,7 @@ export class ClientCounts {
     this.#max = max
   }
 
-  /** Counts one more use of the limited resource by a client. Returns false if the client is at its limit. */
+  /** Takes one unit of a client's quota. Returns false if the quota is used up. */
   take(client: string): boolean {
     const count = this.#counts.get(client) ?? 0
     if (count >= this.#max) return false

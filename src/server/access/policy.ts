@@ -24,7 +24,7 @@ export const OPERATORS: readonly Demand[] = [['admin', EVERYTHING]]
 /** The right to see status and metrics. */
 export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 
-/** A pseudo-path: a token with the right `admin` on it may open a replication link. */
+/** A placeholder path used in access rights. A token with `admin` on this path may connect for replication. */
 export const LINK_RIGHT = 'link'
 
 /** Builds an access rule: the caller needs the permissions `verbs` on the path or glob in the request's URL. */

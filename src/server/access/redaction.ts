@@ -10,7 +10,7 @@ const HIDDEN = '(hidden)'
 /** Names of the JSON fields in a node's status that hold arrays of paths. */
 const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 
-/** Fields of a status object that are redacted if the caller may not read the object's `path`. */
+/** The fields to redact in a status item when the caller may not read the data path that the item describes. */
 const DETAILS: ReadonlySet<string> = new Set(['path', 'below', 'members', 'reason', 'why'])
 
 /**

@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../../core/text.ts'
 import { type Logger, silent } from '../log.ts'
 
-/** The error codes that mean "no such file". They also occur if a user gives a secret instead of its file name. */
+/** The error codes for a missing file. Passing a secret in place of a file name also causes one of them. */
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**
@@ -50,7 +50,7 @@ export function warnIfWritable(file: string, logger: Logger): void {
   logger.warn({ file, mode: shown }, 'others than its owner can write this file: chmod go-w')
 }
 
-/** The bits of a mode by which others than the owner may read. */
+/** The read and execute permission bits for group and others. */
 const READABLE_BY_OTHERS = 0o055
 
 /** Warns if other users can read the data directory. */

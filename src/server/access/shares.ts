@@ -66,7 +66,7 @@ export class Shares {
     }
   }
 
-  /** Grants the waiting requests for the shared resource, round-robin by caller, while enough of it is free. */
+  /** Hands out free capacity to waiting requests, with callers taking turns. Stops when a request doesn't fit. */
   #share(): void {
     const { total, each } = this.#options
     while (this.#waiting > 0) {
@@ -77,7 +77,7 @@ export class Shares {
     }
   }
 
-  /** Finds the first waiting caller whose next request fits its quota. `each` is the quota per caller. */
+  /** Finds the first waiting caller that can be served without exceeding `each`, the quota per caller. */
   #next(each: number): [string, Caller] | undefined {
     for (const found of this.#callers) {
       const [, { held, waiting }] = found

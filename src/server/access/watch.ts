@@ -5,7 +5,7 @@ import type { Logger } from '../log.ts'
 
 const POLL_INTERVAL_MS = 1000
 
-/** Messages for a file reload. `read` is logged on success, `unread` on failure. `label` prefixes errors. */
+/** Texts for reloading a file: log messages for success (`read`) and failure (`unread`), and an error prefix. */
 interface ReloadWords {
   readonly read: string
   readonly unread: string
@@ -13,9 +13,9 @@ interface ReloadWords {
 }
 
 /**
- * Settings that are read from files, and again whenever the files change. A failed reload keeps the old settings: a
- * half-written file must not lock everybody out. Polling by name also detects files that are renamed into place or
- * reached through changing symlinks, like secrets in Kubernetes.
+ * Settings loaded from files, and reloaded whenever the files change. A failed reload keeps the old settings, so that a
+ * half-written file can't lock everybody out. The files are polled by path. Polling also detects a replacement by
+ * rename or symlink, which is how Kubernetes updates secrets.
  */
 export abstract class WatchedFiles {
   protected readonly env: Env

@@ -36,7 +36,7 @@ export class LagWatch {
     void this.#task.wake()
   }
 
-  /** Resolves once the figures are up to date, or after {@link MAX_WAIT_MS}. */
+  /** Measures replication lag. Resolves when the measurement is done, or after {@link MAX_WAIT_MS} at the latest. */
   fresh(): Promise<void> {
     this.#source.asked()
     return new Promise((resolve) => {

@@ -16,8 +16,9 @@ export class DiskSpace {
   #onDisk: Space | undefined
 
   /**
-   * @param dir the data directory; undefined in memory and on Redis
-   * @param changed called when the disk begins or ceases to refuse writes
+   * Creates a monitor of free disk space.
+   * @param dir the data directory; undefined if the data is kept in memory or in Redis
+   * @param changed called when the disk starts or stops refusing writes
    */
   constructor(env: Env, store: Store, dir: string | undefined, changed: () => void) {
     this.#store = store
@@ -37,12 +38,12 @@ export class DiskSpace {
     })
   }
 
-  /** Used and free bytes; undefined without a known limit. */
+  /** The used and free bytes of the node's storage; undefined if its capacity is unknown. */
   get space(): Space | undefined {
     return this.#store.disk?.space ?? this.#onDisk
   }
 
-  /** The disk state for other nodes; undefined if this node has no data directory and still accepts writes. */
+  /** The disk status to report to other nodes; undefined for a healthy node without a data directory. */
   get report(): DiskReport | undefined {
     const { trouble, damage, medium } = this.#store.disk ?? {}
     if (this.#dir === undefined && trouble === undefined) return undefined

@@ -93,7 +93,7 @@ export function originForm(request: IncomingMessage): string {
   return path.startsWith('/') ? path : `/${path}`
 }
 
-/** True if an `Accept` header names JSON and not HTML, as that of ooo-client does. */
+/** True if an `Accept` header asks for JSON and not for HTML. The library ooo-client sends such a header. */
 export function asksForJson(accept = ''): boolean {
   return accept.includes('application/json') && !accept.includes('text/html')
 }

@@ -13,7 +13,7 @@ export interface ListenerOptions {
   readonly around: (handle: RequestListener) => RequestListener
 }
 
-/** Returns a factory for Fastify's HTTP server. Applies `around` to the handler, as a Fastify hook costs more. */
+/** Returns a Fastify server factory. It wraps the request handler in `around`, which is cheaper than a hook. */
 export function listenerFactory({ http, tls, failed, around }: ListenerOptions) {
   return (handle: RequestListener, { keepAliveTimeout }: FastifyServerOptions): Server => {
     const listener = around(handle)
@@ -36,7 +36,7 @@ const MAX_HEADERS_MS = 60_000
 /** The longest interval between Node's checks for timed-out requests. */
 const MAX_CHECK_MS = 10_000
 
-/** Number of checks for timed-out requests per timeout period. A request may overrun by one check interval. */
+/** How many times per request timeout the server looks for expired requests. More checks detect them sooner. */
 const CHECKS = 10
 
 /**

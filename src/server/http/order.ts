@@ -4,7 +4,7 @@
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of pending writes that the store itself keeps in order. Multi-path writes wait for them. */
+  /** The number of unfinished writes already passed to the store. A multi-path write waits until this is 0. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */
@@ -19,7 +19,7 @@ export class WriteOrder {
 
   /**
    * Runs a write after all earlier writes to the same path.
-   * @param isHandedOver true if `write` passes its data to the store without yielding to the event loop
+   * @param isHandedOver true if the callback `write` submits its data to the store synchronously
    */
   run<T>(path: string, write: () => Promise<T>, isHandedOver: boolean): Promise<T> {
     const turn = this.#last.get(path) ?? this.#barrier
@@ -54,7 +54,7 @@ export class WriteOrder {
     if (--this.#open === 0) this.#noneOpen()
   }
 
-  /** Waits for all pending writes that were passed straight to the store, without being queued in this class. */
+  /** Waits until all writes that bypassed this queue and went straight to the store have finished. */
   #allFinished(): Promise<void> {
     if (this.#open === 0) return Promise.resolve()
     return new Promise((resolve) => (this.#noneOpen = resolve))

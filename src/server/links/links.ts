@@ -4,7 +4,7 @@ import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
 import type { Sync, SyncExtension } from '../../sync/sync.ts'
 
-/** The status counts at most this many versions that are hidden because their timestamps are in the future. */
+/** Upper limit on the count of future-dated versions that the node's status reports. */
 const MAX_DEFERRED = 1000
 
 /**
@@ -36,7 +36,7 @@ export class Links {
     return this.#running
   }
 
-  /** The replication engine, for reading its status. A new instance replaces it whenever replication stops. */
+  /** The current replication engine, for reading its status. Each stop of replication creates a new engine. */
   get sync(): Sync {
     return this.#sync
   }
@@ -56,7 +56,7 @@ export class Links {
     return this.#deferred
   }
 
-  /** Recounts the future-dated versions. If this server runs replication, also measures each peer's lag. */
+  /** Counts the versions hidden for having future timestamps. Also measures each peer's lag, if replication runs. */
   async measureLag(): Promise<void> {
     this.#deferred = (await this.#store.aside(MAX_DEFERRED)).length
     if (this.#running) await this.#sync.measureLag()
@@ -93,9 +93,10 @@ export class Links {
   }
 
   /**
-   * Adds an extension to the replication protocol. `make` is called again whenever replication restarts.
-   * @returns a getter of the current extension. It throws SKERRY_LEASE_LOST if another server of the shared store runs
-   * replication.
+   * Adds an extension to the replication protocol. The factory `make` runs now, and again whenever replication
+   * restarts.
+   * @returns a function that gets the current extension. That function throws SKERRY_LEASE_LOST if another server on
+   * the same store holds the replication lease.
    */
   extend<T extends SyncExtension>(make: (sync: Sync) => T): () => T {
     let extension: T

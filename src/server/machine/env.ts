@@ -60,7 +60,7 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
   }
 }
 
-/** Measures the time since boot. Only Linux has a boot id; elsewhere the uptime is undefined. */
+/** Creates a function that returns the machine's boot id and uptime. It returns undefined outside Linux. */
 function uptimeMeter(elapsedMs: () => number): () => Uptime | undefined {
   const boot = bootId()
   const aheadMs = uptime() * 1000 - elapsedMs()

@@ -1,8 +1,8 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
 /**
- * Maximum time for which a jump of the wall clock is ignored. The jump normally takes effect sooner, at the next
- * comparison with the peers' clocks (every 10 s).
+ * The longest time for which this node ignores a jump of the system clock. Normally the node accepts the new time
+ * sooner, when it next compares clocks with its peers (every 10 s).
  */
 const MEASURED_MS = 30_000
 
@@ -43,7 +43,7 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /** Returns how far the wall clock has jumped since peers' clocks were last measured; 0 if within `#limitNs`. */
+  /** Measures the wall clock's jump since the last comparison with peers' clocks. Small jumps count as 0. */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured

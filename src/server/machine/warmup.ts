@@ -4,9 +4,9 @@ const TICKS = 20_000
 let warmed: Promise<void> | undefined
 
 /**
- * Calls `process.nextTick` many times at startup, so that V8 optimises it early. If V8 optimised Node's async id
- * counter first, `nextTick` would be deoptimised for good. In Node 20 that would cost a sixth of a REST read's time,
- * since each request calls `nextTick` about six times.
+ * Calls `process.nextTick` many times at startup, so that V8 optimises it early. Otherwise V8 may optimise Node's async
+ * id counter first, which leaves `nextTick` permanently deoptimised. A request calls `nextTick` about six times, so in
+ * Node 20 the slowdown would cost a sixth of a REST read's time.
  */
 export function warmUp(): Promise<void> {
   warmed ??= ticks()
@@ -14,9 +14,9 @@ export function warmUp(): Promise<void> {
 }
 
 /**
- * Warms up `process.nextTick` by calling it repeatedly. Only one call is pending at a time, or V8 might start
- * allocating tick objects in the old generation. Those objects would keep HTTP requests alive until a full GC, and make
- * minor GCs very costly.
+ * Warms up `process.nextTick` by calling it repeatedly, one call at a time. With many calls pending, V8 might allocate
+ * tick objects in the old generation. That would keep HTTP requests alive until a full GC, and make minor GCs very
+ * costly.
  */
 function ticks(): Promise<void> {
   return new Promise((resolve) => {

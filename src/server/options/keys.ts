@@ -10,9 +10,9 @@ export interface KeyOptions {
   /** A path, a glob, or `**` for everything. */
   readonly path: string
   /**
-   * The store for this key's entries. Default: the node's store. A key with a separate store replicates only by the
-   * pivot HTTP protocol, and is not served to clients. Attach the store to be notified of writes. The caller closes the
-   * store.
+   * The store for the entries under `path`. Default: the node's store. Entries in a separate store are not served to
+   * clients, and replicate only by the HTTP protocol of the Go library pivot. Attach the store to be notified of
+   * writes. The caller must close the store.
    */
   readonly store?: Store
   /**
@@ -23,9 +23,9 @@ export interface KeyOptions {
   /** True makes this node the leader for these paths, even if the node option `leader` is set. Default false. */
   readonly local?: boolean
   /**
-   * Makes the key one-way. `pull`: it is only received from its leader, and is read-only here.
-   * `push`: it is only sent, and entries deleted on the leader stay here. The leader must be a
-   * Skerry node. Default: both ways.
+   * Makes replication of this path or glob one-way. Requires a Skerry node as the leader. Default: both ways.
+   * - `pull`: this node only receives the leader's changes. The entries are read-only on this node.
+   * - `push`: this node only sends its changes. Entries deleted on the leader remain on this node.
    */
   readonly direction?: Direction
 }

@@ -13,8 +13,8 @@ export interface Option {
   /** A description of the option's default for the help text, if the default value does not explain itself. */
   readonly unset?: string
   /**
-   * An alternative name for the option, used for its CLI flag and environment variable. Config files and code accept
-   * either name. False means that the option has no flag.
+   * The name for the option's CLI flag and environment variable, or false for no flag. Config files and code accept
+   * this name as well as the option's own name.
    */
   readonly flag?: string | false
   /** The nested config field that receives this option's value, as a dotted path such as `tls.cert`. */

@@ -15,7 +15,7 @@ import { redactedBatchError } from '../access/redaction.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 
-/** The allowed members of a write, by its `op`. */
+/** The JSON fields that a write in a batch request may have, for each kind of write (`op`). */
 const MEMBERS: Readonly<Record<string, readonly string[]>> = {
   set: ['op', 'path', 'data', 'ifMatch', 'ifNoneMatch'],
   push: ['op', 'path', 'data'],
@@ -47,7 +47,7 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   })
 }
 
-/** Estimates the cost of one write in characters, for admission control. */
+/** Estimates how many characters of data a write will process, for admission control. */
 export function loadOf(state: State, request: WriteRequest): Load {
   return {
     weight: state.weightOf(request),

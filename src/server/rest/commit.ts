@@ -59,8 +59,9 @@ function single(query: URLSearchParams, name: string): string | undefined {
 }
 
 /**
- * Waits for a write to reach its commit level, such as QUORUM. If the level is not reached, sets HTTP status 202. It
- * then returns the nodes with and without the write, redacted according to the caller's rights.
+ * Waits for a write to reach its consistency level, such as QUORUM, and returns undefined on success. Otherwise sets
+ * HTTP status 202, and returns which nodes have the write and which lack it. Node names are anonymised unless the
+ * caller may see them.
  */
 export async function commitShortfall(
   reply: FastifyReply,

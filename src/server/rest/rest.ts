@@ -30,7 +30,7 @@ export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 const WHOLE_CHARACTERS = 4 * 1024 * 1024
 
 export interface RestParts {
-  /** The state that serves {@link STATUS_PATH}. */
+  /** The data API that answers reads of the node's status at {@link STATUS_PATH}. */
   readonly status: State
   /** Called with the path or glob of each GET request, before the read. The read does not wait for this hook. */
   readonly beforeRead: (pattern: string) => void
@@ -175,7 +175,7 @@ function performed(
   })
 }
 
-/** The patch form by content type; any other type means `merge`. */
+/** Maps a request's `Content-Type` to its patch format. Other content types use the format `merge`. */
 const FORMS: Readonly<Record<string, PatchForm>> = {
   'application/json-patch+json': 'json-patch',
   'application/merge-patch+json': 'merge-patch',

@@ -15,7 +15,7 @@ export const AGREE_ONLY: PerMessageDeflateOptions = {
   threshold: Infinity,
 }
 
-/** Size range worth compressing: shorter texts fit in one packet, and longer ones would block the event loop. */
+/** Texts below this size fit in one packet, so are not compressed. Those above the maximum would take too long. */
 const MIN_CHARACTERS = 1024
 const MAX_CHARACTERS = 4 * 1024 * 1024
 

@@ -93,7 +93,7 @@ export class LiveSockets {
     socket.once('close', () => this.#sockets.delete(live))
   }
 
-  /** Sends the node's sync state with its leader to all clients, if it has changed. */
+  /** Tells all connected clients the state of replication between this node and its leader, if that changed. */
   sendLeaderState(): void {
     if (this.#sockets.size === 0) return
     const leader = JSON.stringify(this.#context.leader())
@@ -295,7 +295,7 @@ class LiveSocket {
     return perform(request, { ...given, connection: this.#connection })
   }
 
-  /** Handles a client's ping: records the refused writes that it reports, and returns the node's time if asked. */
+  /** Handles a client's ping. Records any refused writes listed in `data`. Returns the time if `path` is `time`. */
   #ping({ path, data }: LiveRequest): string {
     const { name, authenticated } = this.#peer.principal
     if (data !== '') this.#context.refused.note(this, authenticated ? name : '', data)

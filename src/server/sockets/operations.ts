@@ -48,13 +48,13 @@ export interface LiveRequest {
   readonly version: string | undefined
   /** For `deliver`: the id of the writing client. */
   readonly client: string
-  /** For `deliver` requests: JSON records of the client's earlier counter increments, as confirmed by nodes. */
+  /** For `deliver` (uploading offline writes): the client's counter increments already confirmed, as JSON. */
   readonly receipts?: string | undefined
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions
 }
 
-/** Matches the start of a common client request, for fast parsing: one with no commit level or escaped path. */
+/** A parser fast path. Matches the start of a simple request: no commit level, and no escapes in the path. */
 const PLAIN =
   /^\{"id":(\d{1,15}),"op":"(get|set|push|patch|add)","path":"([ !#-[\]-~]*)"(?:,"data":(?!\}$)|(?=\}$))/
 
@@ -144,7 +144,7 @@ function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   }
 }
 
-/** Parses a request field that must be a scalar. An object or array gives `{}`, to avoid parsing invalid input. */
+/** Parses a request field that must be a scalar. Objects and arrays are invalid, so they give `{}` unparsed. */
 function scalarOf(json: string): unknown {
   return json[0] === '{' || json[0] === '[' ? {} : JSON.parse(json)
 }

@@ -28,7 +28,7 @@ export class Outbox {
   #queued: [write: () => void, frame: Frame | undefined][] | undefined
   /** The unsent characters: the rest of the current fragmented frame, plus the writes queued behind it. */
   #queuedCharacters = 0
-  /** True once the client has packed several requests into one message. Responses may then be packed too. */
+  /** True if several responses may share one WebSocket message. Set once the client batches its requests. */
   joins = false
 
   /** @param stream the WebSocket's underlying connection */
@@ -56,7 +56,7 @@ export class Outbox {
     this.#answers.add(text)
   }
 
-  /** Sends a message prefixed with a request id. The message body is still encoded only once for all sockets. */
+  /** Sends a broadcast message with this socket's request id in front. All sockets share the encoded body. */
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()
@@ -105,7 +105,7 @@ export class Outbox {
     for (const [write, frame] of held) this.#write(write, frame)
   }
 
-  /** Runs a socket write, or queues it behind a fragmented message. A queued `frame` counts in `bufferedBytes`. */
+  /** Runs `write`, or queues it while a fragmented message is being sent. `frame` is the data to be written. */
   #write(write: () => void, frame?: Frame): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
     if (this.#queued !== undefined) {

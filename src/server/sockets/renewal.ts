@@ -7,7 +7,7 @@ const PREFIX = 'bearer '
 /** The WebSocket handshake header that announces support for token renewal. Its value is the token type. */
 export const RENEWAL_HEADER = 'skerry-renewal'
 
-/** The interval at which a node looks for a new token for a link. */
+/** The interval at which a node checks for a renewed access token to send to a connected peer. */
 const POLL_MS = 10_000
 
 /** The token of a renewal message; undefined for other messages. */
@@ -41,7 +41,7 @@ export function renewTokens(
   socket.once('close', () => cancel())
 }
 
-/** Reads the token; undefined on error, as its file may be mid-update. Lasting errors surface on reconnect. */
+/** Reads the access token; undefined on error, since its file may be half written. Reconnecting reports errors. */
 function readable(current: () => string | undefined): string | undefined {
   try {
     return current()

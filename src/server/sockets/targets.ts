@@ -29,7 +29,7 @@ const CLOSINGS: Record<EndReason, [code: number, reason: string]> = {
 
 interface TargetParts {
   readonly state: State
-  /** The separate database that holds the replication status, served at `STATUS_PATH`. */
+  /** A separate database that holds the replication status. Clients subscribe to it at `STATUS_PATH`. */
   readonly board: State
   readonly env: Env
   readonly links: Links
@@ -99,7 +99,7 @@ function holderOf(principal: Principal): TokenHolder | undefined {
   return { rights: peerRights(principal), nodes: principal.nodes }
 }
 
-/** The paths and globs that a peer may read and write. Undefined (no limit) if it is `admin` of all paths. */
+/** Returns the paths and globs that a peer may read and write. Undefined for an unrestricted administrator. */
 function peerRights(principal: Principal): PeerRights | undefined {
   if (principal.may('admin', EVERYTHING)) return undefined
   const [read, write, remove] = SHARING.map((verb) => principal.paths?.(verb) ?? [])

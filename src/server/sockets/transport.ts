@@ -44,7 +44,7 @@ function headersOf(headersFor: PeerHeaders, address: string): Readonly<Record<st
   }
 }
 
-/** Opens a WebSocket to a peer. If the peer supports token renewal, passes the socket to `renewable`. */
+/** Opens a WebSocket to a peer. Calls `renewable` if the peer accepts new access tokens on an open connection. */
 function open(
   url: string,
   address: string,

@@ -95,7 +95,7 @@ export class Upgrades {
     for (const socket of this.#open) socket.terminate()
   }
 
-  /** Checks limits, origin and token, and routes the upgrade. */
+  /** Checks a WebSocket upgrade's origin, token and connection limits, then passes it to its handler. */
   async #admit(upgrade: Upgrade): Promise<void> {
     this.#assertServing()
     const { maxSockets } = this.#bounds
@@ -179,7 +179,7 @@ export class Upgrades {
     })
   }
 
-  /** Handles token renewals; an invalid token closes the socket. */
+  /** Lets a client renew its access token over the open WebSocket. An invalid token closes the socket. */
   #renewable(socket: WebSocket, session: Session, end: (reason: string) => void): void {
     socket.once('close', () => session.close())
     socket.on('message', (data, isBinary) => {

@@ -13,8 +13,8 @@ export interface NamesOptions {
 }
 
 /**
- * The node's own addresses, to check the destination of signed requests. The `Host` header is no evidence: an
- * attacker who relays a request can forge it.
+ * Knows this node's own addresses, to verify that a signed request was meant for this node. The `Host` header can't be
+ * trusted for that, because an attacker relaying the request can forge it.
  */
 export class OwnNames {
   readonly #options: NamesOptions

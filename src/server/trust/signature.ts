@@ -56,7 +56,7 @@ export function calledSignature(secret: Secret, authorization: string, address: 
 export class SignatureCheck {
   readonly #secrets: Secrets
   readonly #nowMs: () => number
-  /** The nonces of recently verified requests, kept to detect replays. This set periodically replaces `#older`. */
+  /** The nonces of recently verified requests, kept to detect replays. They are periodically moved to `#older`. */
   #recent = new Set<string>()
   #older = new Set<string>()
   #rotatedMs = -Infinity
@@ -67,7 +67,8 @@ export class SignatureCheck {
   }
 
   /**
-   * @returns the digest that the body of the request must have
+   * Verifies the signature in a request's `Authorization` header.
+   * @returns the signed hash of the request body, to compare with the actual body
    * @throws SKERRY_UNAUTHENTICATED if the signature is invalid, expired or replayed
    */
   verify(authorization: string, { method, target }: Omit<Signed, 'body'>): string {

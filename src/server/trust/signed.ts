@@ -6,7 +6,7 @@ import type { Asked, Authenticator, Principal } from '../access/access.ts'
 import type { OwnNames } from './names.ts'
 import { CALLED_HEADER, SIGNATURE_SCHEME, type SignatureCheck } from './signature.ts'
 
-/** A cluster node, authenticated by its signature. It has all rights if the request was signed for this node. */
+/** A cluster node that sent a signed request. It has all rights if the request is addressed to this node. */
 export class ClusterPrincipal implements Principal {
   readonly name = 'cluster'
   readonly anonymous = false
@@ -14,7 +14,7 @@ export class ClusterPrincipal implements Principal {
   /** The signed digest of the request's body. */
   readonly bodyDigest: string
 
-  /** The reason why this signed request may have been meant for another node; undefined if there is no doubt. */
+  /** Why this node can't confirm that it is the signed request's intended recipient; undefined if confirmed. */
   readonly #destinationFault: string | undefined
 
   constructor(bodyDigest: string, destinationFault?: string) {

@@ -7,7 +7,7 @@ import { entryPatch, operation, removal } from './patch.ts'
 /** The target size of one part of a long snapshot. */
 const PART_CHARACTERS = 256 * 1024
 
-/** The JSON overhead of an entry: member names, times and punctuation. */
+/** The estimated characters that an entry's field names, timestamps and punctuation add to its JSON text. */
 const FRAME_CHARACTERS = 90
 
 /** The new visible entry at each changed path; undefined if the entry was removed. */

@@ -3,16 +3,16 @@ import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../../core/jso
 /** The largest block of characters compared at once in the search for a common prefix or suffix. */
 const CHUNK = 64 * 1024
 
-/** The most members of two JSON objects that are compared one by one; more would hold up the event loop. */
+/** The maximum number of fields to compare when diffing two JSON objects. More would block the event loop. */
 const MAX_COMPARED = 20_000
 
 /** The members of an object by name, each value as JSON text. */
 type Members = ReadonlyMap<string, string>
 
 /**
- * Extracts the members that may differ between two JSON objects. Long objects usually differ in one short range of
- * their text. Extracting only that range takes a tenth of the time.
- * @returns undefined if too many members would have to be compared
+ * Extracts the fields that may differ between two JSON objects. Skips the common prefix and suffix of the two texts.
+ * For typical long objects, this is ten times faster than extracting all fields.
+ * @returns undefined if too many fields would have to be compared
  */
 export function differenceOf(before: string, after: string): [Members, Members] | undefined {
   const whole = (): [Members, Members] | undefined => {
@@ -47,7 +47,7 @@ function commonLength(a: string, b: string, most: number, fromEnd = false): numb
   return length
 }
 
-/** Returns the offset of the last member that starts before offset `shared` in a JSON object's text, if any. */
+/** Finds the last field of a JSON object that starts before the offset `shared`. Returns its offset, if any. */
 function memberAt(text: string, shared: number): number | undefined {
   let found: number | undefined
   let at = firstMember(text)
@@ -66,7 +66,7 @@ function memberEnd(text: string, at: number): number {
   return valueEnd(text, skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1))
 }
 
-/** Reads the members of a JSON object that start between two offsets. Undefined if there are too many. */
+/** Reads a JSON object's members between offsets `from` and `to`. Undefined if there are over `MAX_COMPARED`. */
 function membersBetween(
   text: string,
   from: number,

@@ -25,7 +25,7 @@ export class ViewFilter {
     return shown
   }
 
-  /** Converts stored changes to those that readers see. With a `readList` filter, other entries may change too. */
+  /** Applies read filters to a commit's changes. A `readList` filter can also show or hide unchanged entries. */
   *changes(changes: Changes): Steps<Changes> {
     const { reader } = this
     const seen = new Map<string, Entry | undefined>()

@@ -26,13 +26,13 @@ const LINGER_MS = 30_000
 /** Limit on the live views kept without subscribers. The oldest is evicted first. */
 const MAX_LINGERING = 64
 
-/** The minimum number of entries that a live query holds beyond its `limit`, to replace removed results. */
+/** The minimum number of spare entries that a live query keeps. They refill the results after deletions. */
 const RESERVE = 32
 
 /** The highest `limit` allowed for a live query, since sorting its results blocks the event loop. */
 const MAX_LIMIT = 10_000
 
-/** Maximum number of watched globs to match during a commit. Any further globs are matched after the commit. */
+/** Maximum number of subscribed globs that a commit updates immediately. Further globs are updated afterwards. */
 const MAX_DIRECT_GLOBS = 128
 
 /** Limit on queued changes, in characters. Above it, live queries are reloaded instead of being updated. */
@@ -50,8 +50,8 @@ export class Live {
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
   /**
-   * The live views that are updated asynchronously after a commit. These are views with a query or a read filter, and
-   * glob views in excess of {@link MAX_DIRECT_GLOBS}.
+   * The live views that are updated asynchronously after a commit. This covers every view with a query or a read
+   * filter. It also covers plain glob views, once there are more than {@link MAX_DIRECT_GLOBS}.
    */
   readonly #byQuery = new Map<string, View>()
   readonly #backlog: Backlog
@@ -153,8 +153,8 @@ export class Live {
   }
 
   /**
-   * Runs the loads of live views one at a time per queue, so that many concurrent loads don't starve the event loop.
-   * Each glob has one queue for scans and another for indexed queries.
+   * Runs `load`, the initial read of a live view, after all earlier loads in the named queue. Queuing keeps concurrent
+   * loads from starving the event loop.
    */
   #inQueue(queue: string, load: () => Promise<void>): Promise<void> {
     const before = this.#loadQueues.get(queue) ?? Promise.resolve(new Turns(this.#env))
@@ -197,7 +197,7 @@ export class Live {
     }
   }
 
-  /** Loads all entries that match a live view's pattern. Starts over if a range delete outdates the load. */
+  /** Loads all entries of a subscribed pattern. Restarts if a concurrent bulk delete makes the result stale. */
   async #loadWhole(view: View): Promise<void> {
     for (let isFilled = false; !isFilled;) {
       const entries: Entry[] = []
@@ -306,7 +306,7 @@ export class Live {
     if (view.invalidate()) void this.#load(view)
   }
 
-  /** Applies a commit's rollback, range deletes or bulk write to a live view. These list no individual paths. */
+  /** Updates a live view for changes not listed path by path: rollbacks, glob deletes and bulk writes. */
   *#applyWithoutPaths(view: View, { rewound, bulk, deleted = [] }: Commit): Steps<void> {
     if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#reload(view)
     for (const glob of deleted) {
@@ -331,7 +331,7 @@ export class Live {
     for (const subscription of view.subscriptions) subscription.end(reason)
   }
 
-  /** Makes the version id of a live update: a strictly increasing time in nanoseconds, plus a per-startup hash. */
+  /** Returns the next version id for updates to subscribers: an increasing time (ns) plus an id of this startup. */
   #nextVersion(): string {
     const now = this.#env.now()
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n

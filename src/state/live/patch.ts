@@ -9,7 +9,7 @@ const SMALL_DATA = 256
 /** The deepest level of objects that is diffed. */
 const MAX_DEPTH = 4
 
-/** Member names that JSON Patch libraries refuse, to prevent prototype pollution. */
+/** JSON field names that could cause prototype pollution. JSON Patch libraries reject patches that use them. */
 const REFUSED_NAMES: ReadonlySet<string> = new Set(['__proto__', 'constructor', 'prototype'])
 
 export function operation(op: 'add' | 'replace', pointer: string, value: string): string {

@@ -13,8 +13,8 @@ export class ReplayBuffer {
   #characters = 0
 
   /**
-   * Appends a patch to version `previous`, and evicts the oldest patches if the buffer is full.
-   * @param snapshotCharacters the size of a snapshot; replaying more than this is slower than sending a snapshot
+   * Buffers a patch for reconnecting subscribers. Evicts the oldest patches if the buffer is full.
+   * @param snapshotCharacters the size of a full snapshot. It caps the buffer, as a longer replay would be slower.
    */
   add(previous: string, patch: Frame, snapshotCharacters: number): void {
     this.#patches.push({ previous, patch })

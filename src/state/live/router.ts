@@ -8,7 +8,7 @@ import type { View } from './view.ts'
 /** A lookup table for live queries of the form `field = value` on one glob. Maps each value to its queries. */
 interface Table {
   readonly glob: string
-  /** The name of the JSON field that this table indexes. Undefined for queries without an equality condition. */
+  /** The JSON field that the queries compare with a value. Undefined in the table for queries with no such test. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
 }
@@ -21,7 +21,7 @@ export class Router {
     { query?: Query | undefined; name: string; keys: readonly Key[] }
   >()
 
-  /** Registers a live view for changes that may match `query`, or for all changes of its glob without a query. */
+  /** Subscribes a live view to changes that may match `query`. Without a query, it gets all changes of its glob. */
   add(view: View, query: Query | undefined): void {
     const glob = view.pattern
     const nameOf = (member = ''): string => `${glob}\n${member}`

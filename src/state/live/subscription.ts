@@ -11,9 +11,9 @@ const STUCK_MS = 30_000
 
 /** A message to subscribers. All subscribers get the same object, so it is encoded only once. */
 export interface Frame {
-  /** The frame as JSON: `{"snapshot":…,"version":…,"data":…}`. */
+  /** The message to subscribers as JSON text: `{"snapshot":…,"version":…,"data":…}`. */
   readonly text: string
-  /** For a long message, `text` split into large chunks, so that the sender can yield between them. */
+  /** The field `text` split into chunks, so that other work can run between sends. Set only for long messages. */
   readonly parts?: readonly Frame[]
 }
 

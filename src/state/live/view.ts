@@ -15,8 +15,8 @@ const SNAPSHOT_CHARACTERS = 62
 const MAX_AT_ONCE = 1024 * 1024
 
 /**
- * The live data of a pattern, shared by all its subscribers. A view is loaded from the store at a sequence number, and
- * applies every later commit. Each change becomes one frame for all subscribers. Plain reads don't use views.
+ * The current entries of a watched path or glob, shared by all its subscribers. A view is loaded from the store once,
+ * then updated by each commit. Each change is encoded as one message for all subscribers. Plain reads don't use views.
  */
 export class View {
   readonly pattern: string
@@ -30,7 +30,7 @@ export class View {
   /** The view's current entries; undefined until they are first loaded. */
   #contents: Contents | undefined
   #filter: ViewFilter | undefined
-  /** Progress of loading the view. `stale` means that a range delete or rollback has invalidated the load. */
+  /** The state of loading the view's entries. `stale`: a bulk delete or a rollback has made the result outdated. */
   #load: 'running' | 'stale' | 'done' = 'running'
   readonly #changesDuringLoad = new Map<string, { seq: number; entry: Entry | undefined }>()
   readonly #replay = new ReplayBuffer()
@@ -43,7 +43,7 @@ export class View {
   /** Buffers the patches made while a large snapshot is being built. Discarded if they outgrow a snapshot. */
   #pending: { patches: Frame[]; characters: number } | undefined
 
-  /** @param nextVersion returns a new version id, greater than every id issued before for any live view */
+  /** @param nextVersion generates version ids. The ids must increase across all live views, not only this one. */
   constructor(
     subject: Pick<View, 'pattern' | 'name' | 'query'>,
     env: Env,
@@ -62,8 +62,8 @@ export class View {
   }
 
   /**
-   * Finishes loading the view: installs `contents`, read at sequence number `seq`, and applies later changes.
-   * @returns false if the contents are stale and must be read again
+   * Finishes loading a live view from the snapshot `contents`, taken at `seq`. Then applies all newer changes.
+   * @returns false if the snapshot is stale and must be read again
    */
   *fill(seq: number, contents: Contents, filter: ViewFilter | undefined): Steps<boolean> {
     if (this.#load === 'stale') {
@@ -87,7 +87,7 @@ export class View {
     return true
   }
 
-  /** Marks the view for reloading, and buffers changes until {@link fill}. Returns true if no load was running. */
+  /** Marks this live query as stale. Buffers changes until it is reloaded. True if the caller must start a load. */
   invalidate(): boolean {
     this.#changesDuringLoad.clear()
     this.#load = this.#load === 'done' ? 'running' : 'stale'
@@ -95,8 +95,8 @@ export class View {
   }
 
   /**
-   * Removes the entries that match a deleted glob from this view.
-   * @throws ReloadNeeded if a `readList` filter applies, since that filter must run again on the remaining entries
+   * Removes the entries that match `glob` from this live view, after they were deleted.
+   * @throws ReloadNeeded if the view has a `readList` filter, which must rerun on the remaining entries
    */
   delete(glob: string): void {
     if (this.#load !== 'done') this.invalidate()

@@ -5,18 +5,19 @@ import { Timeline } from '../reads/timeline.ts'
 import { type Changes, ListContents, ReloadNeeded } from './contents.ts'
 
 /**
- * Holds the result of a watched query, plus spare entries beyond the query's limit to refill the result. If the spares
- * run out, applying a change throws {@link ReloadNeeded} and leaves the visible result unchanged.
+ * Holds the result of a live query with a limit. Also holds spare entries past the limit, to replace entries that leave
+ * the result. If a change needs a spare and none is left, {@link ReloadNeeded} is thrown and the result stays
+ * unchanged.
  */
 export class Window extends ListContents {
   readonly #query: Query
   /** The query's results, plus spare entries beyond its limit to refill the list. At most `#capacity` in all. */
   readonly #held: Timeline
   readonly #capacity: number
-  /** The sort position where the in-memory part of the query's results ends; undefined if all are in memory. */
+  /** The sort position up to which query results are kept in memory. Undefined if all results are in memory. */
   #last: Place | undefined
 
-  /** @param held the query's matching entries, already sorted. Each must have its sort key from {@link admitted}. */
+  /** @param held the query's matching entries in sorted order, each as returned by {@link admitted} */
   constructor(query: Query, held: Timeline, capacity = Infinity, last?: Place) {
     super(visiblePart(query, held))
     this.#query = query
@@ -42,7 +43,7 @@ export class Window extends ListContents {
     return true
   }
 
-  /** Applies changes to the cached entries. Returns the resulting changes to the query's first `limit` entries. */
+  /** Applies changes to a query's cached results. Returns how the visible part (the first `limit`) has changed. */
   #shift(changes: Changes): Changes {
     const held = this.#held
     const { limit } = this.#query

@@ -114,7 +114,7 @@ export class HistoryReader {
     throw skerryError(deleted ? 'VERSION_DELETED' : 'VERSION_UNKNOWN', path, version)
   }
 
-  /** Registers a callback for {@link clear}, so that a feature can delete its own copies of earlier values. */
+  /** Registers a callback to run when history is cleared, so that a feature can delete its copies of old values. */
   onClear(clear: (pattern: string) => Promise<void>): void {
     this.#clearHooks.push(clear)
   }

@@ -20,7 +20,7 @@ import type { Rules } from '../rules/rules.ts'
 import type { Search } from './search.ts'
 import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 
-/** The most entries and characters in one piece of a streamed list; other work runs between pieces. */
+/** The maximum number of entries in one chunk of a streamed list. Other work can run between chunks. */
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
 
@@ -160,7 +160,10 @@ export class Queries {
     return this.#withExactCursor(glob, query)
   }
 
-  /** Undoes rounding by `JSON.parse` in a paging cursor's sort value. Rounding would skip or repeat entries. */
+  /**
+   * Restores the exact sort value of a paging cursor. `JSON.parse` rounds large integers, which would make the next
+   * page skip or repeat entries.
+   */
   async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
@@ -185,7 +188,7 @@ export class Queries {
   }
 }
 
-/** Wraps an entry in a getter. Being a separate function stops the caller's closures from retaining the entry. */
+/** Returns a getter for `entry`. An inline closure would make the caller's other closures retain `entry` too. */
 function always(entry: Entry): () => Entry {
   return () => entry
 }

@@ -53,7 +53,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Visits the JSON fields of each entry matching the query. `visitor` may read only the fields in `members`. */
+  /** Calls `visitor` with the fields of each matching entry. `members` must name every field that it reads. */
   async each(
     glob: string,
     query: Query,

@@ -9,8 +9,8 @@ export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 const ENTRY_OVERHEAD = 200
 
 /**
- * Collects the first entries of a sorted list. Each entry is inserted in order, so no long sort blocks the event loop.
- * Beyond a size limit only paths and sort keys are kept, and the caller reads the entries again.
+ * Keeps the first `limit` of the added entries in sort order. Sorts on insert, so that no long sort blocks the event
+ * loop. Past `maxCharacters`, it keeps only paths and sort keys; the caller must then reread those entries.
  */
 export class Selection {
   /** True if more entries were offered than this selection's `limit` allows, so some were left out. */
@@ -18,7 +18,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The selected entries, by sort position. Kept apart from `#tree`, so that its iterators don't retain them. */
+  /** The selected entries, by sort position. Storing them in `#tree` would let its iterators keep them in memory. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 
@@ -44,7 +44,7 @@ export class Selection {
     this.#room -= weightOf(entry)
   }
 
-  /** The sort position of the last selected entry, as a cursor; undefined if no further entries follow. */
+  /** The cursor for the next page: the sort position of the last selected entry. Undefined on the last page. */
   get last(): Place | undefined {
     return this.hasMore ? this.#tree.maxKey() : undefined
   }

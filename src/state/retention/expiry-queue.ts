@@ -31,9 +31,9 @@ export interface ExpiryQueue {
   evicted?(eviction: Eviction): void
   /**
    * Lists the next batch of entries to evict.
-   * @param count the most entries to keep
-   * @returns `more`: true if further entries are due. `advances`: true if the next call moves on to those entries, even
-   * if evicting this batch fails.
+   * @param count the maximum number of entries that may remain stored
+   * @returns the batch and two flags. `more` is true if further batches are waiting. `advances` is true if calling
+   * `due` again returns the following batch, even when this batch could not be evicted.
    */
   due(
     now: bigint,

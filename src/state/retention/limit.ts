@@ -1,4 +1,4 @@
-/** Limits on the number and age of a filter's entries. */
+/** Retention limits on the number and age of the entries that match a path pattern. */
 export interface Limit {
   /** The maximum number of entries to keep: an integer of at least 1. Default: no limit. */
   readonly count?: number
@@ -6,7 +6,7 @@ export interface Limit {
   readonly countOf?: () => number
   /** The maximum time since an entry's creation, in milliseconds. Default: no limit. */
   readonly maxAgeMs?: number
-  /** The entries to keep, by time of creation; ties by path. Default `newest`. */
+  /** Whether to keep the newest or the oldest entries, by creation time. The path breaks ties. Default `newest`. */
   readonly keep?: 'newest' | 'oldest'
   /** @deprecated Use `keep`, which takes precedence. `desc` means `keep: 'newest'`, `asc` means `keep: 'oldest'`. */
   readonly order?: 'asc' | 'desc'

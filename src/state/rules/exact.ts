@@ -1,7 +1,7 @@
 import { joinMembers, jsonKind, parsing, splitElements, splitMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
-/** The maximum depth for preserving the original text of JSON values after a user's filter has run. */
+/** Down to this nesting depth, JSON values left unchanged by a user's filter keep their original text. */
 const MAX_DEPTH = 8
 
 /** The maximum depth for incremental serialisation. Deeper values go to `JSON.stringify`, which detects cycles. */
@@ -51,7 +51,7 @@ function* withOriginalText(text: string, after: string, depth: number): Steps<st
   return `[${elements.join(',')}]`
 }
 
-/** Serialises `value` like `JSON.stringify`. Pauses at times if `text`, the JSON it came from, is long. */
+/** Serialises `value` like `JSON.stringify`. Yields periodically if the value's original JSON `text` is long. */
 function* printingLike(text: string, value: unknown): Steps<string | undefined> {
   return text.length < STEP_CHARACTERS ? JSON.stringify(value) : yield* printing(value, 0)
 }

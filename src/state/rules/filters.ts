@@ -42,7 +42,7 @@ export interface Filter<T = any> {
   readonly write?: (path: string, data: T, context: WriteContext) => unknown
   /** Called with the written path once the write is durable. */
   readonly afterWrite?: (path: string) => unknown
-  /** Shows, changes or hides an entry: returns it with the data to show, or undefined to hide it. */
+  /** Filters an entry before a reader sees it. Returns the entry, possibly with other data; undefined hides it. */
   readonly read?: (path: string, entry: StateEntry<T>) => { readonly data: unknown } | undefined
   /**
    * Filters all entries of a read in one call, even if there is only one entry. Returns the entries to show, with their

@@ -6,10 +6,10 @@ import { parsingEntry } from './filters.ts'
 import type { Hooks } from '../hooks.ts'
 import type { Rule, RuleMatcher } from './rule.ts'
 
-/** Maps an entry changed by a read filter to the stored one. */
+/** Maps each entry that a read filter has modified to the original, stored entry. */
 const stored = new WeakMap<Entry, Entry>()
 
-/** Returns the stored entry behind the result of a read filter. */
+/** Returns the original stored entry for an entry changed by a read filter. Returns other entries as they are. */
 export function storedEntry(entry: Entry): Entry {
   return stored.get(entry) ?? entry
 }

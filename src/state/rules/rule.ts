@@ -12,10 +12,10 @@ export interface Rule {
   readonly filter: Filter
 }
 
-/** The name of a filter property, such as `write`. For each property, the most specific filter setting it wins. */
+/** The name of a filter property, such as `write`. If several matching filters set it, the most specific wins. */
 export type Kind = Exclude<keyof Filter, 'open'>
 
-/** The hooks that a filter with `open: true` may omit. An omitted hook then allows every request. */
+/** The operations that a filter with `open: true` allows even if it defines no hook for them. */
 const OPENED: readonly Kind[] = ['write', 'read', 'readList', 'delete']
 
 /**

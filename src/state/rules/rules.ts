@@ -20,7 +20,7 @@ export type StateVerb = 'read' | 'write' | 'delete'
 /** A summary of a filter, for display. */
 export interface FilterDescription {
   readonly pattern: string
-  /** The actions that this filter permits on a deny-by-default (`static`) node. */
+  /** The operations that this filter allows when the node denies access by default (option `static`). */
   readonly verbs: readonly StateVerb[]
   /** The names of the filter's hook functions. */
   readonly hooks: readonly string[]
@@ -30,7 +30,7 @@ export interface FilterDescription {
   readonly ttlMs?: number
 }
 
-/** For each operation, the kinds of filter that allow it when the node denies by default. One filter is enough. */
+/** Maps each operation to the kinds of filter that permit it in deny-by-default mode. Any one of them suffices. */
 const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
   read: ['read', 'readList'],
   write: ['write', 'schema'],
@@ -43,7 +43,7 @@ const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 export interface Verdict {
   readonly data: string
   readonly schema: Schema | undefined
-  /** The path with which the user's `write` filter was called. Undefined if the path has no such filter. */
+  /** The path that was passed to the user's `write` filter; undefined if no such filter applies. */
   readonly filteredAt: string | undefined
   /** The data to store, as returned by the `write` filter. Undefined if the filter threw; see `error`. */
   readonly text?: string
@@ -89,7 +89,7 @@ export class Rules {
     }
   }
 
-  /** True if `verb` is allowed on `pattern`. In deny-by-default mode, one filter must cover the whole pattern. */
+  /** True if `verb` is allowed on `pattern`. If access is denied by default, a single filter must allow it all. */
   isOpen(pattern: string, verb: StateVerb): boolean {
     if (!this.#static) return true
     return this.#rules.some((rule) => opens(rule, verb) && covers(rule.pattern, pattern))
@@ -119,7 +119,7 @@ export class Rules {
   }
 
   /**
-   * Applies the `write` filter and the schema, and returns the JSON text to store.
+   * Runs the user's write filter and the schema check on `data`. Returns the JSON text to store.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
   write(path: string, data: string, by: Writer | undefined, known?: Verdict): string {
@@ -131,8 +131,8 @@ export class Rules {
   }
 
   /**
-   * Runs the write filter and schema check ahead of {@link Rules.write}, yielding to the event loop regularly. Skips a
-   * filtered path and returns undefined if the data is short or `path` is a glob.
+   * Runs the user's write filter and the schema check before the commit, yielding to the event loop regularly.
+   * If the path has a write filter, short data and globs are left to {@link Rules.write}. The result is then undefined.
    */
   *judging(
     path: string,

@@ -89,9 +89,10 @@ export class Schema {
   }
 
   /**
-   * Finds the first schema violation like {@link Schema.faultOf}, but yields to the event loop between steps. The
-   * validator (Ajv) can't yield, so the slow `uniqueItems` checks run outside it. If they find duplicates, the
-   * validator runs a second time.
+   * Validates JSON against the schema, and returns the first violation. Yields to the event loop between steps.
+   *
+   * The validator (Ajv) can't yield. So it first assumes that the slow `uniqueItems` checks pass, and they run
+   * separately. If an array has duplicates, the validator runs again with the real results.
    */
   *checking(data: string): Steps<string | undefined> {
     if (data.length < STEP_CHARACTERS) return this.faultOf(data)

@@ -15,7 +15,7 @@ export class BatchError extends SkerryError {
   }
 }
 
-/** Attributes an error to a write of a batch. */
+/** Wraps a `SkerryError` in a `BatchError` with `item`, the index of the failed write within its batch. */
 export function ofItem(item: number, error: unknown): unknown {
   return error instanceof SkerryError ? new BatchError(item, error, error) : error
 }
@@ -23,7 +23,7 @@ export function ofItem(item: number, error: unknown): unknown {
 /** The `decide` callback of an unconditional delete. Returns null, which means "delete", and never throws. */
 export const DELETE = (): null => null
 
-/** Wraps a batch's write so that errors from its `decide` callback carry `item`, its index in the batch. */
+/** Wraps one write of a batch. If its `decide` callback throws, the error is tagged with the index `item`. */
 export function itemWrite(item: number, write: Write): Write {
   if (write.decide === DELETE) return write
   const decide: Write['decide'] = (...seen) => {

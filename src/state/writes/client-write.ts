@@ -13,7 +13,7 @@ export const CLIENT_ID = /^[0-9a-f]{32}$/
 /** The maximum number of queued offline writes that a client may send in one request. A batch counts as one. */
 const MAX_DELIVERED = 100
 
-/** A write from a client's outbox. */
+/** A write that a client queued locally, possibly while offline, and has now sent to this node. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
   /** The kind of write. A `push` arrives as a `set`, because the client has already generated the new path. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete'
@@ -102,7 +102,7 @@ function stampIn(members: ReadonlyMap<string, string>, name: string): bigint {
   return parseInt64(members.get(name) ?? '')
 }
 
-/** Builds the JSON response to a client's writes: one result each, then any `receipts` of counter increments. */
+/** Builds the JSON array that answers a client's writes. Confirmations of counter increments are appended last. */
 export function resultsJson(results: readonly DeliveryResult[], receipts = '{}'): string {
   const answers = results.map((result) => {
     if (!(result instanceof SkerryError)) return { outcome: result }

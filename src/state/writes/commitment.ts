@@ -32,7 +32,7 @@ export interface CommitOptions {
 
 export type WriteOptions = Condition & CommitOptions
 
-/** The result of a locally durable write, with a promise for the acknowledgements of other nodes. */
+/** The result of a write, once durable on this node. `commitment` waits for acknowledgements by other nodes. */
 export interface Performed<T> {
   readonly result: T
   /** Resolves once enough nodes acknowledge, or on timeout; never rejects. Undefined without a commit level. */

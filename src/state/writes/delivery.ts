@@ -71,7 +71,7 @@ export function writtenPaths(
   return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
-/** Lists the client's stored increments for each counter that `items` increment. Returns JSON, keyed by path. */
+/** Returns an offline client's stored increments of the counters touched by `items`, as JSON keyed by path. */
 export async function receiptsOf(
   store: EntryStore,
   client: string,

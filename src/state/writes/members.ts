@@ -12,7 +12,7 @@ import { isCounted, isObject } from '../../core/members/version.ts'
 const MAX_TOP_MEMBERS = 10_000
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
-/** The cost of patching a JSON field that has conflict-resolution metadata. A plain field costs 1. */
+/** The relative cost of patching a JSON field with per-field merge metadata. A field without it costs 1. */
 const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
@@ -54,8 +54,8 @@ export function applyAddition(data: string, patch: string): string {
 }
 
 /**
- * Lists the fields that a merge patch sets. Returns undefined if the patch must be stored as a full overwrite. That is
- * the case for a non-object patch, and for a patch with too many fields on an entry without counters.
+ * Lists the fields that a merge patch sets. Returns undefined if the entry must be overwritten as a whole. This happens
+ * if the patch is not an object. It also happens if the patch has too many fields, unless the entry has counters.
  */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined

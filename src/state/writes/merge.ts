@@ -18,7 +18,7 @@ const MAX_MERGE_DEPTH = 64
 
 /** A parsed value inside a merge patch. */
 interface Patch {
-  /** The JSON text of this value of the patch. */
+  /** The JSON text of this part of the merge patch. */
   readonly text: string
   /** The members of an object; undefined for other values, and for objects nested beyond the depth limit. */
   readonly members: ReadonlyMap<string, Patch> | undefined

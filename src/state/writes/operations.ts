@@ -17,19 +17,19 @@ import { endsStep, type Steps } from '../../core/turns.ts'
 // JSON Patch (RFC 6902) as clients send it. A library applies the operations, to a tree that is unfolded only
 // where they reach: everything else in it is a leaf, the JSON text as it was written.
 
-/** The most operations of one patch. */
+/** Maximum number of operations in one JSON Patch. */
 const MAX_OPERATIONS = 1000
 
 /** The most segments of a pointer. */
 const MAX_POINTER_DEPTH = 64
 
-/** The work budget of one JSON Patch, in passes over an entry of the maximum size. */
+/** Limits the work of one JSON Patch to the cost of reading a maximum-size entry this many times. */
 const MAX_PASSES = 4
 
 /** The cost of comparing JSON by value, relative to reading it. */
 const COMPARE_COST = 32
 
-/** For a JSON Patch's work limit, shifting this many array elements costs as much as reading one character. */
+/** The number of array elements that a JSON Patch can shift for one unit of work (reading one character). */
 const ELEMENTS_MOVED = 8
 
 /** A partly parsed JSON value: raw JSON text, or an array or object of such values. */
@@ -38,7 +38,7 @@ type Tree = string | Tree[] | Members
 /** A lazily parsed JSON object. Only the fields named by a JSON Patch are parsed; the rest stays raw text. */
 interface Members {
   [name: string]: Tree
-  /** The object's parts in their original order. Each part is a parsed field's name or a run of unparsed JSON. */
+  /** The object's contents in their original order: the names of parsed fields, and unparsed text between them. */
   [ORDER]?: readonly Part[]
 }
 
@@ -267,16 +267,16 @@ interface Place {
   readonly start: number
 }
 
-/** A JSON value parsed only along the path of a JSON Pointer, and the offset in the text where the value ends. */
+/** A partly parsed JSON value. `end` is the offset at which the value ends in the source text. */
 interface Unfolded {
   readonly tree: Tree
   readonly end: number
 }
 
 /**
- * Parses JSON text only along the path of a JSON Pointer, in one pass. Other parts stay as text.
- * @param names the remaining segments of the pointer
- * @param all the property names in all pointers of the patch
+ * Parses only the JSON objects and arrays that lead to a JSON Pointer's target. The rest stays text.
+ * @param names the segments of the pointer that are still to be followed
+ * @param all every property name used by any pointer in the JSON Patch
  */
 function* unfoldAt(
   place: Place,

@@ -12,7 +12,7 @@ import { valuesOf } from '../../core/members/version.ts'
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
-/** Maximum number of past increments that a client may list per counter. The list prevents double counting. */
+/** Maximum number of earlier increments per counter in a client's request. They serve to detect duplicates. */
 const MAX_STEPS = 2 * STEPS_UNCONFIRMED
 
 /** Maximum characters of the receipts in one request. A receipt records a client's earlier counter increments. */
@@ -20,7 +20,7 @@ const MAX_CHARACTERS = 4 * 1024 * 1024
 
 const STEP = /^(\d{1,19}):(.+)$/
 
-/** Returns JSON that lists one client's increments to each counter of an entry. `origin` is the client's id. */
+/** Lists, as JSON, the increments that the client with id `origin` has made to the counter fields of `entry`. */
 export function receiptsJson(entry: Entry, origin: string): string {
   const version = versionIn(entry)
   const receipts = new Map<string, string>()

@@ -1,9 +1,9 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** Limit on the data rewritten by all patches of one batch, as a multiple of the maximum entry size. */
+/** The total size that the patches of one write batch may rewrite: twice the maximum size of an entry. */
 const MAX_ENTRIES = 2
 
-/** Maximum number of fields that one batch may patch field by field, since that work blocks the event loop. */
+/** The most JSON fields that the patches of one write batch may merge in total. Merging blocks the event loop. */
 const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
@@ -15,7 +15,7 @@ const MAX_MERGES_OF_PATH = 200
  * the entries have not changed meanwhile.
  */
 export class Rewriting {
-  /** The number of entries matched so far by glob deletes in this batch of writes. `Planner` limits this number. */
+  /** The number of entries matched so far by this write batch's glob deletes. Used to enforce a limit. */
   listedDeletes = 0
   readonly #limit: number
   /** The JSON data that each path is expected to hold after the batch's writes so far. */
@@ -26,19 +26,19 @@ export class Rewriting {
   /** For each path, the number of patches in this write batch that use field-by-field merging. */
   readonly #merges = new Map<string, number>()
 
-  /** Sets a batch's limit on rewritten data from `maxDataCharacters`, the size limit of one entry. */
+  /** Limits the data that one batch may rewrite to a multiple of `maxDataCharacters`, the maximum entry size. */
   constructor(maxDataCharacters: number) {
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
 
-  /** Remembers the JSON text that a write in a batch sets at `path`, as the base for the batch's later patches. */
+  /** Remembers that the batch writes `text` to `path`, so that later patches in the batch apply to that text. */
   sets(path: string, text: string): void {
     this.#texts.set(path, text)
   }
 
   /**
-   * Returns the JSON text that a patch of `path` will apply to, and adds the text's length to the batch's cost.
-   * @param held returns the path's stored data, if available
+   * Returns the JSON text at `path` before a patch is applied. Its length counts towards the batch's size limit.
+   * @param held returns the path's stored data; called if no earlier write in the batch has set the path
    * @throws SKERRY_BATCH_TOO_HEAVY
    */
   baseOf(path: string, held: () => string | undefined): string | undefined {
@@ -49,9 +49,9 @@ export class Rewriting {
   }
 
   /**
-   * Returns a callback that records one patch's cost in the total of its write batch. The callback throws
-   * SKERRY_BATCH_TOO_HEAVY if the total exceeds a limit. A repeated call replaces the earlier cost, because a patch may
-   * be retried after a write conflict.
+   * Returns a callback that adds one patch's cost to the total cost of a write batch. A patch may be retried after a
+   * write conflict, so calling the callback again replaces that patch's cost. The callback throws
+   * SKERRY_BATCH_TOO_HEAVY if the total exceeds a limit.
    */
   counter(path: string): (characters: number, members: number) => void {
     let last = { characters: 0, members: 0 }

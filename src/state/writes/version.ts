@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { versionIn } from '../../core/members/entries.ts'
 import { lastWrite } from '../../core/members/version.ts'
 
-/** The prefix of a client's id in the origin of its writes; no other origin has it. */
+/** The prefix that marks a write's origin (its writer id) as a client. Other writers' ids never have it. */
 export const CLIENT_ORIGIN = 'client.'
 
 /** Maximum number of cached hashes of writer ids (origins). */
@@ -59,7 +59,7 @@ export class Versions {
     throw skerryError('PRECONDITION_FAILED', path, held && this.of(held))
   }
 
-  /** True if the entry `held` exists and its version id is among `versions`; `*` matches any version. */
+  /** True if the stored entry `held` has one of the given version ids. The id `*` matches any existing entry. */
   names(versions: string | readonly string[], held: Entry | undefined): boolean {
     if (held === undefined) return false
     if (versions === '*') return true

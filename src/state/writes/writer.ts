@@ -29,7 +29,7 @@ export class Writer {
     this.#parts = parts
   }
 
-  /** Performs one write, and resolves once it is durable locally. `turns` lets it yield to the event loop. */
+  /** Performs one write, and resolves once it is durable locally. With `turns`, the work is done in time slices. */
   perform(
     request: WriteRequest,
     options: CommitOptions,
@@ -88,7 +88,7 @@ export class Writer {
     })
   }
 
-  /** Applies writes to the store. If they must await replicas, first reserves a place among the waiting writes. */
+  /** Applies writes to the store. Writes that need replica acknowledgements first reserve room in the wait queue. */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     writes: readonly Write[],

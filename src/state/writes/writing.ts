@@ -36,12 +36,12 @@ interface Authored {
 }
 
 /**
- * Limit on the entries matched by a glob delete that must list them individually. This applies to deletes in a batch,
- * deletes from offline clients, and deletes that wait for replicas.
+ * Maximum number of entries that one glob delete may expand to. Only some glob deletes are expanded into single
+ * deletes: those in a batch, from an offline client, or waiting for replicas.
  */
 const MAX_LISTED_DELETES = 100_000
 
-/** The estimated cost of a glob delete, in characters. High, so that only one such delete runs at a time. */
+/** The size assumed for a glob delete, in characters. It is large so that only one such delete runs at a time. */
 const LISTED_WEIGHT = 4 * 1024 * 1024
 
 /** A single write, or one write of a batch. Data and patches are JSON text. */
@@ -78,7 +78,7 @@ interface Patched {
   readonly error?: unknown
 }
 
-/** A write's patch and validation results, computed before its commit and reused unless the data has changed. */
+/** The results of patching and validating a write ahead of its commit. Recomputed if the entry changes first. */
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
@@ -174,7 +174,7 @@ export class Planner {
     return precomputed
   }
 
-  /** Applies a write's patch, filter and schema ahead of the commit. Reuses still valid results from `known`. */
+  /** Precomputes a write's patch result and its filter and schema checks. `known` holds earlier results to reuse. */
   *#precomputing(
     request: DataRequest,
     path: string,
@@ -277,15 +277,15 @@ export class Planner {
   }
 
   /**
-   * True if the patch is merged field by field. Once an entry is merged this way, all its later patches are too.
-   * Otherwise concurrent increments would be lost.
+   * True if the patch must be stored as per-field CRDT changes. Always true for an entry that already has such changes,
+   * because replacing the whole entry would lose concurrent increments.
    */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
     return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
-  /** Applies a patch to `base`. Returns errors as values, so that a failed precondition can be reported first. */
+  /** Applies a patch to the JSON `base`. Errors are returned, not thrown, so precondition errors can come first. */
   *#patching(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },

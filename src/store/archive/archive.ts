@@ -38,8 +38,9 @@ export class Archive {
   readonly active: boolean
 
   /**
-   * Creates the version history.
-   * @param holds true if the store already has old versions. They stay readable even if history is now disabled.
+   * Creates the archive of old entry versions.
+   * @param holds true if the store already contains old versions. These stay readable even if archiving is now
+   * disabled.
    */
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
@@ -99,8 +100,8 @@ export class Archive {
   }
 
   /**
-   * Clears the history of paths that were deleted at or before the timestamp `expired`. Also clears newer ones if too
-   * many deleted paths have a history. Affects only paths whose tombstones are already purged.
+   * Clears the version history of deleted paths whose tombstones are already purged. A path qualifies if it was deleted
+   * at or before the timestamp `expired`. If too many deleted paths remain, the oldest of them are cleared too.
    */
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
@@ -138,8 +139,8 @@ export class Archive {
   }
 
   /**
-   * Returns the storage keys of deleted paths whose history should be purged next. A history is purged when it expires,
-   * or when too many deleted paths have one.
+   * Returns the storage keys of the next deleted paths to lose their history. These are the paths deleted at or before
+   * the timestamp `expired`, and the oldest paths beyond `MAX_GONE_PATHS`.
    */
   async #due(expired: bigint): Promise<string[]> {
     const oldest: string[] = []

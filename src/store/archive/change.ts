@@ -11,8 +11,8 @@ export type HistoryChange =
       /** The version that replaced `entry`, or won a conflict against it. */
       readonly by: Entry
       /**
-       * Set if `entry` arrived from a peer and immediately lost to the stored version. If the same version arrives
-       * again, the history does not record it twice.
+       * Set if `entry` came from a peer and was never stored, because the local version won the conflict. The history
+       * records such a version only once, even if it arrives repeatedly.
        */
       readonly offered?: true
     }
@@ -43,7 +43,7 @@ export function historyChangesOf(old: Held, record: Held, unseen: boolean): Hist
   return released ? shown : [...shown, ...leave(old.entry, 'overruled')]
 }
 
-/** True for an automatic delete, such as expiry, whose tombstone reuses the deleted entry's timestamp and origin. */
+/** True if `record` is an automatic delete, such as an expiry. Its timestamp and writer then equal `old`'s. */
 export function isInferred(record: Held, old: Held): boolean {
   const { entry } = record
   const seen = visible(old)

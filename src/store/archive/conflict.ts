@@ -4,10 +4,11 @@ import { type Held, JOINED } from '../held.ts'
 import type { StoredConflict } from '../store.ts'
 
 /**
- * Finds conflicts between an incoming version and a locally written version. An ordinary overwrite is no conflict.
+ * Finds write conflicts between a peer's version of an entry (`offered`) and the stored version (`held`). An ordinary
+ * overwrite is not a conflict. By default, only a locally written stored version is checked.
  * @param winner the result of merging the two versions: one of them, or a combination
- * @param nodeId this node's id. If set, this node's changes are also checked for loss when the stored version came from
- * a peer.
+ * @param nodeId this node's id. Pass it to also detect lost local changes inside a stored version that came from a
+ * peer.
  */
 export function conflictsOf(
   offered: Entry,

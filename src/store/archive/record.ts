@@ -14,12 +14,12 @@ import type { Seen } from './seen-writes.ts'
 
 /** The stored summary of one path's version history, such as its range of versions and its size. */
 export interface HistoryIndex {
-  /** The serial number of the oldest version still kept in a path's version history. */
+  /** The serial number of the oldest retained version of the path. */
   readonly first: number
   /** The history position to assign to the next version. */
   readonly next: number
   readonly bytes: number
-  /** The time of the path's deletion. Set once the tombstone has been garbage-collected; 0 until then. */
+  /** The timestamp of the path's deletion if its tombstone has been purged; otherwise 0. */
   readonly gone: bigint
   /** The writer id and timestamp of each write already recorded in this path's history. Used to skip duplicates. */
   readonly seen: readonly Seen[]

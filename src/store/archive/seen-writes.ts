@@ -6,7 +6,7 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/** Maximum writes remembered per path to detect duplicates. Writes of unknown origin have a second such quota. */
+/** Maximum writes remembered per path to detect duplicates. Counted separately for known and unknown writers. */
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {

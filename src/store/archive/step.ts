@@ -36,7 +36,7 @@ export function readIndex(engine: Pick<Engine, 'get'>, path: string): HistoryInd
   return packed === undefined ? EMPTY_INDEX : unpackIndex(packed)
 }
 
-/** Applies the history changes of one atomic write, in order. */
+/** Computes the storage operations that update the version history for one atomic write. */
 export class Step {
   readonly #parts: ArchiveParts
   readonly #ops = new Map<string, Uint8Array | undefined>()

@@ -13,7 +13,7 @@ const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000
 
-/** The store logs overwritten future-dated versions. That log is trimmed after this many new records. */
+/** The number of new records after which the log of overwritten future-dated versions is trimmed. */
 const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000
@@ -56,7 +56,7 @@ export class DeferredVersions {
     if (this.#soonest !== undefined) this.#wait(this.#soonest)
   }
 
-  /** Makes due versions visible, and sets the timer for the next future-dated version. */
+  /** Makes future-dated versions visible once their time has come, and sets a timer for the next such version. */
   async review(): Promise<void> {
     // The walk may miss versions deferred from now on; follow() schedules those.
     this.#soonest = undefined

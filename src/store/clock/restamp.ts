@@ -64,7 +64,7 @@ export class DriftSurvey {
   }
 }
 
-/** True if the version is a local write that no peer acknowledged, so a clock correction may lower its stamp. */
+/** True if a clock correction may lower this version's timestamp. Only unacknowledged local writes qualify. */
 export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   // A lower stamp would lose to the overruled version.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
@@ -98,8 +98,8 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
 }
 
 /**
- * Corrects the timestamp of a write from before the last restart. Assumes that the clock had the same offset then as
- * now. Returns undefined if the clock is not ahead, or if the result is still too far in the future.
+ * Estimates the correct timestamp of a write from before the last restart, using the current clock error. Returns
+ * undefined if the clock is not ahead, or if the estimate is still too far in the future.
  */
 function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
   const likely = stamp + clock.applied

@@ -10,9 +10,9 @@ const STEP_MS = 1000
 /** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */
 const MAX_MOMENTS = 4096
 
-/** A clock sample taken at a write, possibly before the last restart. */
+/** A reading of both the monotonic clock and the wall clock, taken when a local write was made. */
 interface Moment {
-  /** The sequence number of the first write that this clock sample applies to. */
+  /** The sequence number at which this clock sample was taken. The sample also covers the writes that follow. */
   readonly seq: number
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
@@ -30,7 +30,7 @@ export class WriteTimes {
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
-  /** @param saved the stored clock samples; those of an earlier boot are deleted */
+  /** @param saved the clock samples stored on disk. Samples from before the machine's last reboot are deleted. */
   constructor(env: Env, clock: HybridClock, saved: readonly EngineItem[]) {
     this.#env = env
     this.#clock = clock
@@ -47,7 +47,7 @@ export class WriteTimes {
     return this.#unsaved.splice(0)
   }
 
-  /** Samples uptime and wall time if due. The samples tell when the writes from sequence number `seq` were made. */
+  /** Samples uptime and wall time for the writes from sequence number `seq` on. Skips a redundant sample. */
   note(seq: number): void {
     const monotonicMs = this.#elapsedMs()
     const time = this.#clock.time()

@@ -21,7 +21,7 @@ import { ceilingOf } from './replaced.ts'
 
 // Makes the entries of writes that change single members.
 
-/** Size of an entry's merge metadata above which its counters keep a shorter history, to fit the size limit. */
+/** Size threshold for an entry's CRDT metadata. Above it, counters keep fewer past increments to save space. */
 const CROWDED_BYTES = 64 * 1024
 
 /** Applies a local write to individual fields of the stored entry; undefined if the write replaces the whole entry. */
@@ -50,7 +50,7 @@ export function editedEntry(
   return successor(held, edited(version, changes, editor), stamp, context)
 }
 
-/** Builds the entry for an offline client's timestamped write, or returns the reason why nothing is written. */
+/** Builds the entry to store for a write from an offline client. If the write is skipped, returns the reason. */
 export function deliveredEntry(
   held: Held | undefined,
   delivery: Delivery,
@@ -83,7 +83,10 @@ export function deliveredEntry(
   return successor(held, next, lastWrite(next).stamp, context)
 }
 
-/** Returns the JSON fields that a write changes. Undefined for a full overwrite or a future-dated stored entry. */
+/**
+ * Returns the JSON fields that a write changes, for a field-by-field merge. Returns undefined if the write replaces the
+ * whole entry, or if the stored entry has a future timestamp.
+ */
 function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }
@@ -93,7 +96,7 @@ function stepsFor({ entry, seq, from }: Held, context: GroupContext): number {
   return from !== '' || context.acknowledged(entry.path, seq) ? STEPS_IN_TOUCH : STEPS_CUT_OFF
 }
 
-/** Builds the entry that replaces the stored record `held`. The new timestamp is higher, and at least `least`. */
+/** Builds the entry that replaces `held`. Its timestamp is newer than that of `held`, and not below `least`. */
 function successor(held: Held, version: Version, least: bigint, { clock }: GroupContext): Entry {
   const floor = ceilingOf(held)
   const entry = mergedEntry(held.entry.path, version, least > floor ? least : floor + 1n)
@@ -102,8 +105,8 @@ function successor(held: Held, version: Version, least: bigint, { clock }: Group
 }
 
 /**
- * Corrects an entry's per-field timestamps after a clock error. The newest timestamp becomes `stamp`, and others above
- * `floor` shift with it. Returns undefined if the entry has no per-field timestamps.
+ * Corrects an entry's per-field timestamps after a clock error. Shifts those above `floor`, so that the newest becomes
+ * `stamp`. Returns undefined if the entry has no per-field timestamps.
  */
 export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
   if (entry.members === undefined) return undefined

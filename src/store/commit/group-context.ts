@@ -13,7 +13,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint
   readonly archive?: Archive
-  /** The durable record of a path. */
+  /** Returns the record that is durably stored for a path; undefined if there is none. */
   held(path: string): Held | undefined
   /** The most characters of stored entries that one atomic write may read into memory. Default: no limit. */
   readonly maxLoadedCharacters?: number | undefined

@@ -56,7 +56,10 @@ export class Group extends Staging {
     return made.map(({ pattern }) => pattern)
   }
 
-  /** Reads a path's newest record, including uncommitted writes. Stages a tombstone if a range delete covers the path. */
+  /**
+   * Reads a path's newest record, including uncommitted writes. If a pending range delete covers the path, adds the
+   * path's tombstone to this commit and returns the tombstone.
+   */
   held(path: string): Held | undefined {
     const staged = this.records.get(path)
     if (staged !== undefined) return staged
@@ -146,7 +149,7 @@ export class Group extends Staging {
     return { entry, changed: true, seq: this.seq }
   }
 
-  /** Builds the entry for a local write. Raises the proposed timestamp `next` if needed to beat the stored one. */
+  /** Builds the entry for a local write. Uses the timestamp `next`, raised if needed above the stored version's. */
   #version(held: Held | undefined, { path, data, next, by }: Decided): Entry {
     // Peers may still have a tombstone that was collected here.
     const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
@@ -196,7 +199,7 @@ export class Group extends Staging {
     return 'written'
   }
 
-  /** Records an offline client's write in the path's history only, because a newer version has already won. */
+  /** Handles an offline client's write that lost to a newer version. The write goes only into the path's history. */
   #recordLate({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
     if (lost === undefined || !this.#context.archive?.keeps(path)) return 'overruled'
     const data = lost(visible(held))
@@ -308,8 +311,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Gives a stored version a new timestamp. The timestamp is kept above those of the path's earlier versions, since
-   * peers may still have them.
+   * Gives a stored version of an entry a new timestamp. The new timestamp is always later than those of the entry's
+   * earlier versions, because peers may still have those versions.
    * @param at the desired timestamp; default: the clock's next timestamp
    */
   restamp(held: Held, at?: bigint): void {
@@ -324,8 +327,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Records the timestamp of a peer's version that lost a conflict. That timestamp becomes a lower bound for the
-   * winner's timestamp, so that a later clock correction can't reverse the outcome.
+   * Records that a peer's version `entry` lost a conflict against the stored version `held`. A later clock correction
+   * must then keep the winner's timestamp above the loser's, so that the outcome stays the same.
    */
   #raiseFloor(entry: Entry, held: Held): void {
     const { path } = entry
@@ -335,8 +338,9 @@ export class Group extends Staging {
   }
 
   /**
-   * Handles a peer sending back a future-dated write that this node has already overwritten. Gives the current version
-   * a higher timestamp, so that it still wins. Returns false if `entry` is not such a write.
+   * Keeps an overwritten local write from winning when a peer sends it back. That could happen if the write's timestamp
+   * is in the future. The fix is to give the current version an even higher timestamp. Returns false if `entry` is not
+   * such a write.
    */
   #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
@@ -368,7 +372,7 @@ export class Group extends Staging {
     return more
   }
 
-  /** Returns a timestamp at least as high as any purged tombstone of the path. Includes purges in this commit. */
+  /** Returns an upper bound on the timestamps of the path's purged tombstones, including any this commit purges. */
   #horizon(path: string): bigint {
     const horizon = this.#context.horizon(path)
     const collected = this.collected.get(path)
@@ -398,7 +402,7 @@ export class Group extends Staging {
     this.history.push({ does: 'keep', path, entry, kind: 'overruled', by, offered: true })
   }
 
-  /** Stages a version whose stamp alone changed. It gets a new sequence number, but no history record. */
+  /** Adds a timestamp correction to this commit. The entry gets a new sequence number, but no history record. */
   #recordRestamped(entry: Entry, old: Held): void {
     this.record(this.#numbered(entry, '', old), old)
   }

@@ -6,7 +6,7 @@ import type { Group } from './group.ts'
 /** The most requests that wait for the disk; more are refused. */
 const MAX_QUEUED = 100_000
 
-/** The most requests that one sync makes durable together. */
+/** The maximum number of write requests in one group commit, which share one fsync. */
 const MAX_GROUP = 1024
 
 /** Runs a request in the next group commit; see {@link CommitQueue.submit}. */
@@ -29,8 +29,9 @@ export interface CommitTarget {
 }
 
 /**
- * Group commit: while one group is on its way to the disk, further requests gather for the next, so
- * that many writers share the cost of one sync. A large group is decided in time slices; readers see the old state meanwhile.
+ * A queue for group commit. While one group of requests is written to disk, new requests gather for the next group.
+ * Many writers thus share the cost of one fsync. Preparing a large group yields to the event loop; readers see the old
+ * state meanwhile.
  */
 export class CommitQueue {
   readonly #env: Env

@@ -9,8 +9,8 @@ export interface Knowledge {
 }
 
 /**
- * Summarises the timestamps of the versions that a new version overwrites. Undefined if there are none to record.
- * @param horizon an upper bound on the timestamps of purged tombstones; used if the path has no stored version
+ * Summarises the timestamps of the versions that `entry` overwrites. Returns undefined if there is nothing to record.
+ * @param horizon the timestamp up to which tombstones are purged. It stands in for `old` if that is undefined.
  */
 export function replacing(
   { entry, from }: Pick<Held, 'entry' | 'from'>,
@@ -30,20 +30,20 @@ export function replacing(
   return { ...replaced, known: higher(known, stamp) }
 }
 
-/** Returns the timestamp that later writes must exceed, if `entry` is older than a purged tombstone. */
+/** Returns a lower bound for the path's next timestamp. Needed only if `entry` predates a purged tombstone. */
 function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
   return known > stampOf(entry) ? { known } : undefined
 }
 
-/** Returns the timestamp that the next write must exceed to supersede the given stored record. */
+/** Returns the timestamp that a new write must exceed to win over this record and the versions it replaced. */
 export function ceilingOf({ entry, replaced }: Held): bigint {
   return higher(stampOf(entry), replaced?.known ?? 0n)
 }
 
 /**
- * Computes new metadata for the local version `held` after it wins a conflict against `beaten`. The metadata keeps
- * clock corrections from moving the winner's timestamp below the loser's. Returns undefined if no update is needed.
+ * Records the timestamp of a conflict's loser (`beaten`) as a lower bound for the local winner (`held`). A later clock
+ * correction then can't move the winner before the loser. Returns the winner's new metadata, or undefined if unchanged.
  */
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
@@ -51,13 +51,16 @@ export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Rep
   return { ...held.replaced, known: stamp }
 }
 
-/** True for a local version that no peer has acknowledged. */
+/** True if this node wrote the stored version and no peer has acknowledged it yet. */
 function isUnacknowledged({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   const own = from === '' && stampOrigin(entry) === knowledge.nodeId
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
-/** Returns the lower bound for correcting an entry's timestamp: the newest earlier timestamp that peers know. */
+/**
+ * Returns the highest timestamp that peers have seen on earlier versions of this entry. A timestamp correction must
+ * stay above this value.
+ */
 export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint {
   if (replaced === undefined) return 0n
   const { known, own } = replaced
@@ -65,7 +68,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
   return higher(known, own.stamp)
 }
 
-/** True if this node wrote `entry` and later overwrote it with `held`, even if `entry` has a later timestamp. */
+/** True if `entry` is an earlier local write that this node overwrote with `held`, whatever their timestamps. */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
   const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''

@@ -14,8 +14,8 @@ const FULL_CHANGES = 5000
 const FULL_CHARACTERS = 2 * 1024 * 1024
 
 /**
- * A group commit is full once it has read this many characters of stored entries. The limit is generous, because reads
- * use memory but barely slow down the commit's listeners.
+ * A group commit takes no more requests once it has read this many characters of stored entries. The limit is high
+ * because reading only costs memory; it hardly delays the commit's listeners.
  */
 const FULL_LOADED = 16 * 1024 * 1024
 
@@ -29,7 +29,7 @@ export class Staging {
   readonly metadata = new Map<string, EngineOp>()
   readonly changes: Change[] = []
   readonly history: HistoryChange[] = []
-  /** The glob deletes whose tombstones are not all written yet, oldest first. Includes those made by this commit. */
+  /** The unfinished deletes by glob, oldest first, including this commit's. They still have tombstones to write. */
   rangeDeletes: readonly RangeDelete[]
   /** The store's newest sequence number after this commit. */
   seq: number
@@ -38,7 +38,7 @@ export class Staging {
   characters = 0
   /** The size of the stored entries that were read. They stay in memory until the commit ends. */
   loaded = 0
-  /** The size of the entries read by the earlier requests of this group commit, excluding the current request. */
+  /** The total size of the entries that this group commit had read before the current request began. */
   protected loadedBefore = 0
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */

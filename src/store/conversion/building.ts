@@ -21,7 +21,7 @@ const DAMAGED = 'data.damaged-leveldb'
 const CURRENT = 'CURRENT'
 const NOTICE = 'a newer version of Skerry wrote this directory: upgrade it\n'
 
-/** Files of LevelDB, and what earlier releases kept beside them. */
+/** Matches the names of LevelDB's files, and of the helper files that earlier Skerry releases kept with them. */
 const OLD_FILES =
   /^(MANIFEST-\d+|\d+\.(ldb|sst|log|dbtmp)|LOG|LOG\.old|LOCK|acknowledged|reserve|lost)$/
 
@@ -41,7 +41,7 @@ export async function assertConverted(dir: string): Promise<void> {
   throw skerryError('DATA_DIR_UNREADABLE', dir, why)
 }
 
-/** True if the name is that of a LevelDB data file. Manifest 1 doesn't count: even an unused database has it. */
+/** True if a file name indicates LevelDB data. `MANIFEST-000001` does not, since an unused database has it too. */
 export function isOldData(name: string): boolean {
   return /^(MANIFEST-(?!0*1$)\d+|\d+\.(ldb|sst|log))$/.test(name)
 }
@@ -53,8 +53,9 @@ export async function keepOutOldReleases(dir: string): Promise<void> {
 }
 
 /**
- * Commits a data conversion or backup restore, prepared in the subdirectory {@link BUILDING}. One atomic rename
- * replaces LevelDB's `CURRENT` file. Older releases can then no longer open the data directory.
+ * Commits a format conversion or backup restore that was prepared in the subdirectory {@link BUILDING}. The commit
+ * point is an atomic rename over LevelDB's `CURRENT` file. Afterwards, older Skerry releases can't open the data
+ * directory.
  */
 export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
@@ -62,7 +63,7 @@ export async function commitMove(dir: string): Promise<void> {
   await rename(join(building, CURRENT), join(dir, CURRENT))
 }
 
-/** Moves the files of a committed conversion or restore into the data directory. The database is renamed last. */
+/** Moves a converted or restored database from its staging folder into `dir`. The database file moves last. */
 export async function finishMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
   const isLeft = existsSync(join(building, DATABASE)) && !existsSync(join(dir, DATABASE))

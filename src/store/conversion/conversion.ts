@@ -96,8 +96,8 @@ async function copy(
 }
 
 /**
- * Records the old database's losses in the new database. A damaged record becomes a row with a wrong checksum, so it
- * is reported and fetched from peers.
+ * Carries known data loss over from the old database to the converted one. Writes each damaged record as a row with a
+ * wrong checksum. The node then reports that record as damaged and fetches it from peers.
  */
 async function recordFaults(old: OldData, file: string, isStore: boolean): Promise<void> {
   const loss = await old.loss()

@@ -144,7 +144,7 @@ async function openLevel(dir: string): Promise<Level> {
   }
 }
 
-/** Records as data loss the corrupt bytes that LevelDB skipped on opening. It reports them only in its `LOG` file. */
+/** Scans LevelDB's `LOG` file for corrupt bytes that were skipped on opening, and records them as data loss. */
 async function noteDropped(dir: string): Promise<void> {
   const log = await readFile(join(dir, 'LOG'), 'latin1').catch(() => '')
   for (const [, file, bytes] of log.matchAll(/([^/ ]+): dropping (\d+) bytes/g)) {

@@ -48,9 +48,9 @@ export async function deleteGlob(
 /** Counts the entries that a glob delete will remove, adjusting for writes made while they are scanned. */
 class Matches {
   count = 0
-  /** The paths that match the glob; undefined once their entries are too many or too large for one commit. */
+  /** The paths to delete. Becomes undefined when the delete grows too large for a single commit. */
   paths: Set<string> | undefined = new Set()
-  /** The error thrown when permission to delete a newly created entry was denied; otherwise undefined. */
+  /** Set if a matching entry was created during this glob delete, and the caller may not delete that entry. */
   refusal: { readonly error: unknown } | undefined
   readonly #glob: string
   readonly #allow: AllowDelete

@@ -8,7 +8,7 @@ import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.
 /** Maximum tombstones that a glob delete writes per commit, so that other writes are barely delayed. */
 const DELETES_PER_STEP = 500
 
-/** Limit on the data that one commit of a range delete removes, since each deleted entry is loaded for listeners. */
+/** Maximum characters that a range delete removes per commit, since it loads each entry to notify listeners. */
 export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 
 const RETRY_MS = 1000

@@ -16,7 +16,7 @@ const FRAME_BYTES = 256 * 1024
 
 export const LENGTH_BYTES = 4
 
-/** The bytes of a backup of all that the engine holds now. Later writes are not in it. */
+/** Streams a backup of the storage engine's current contents. Writes made after the start are not included. */
 export async function* backupBytes(
   engine: Pick<Engine, 'scan'> & Partial<Pick<StoreEngine, 'walk'>>,
 ): AsyncGenerator<Uint8Array> {

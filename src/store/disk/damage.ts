@@ -30,7 +30,7 @@ export interface DamageParts {
   mend(loss: Loss | undefined): Promise<void>
 }
 
-/** Damage and losses on a disk. A record with a wrong checksum counts as missing, and is fetched from peers. */
+/** Tracks corrupt and lost records on disk. A record with a bad checksum is treated as missing and refetched. */
 export class Damage implements DamageHealth {
   readonly #parts: DamageParts
   readonly #keys = new Set<string>()
@@ -88,8 +88,8 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Throws if a read of `path` found nothing because the record is corrupt on disk.
-   * @throws SKERRY_ENTRY_DAMAGED
+   * Distinguishes a corrupt record from a missing one. `held` is the result of reading `path`.
+   * @throws SKERRY_ENTRY_DAMAGED if the read found nothing and the record is known to be corrupt
    */
   assertWhole(path: string, held: Held | undefined): void {
     if (held === undefined && this.has(path)) throw skerryError('ENTRY_DAMAGED', path)
@@ -100,8 +100,8 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Lets a merge accept a peer's copies of locally damaged entries. A damaged entry looks deleted, so the merge would
-   * otherwise reject the copy for undoing a delete.
+   * Returns `source` without the locally corrupt paths in its `doubted` and `deleted` sets. A merge can then restore
+   * those paths from the peer. Otherwise it would mistake the corrupt entries for deleted ones.
    */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source

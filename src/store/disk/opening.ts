@@ -66,7 +66,7 @@ function readClock(bytes: Uint8Array | undefined): Clock {
   return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark') }
 }
 
-/** Recovers the highest sequence number and timestamp by a full scan, if their saved record is lost or outdated. */
+/** Scans all records for the highest sequence number and timestamp. Used if the saved values are lost or stale. */
 async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock): Promise<Clock> {
   for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) {
     for (const { entry, from, visibleEntry, seq: numbered } of chunk) {

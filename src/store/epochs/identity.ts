@@ -4,7 +4,7 @@ import type { Position } from '../store.ts'
 
 const RUNS_KEPT = 50
 
-/** Limits on the store's remembered past: the number of former epochs, and the number of restarts for each. */
+/** The number of former change-feed epochs to remember. `FORMER_RUNS_KEPT` limits the restarts kept per epoch. */
 const FORMER_KEPT = 10
 const FORMER_RUNS_KEPT = 10
 
@@ -17,7 +17,7 @@ interface Run {
 
 export interface FormerEpoch {
   readonly epoch: string
-  /** How this epoch ended: the store's last runs (start to stop) and final sequence number. Absent in old data. */
+  /** The last periods of uptime (`runs`) and the final sequence number of this epoch. Older releases omit it. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
@@ -26,7 +26,7 @@ export interface Identity {
   readonly epoch: string
   readonly runs: readonly Run[]
   readonly formerly: readonly FormerEpoch[]
-  /** Changes up to this sequence number count as replicated, since the record of acknowledgements may be lost. */
+  /** Changes up to this sequence number are assumed replicated, since peers' acknowledgements may have been lost. */
   readonly acknowledgedTo: number
 }
 
@@ -39,7 +39,7 @@ export function startRun(env: Env, identity: Identity, firstSeq: number): Identi
   return { ...identity, runs }
 }
 
-/** Starts a new epoch when no data was lost. Feed positions from the old epoch are still recognised. */
+/** Gives the store's change feed a new epoch (id) without data loss. Positions in the old epoch stay valid. */
 export function renewed(env: Env, identity: Identity, firstSeq: number): Identity {
   const { nodeId, epoch, acknowledgedTo } = identity
   const ending = { runs: identity.runs.slice(-FORMER_RUNS_KEPT), seq: firstSeq - 1 }
@@ -55,8 +55,9 @@ export function rewound(env: Env, identity: Identity, firstSeq: number): Identit
 }
 
 /**
- * True if `position` is part of the history of this store's change feed. `seq` is the feed's latest sequence number. If
- * a peer sends an unknown position, this store was rolled back, because peers learn only durable positions.
+ * True if `position` has ever existed in this store's change feed. Peers learn only durable positions. So an unknown
+ * position from a peer means that this store was rolled back.
+ * @param seq the change feed's latest sequence number
  */
 export function inHistory(identity: Identity, seq: number, position: Position): boolean {
   const { epoch, runs, formerly } = identity
@@ -74,7 +75,7 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/** True if a change feed position belongs to the store's current epoch and to a known run (start to stop). */
+/** True if a change feed position was issued in the store's current epoch, by a process run still on record. */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

@@ -15,9 +15,9 @@ interface LedgerGroup {
 export class PeerLedger {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
-  /** Acknowledgements since startup, by peer and replicated key. The copy on disk lags by a few seconds. */
+  /** The changes acknowledged by peers since startup, by peer and path pattern. Saved a few seconds later. */
   readonly #recentAcks = new Map<string, AckRange>()
-  /** Local changes up to this sequence number are assumed to have reached a peer, even if unacknowledged. */
+  /** The sequence number up to which local changes count as replicated, even without a peer's acknowledgement. */
   #floor: number
   #checkedScope: string | undefined
 
@@ -68,9 +68,9 @@ export class PeerLedger {
   }
 
   /**
-   * Returns this node's replica id for CRDT counters. After an unnoticed disk rollback, reusing an id would undo
-   * increments. So the node uses a temporary id after each start, until all known peers are in sync. Peers can be
-   * rolled back too, so the final id also changes whenever they restart.
+   * Returns this node's replica id for CRDT counters. Reusing an id after an undetected disk rollback would lose
+   * increments. So each start uses a temporary id until all known peers are in sync. The id used after that changes
+   * with peer restarts, since a peer may have been rolled back too.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
@@ -86,7 +86,7 @@ export class PeerLedger {
     this.#floor = seq
   }
 
-  /** Adds replication checkpoints to a group commit. Skips those from an earlier epoch of the local change feed. */
+  /** Adds replication checkpoints to a commit. Ignores checkpoints made before the local change feed's last reset. */
   keepCheckpoints(group: LedgerGroup, checkpoints: readonly Checkpoint[]): void {
     for (const { peer, key, position, ownEpoch } of checkpoints) {
       if (ownEpoch !== group.epoch) continue
@@ -105,7 +105,7 @@ export class PeerLedger {
     }
   }
 
-  /** Returns `ack` with `ever` set to the highest sequence number that the peer has ever acknowledged. */
+  /** Copies `ack`, and sets the field `ever` to the highest sequence number acknowledged by the peer so far. */
   #withHighestEver(ack: Acknowledgement): Acknowledgement {
     const before = this.#acknowledged.get(acknowledgementKey(ack.peer, ack.key))
     return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
@@ -122,8 +122,8 @@ export class PeerLedger {
 }
 
 /**
- * True if the replication checkpoint under `key` must be dropped when this store gets a new epoch id. False only for a
- * high-water mark, which records the furthest position seen in a peer's change feed.
+ * True if the replication checkpoint stored under `key` must be dropped when this store's change feed gets a new epoch
+ * (identity). Only the records of the furthest position seen in a peer's feed are kept.
  */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK

@@ -8,14 +8,14 @@ import { visible } from '../held.ts'
 const MAX_CHANGES = 15_000
 const MAX_CHARACTERS = 32 * 1024 * 1024
 
-/** Limit on the globs that summarise a large commit's paths. Further paths are grouped only by their depth. */
+/** Maximum number of globs in the summary of a large commit. Remaining paths get one catch-all glob per depth. */
 const MAX_PATTERNS = 64
 
 export function isBulk({ changes, loaded }: Group): boolean {
   return changes.length > MAX_CHANGES || loaded > MAX_CHARACTERS
 }
 
-/** Summarises a large commit as the entries written, plus a few globs that cover all changed paths. */
+/** Builds a summary of a large commit: the written entries, and a few globs covering every changed path. */
 export function* summarizing(group: Group): Steps<Bulk> {
   const patterns = new Map<string, string[]>()
   const written: Entry[] = []

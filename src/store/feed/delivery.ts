@@ -8,14 +8,13 @@ import type { Delivered, Delivery } from '../store.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
- * Applies each write of an offline client exactly once, even if the written entry has since been deleted. Duplicates
- * are detected by two records, which are committed with the writes:
+ * Applies each write of an offline client exactly once, even if the written entry has since been deleted.
+ *
+ * To detect duplicates, the store saves two things in the same commit as the writes:
  *
  * - The highest timestamp received from each client id. Clients send in order, so older writes are duplicates.
- * - The timestamp ranges of the client's completed writes. Refused writes leave gaps.
- *
- * The first record is not enough, because a client retries refused writes under a new id. After a lost response, such a
- * retry may include writes that were already applied.
+ * - The timestamp ranges of the client's completed writes. These are needed because a client retries refused writes
+ * under a new client id. If a response was lost, that retry may include writes that were already applied.
  */
 export function* deliver(
   group: Group,

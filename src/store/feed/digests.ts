@@ -5,13 +5,13 @@ import { Digest } from '../digest.ts'
 import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-/** The largest commit that is hashed in one turn of the event loop, in changes and in characters. */
+/** The most changes that a commit may have to be hashed without yielding to the event loop. */
 const CHANGES_AT_ONCE = 4096
 const CHARACTERS_AT_ONCE = 1024 * 1024
 
 /**
- * In-memory hash trees for anti-entropy, one per replicated path or glob. A scan builds each tree on first use. Commits
- * can update a tree during its scan, because hashes can be added in any order.
+ * In-memory Merkle trees for anti-entropy, one per replicated path or glob. Each tree is built on first use by scanning
+ * the store. Commits may update a tree while it is being built, because hashes can be added in any order.
  */
 export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
@@ -45,9 +45,9 @@ export class Digests {
   }
 
   /**
-   * Writes a commit and updates the hash trees. A large commit is first hashed in time slices, so that the trees can be
-   * updated in one step.
-   * @param write stores the commit, and calls `apply` when the commit becomes visible
+   * Writes a commit and updates the hash trees. A large commit is hashed beforehand, with pauses for the event loop.
+   * The trees are then updated atomically.
+   * @param write stores the commit; it must call `apply` at the moment the commit becomes visible
    */
   follow(group: Group, turns: Turns, write: (apply: () => void) => Promise<void>): Promise<void> {
     if (group.changes.length > CHANGES_AT_ONCE || group.characters > CHARACTERS_AT_ONCE) {

@@ -57,7 +57,7 @@ export class Feed {
     }
   }
 
-  /** Announces a large commit to the listeners. The returned generator then delivers the changes in batches. */
+  /** Notifies listeners of a large commit. Running the returned generator sends them its changes in batches. */
   announce({ changes, ...commit }: Commit): Steps<void> {
     const listeners = [...this.#listeners]
     this.restart(commit.seq)

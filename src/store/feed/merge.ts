@@ -15,8 +15,9 @@ interface MergeParts {
 }
 
 /**
- * Merges incoming versions into the store. A peer's batch is split into several commits if it deletes too much data to
- * hold in memory. Only the last commit saves the replication checkpoints. An import is never split.
+ * Merges entries from a peer or from an import into the store. An import is always one commit. A peer's entries may
+ * take several commits, to limit the deleted data held in memory. The replication checkpoints are saved with the last
+ * commit.
  */
 export async function merge(
   entries: readonly Entry[],

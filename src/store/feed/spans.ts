@@ -4,8 +4,8 @@ import { readStamp, readTuple, unpack } from '../../core/codec.ts'
 export type Span = readonly [after: bigint, last: bigint]
 
 /**
- * Maximum number of timestamp ranges in a list. Beyond it, the oldest range is dropped. The limit allows a gap for each
- * of the 10,000 refused writes that an offline client may keep.
+ * Maximum length of a list of timestamp ranges; the oldest range is dropped first. An offline client may keep 10,000
+ * refused writes, and each one can split a range in two.
  */
 const MAX_SPANS = 10_001
 
@@ -13,7 +13,7 @@ export function includes(spans: readonly Span[], stamp: bigint): boolean {
   return spans.some(([after, last]) => after < stamp && stamp <= last)
 }
 
-/** Inserts a range into a sorted list, merging adjacent and overlapping ranges. */
+/** Inserts a timestamp range into a sorted list of ranges. Adjacent and overlapping ranges are merged. */
 export function joined(spans: readonly Span[], [after, last]: Span): Span[] {
   const below = spans.filter((span) => span[1] < after)
   const above = spans.filter((span) => span[0] > last)

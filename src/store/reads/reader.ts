@@ -41,7 +41,7 @@ export class Reader implements OrderedReads, CreationIndex {
     this.#cache = new ClockCache(characters)
   }
 
-  /** The stored record, ignoring pending range deletes. */
+  /** Reads the stored record at a path, even if an unfinished range delete covers the path. */
   get(path: string): Held | undefined {
     this.#engine.assertOpen()
     const cached = this.#cache.get(path)
@@ -133,7 +133,7 @@ export class Reader implements OrderedReads, CreationIndex {
     return { placed, mark: '' }
   }
 
-  /** Reads a page of the change feed after the sequence number `seq`. */
+  /** Reads a page of the change feed after sequence number `seq`. `newest` is the feed's latest sequence number. */
   async changes(seq: number, newest: number, limit: number): Promise<FeedPage> {
     const changes: Held[] = []
     let characters = 0

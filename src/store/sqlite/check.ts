@@ -14,7 +14,7 @@ import type { WriterThread } from './writer.ts'
 /** Pacing of the index check: the delay after startup, rows per batch, and the pause between batches. */
 const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 5 }
 
-/** For each table, SQL fragments that look up a row `v` through each index. A failed lookup reveals corruption. */
+/** SQL fragments for checking each table's indexes. Each looks up a known row `v`; a miss means corruption. */
 const LOOKUPS = {
   versions: [
     'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path',
@@ -56,7 +56,7 @@ export async function assertPresent(dir: string): Promise<void> {
   throw skerryError('DATA_DIR_DAMAGED', dir, `the file '${DATABASE}' is ${state}`)
 }
 
-/** True if the database file is shorter than its header says, and no write-ahead log can hold the missing pages. */
+/** True if the database file is truncated: shorter than its header says, while the write-ahead log is empty. */
 export function isCutShort(dir: string): boolean {
   const path = join(dir, DATABASE)
   if (sizeOfFile(`${path}-wal`) > 0) return false

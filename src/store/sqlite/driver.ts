@@ -35,8 +35,8 @@ interface Driver {
 export const DRIVER_URL = import.meta.url
 
 /**
- * Loads `node:sqlite` on Node 22.16 or later, else an npm package. Uses no imports, because the writer thread
- * evaluates this function's source.
+ * Loads the SQLite driver: `node:sqlite` on Node 22.16 or later, otherwise an npm package. This function must not use
+ * imports, because its source text is also evaluated in the writer thread.
  */
 export function loadDriver(load: (name: string) => unknown): Driver {
   const { process } = globalThis
@@ -75,7 +75,7 @@ export function createDatabase(path: string): void {
   new Connection(openDatabase(path), `${SETTINGS} ${FOUNDATION} BEGIN; ${TABLES} COMMIT`).close()
 }
 
-/** A SQLite connection that caches prepared statements. Its source text is also run in the writer thread. */
+/** A SQLite connection that caches prepared statements. The writer thread evaluates this class's source code. */
 export class Connection {
   readonly database: Database
   readonly #statements = new Map<string, Statement>()

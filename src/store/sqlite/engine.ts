@@ -84,7 +84,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   }
 }
 
-/** Decodes rows and yields them in chunks, skipping damaged rows. An `undefined` in `rows` ends the chunk. */
+/** Decodes rows and yields them in chunks, skipping damaged rows. `rows` can end a chunk by yielding undefined. */
 function* chunksOf<Item>(
   rows: Iterable<Row | undefined>,
   decode: (row: Row) => Item | undefined,

@@ -39,7 +39,7 @@ export function markText(writes: number): string {
   return `${digits} ${crc32(digits).toString(16).padStart(8, '0')}\n`
 }
 
-/** Reads the count of acknowledged writes from its file; 0 if the file is missing or damaged. */
+/** Reads the saved number of acknowledged database writes from `file`; 0 if the file is missing or damaged. */
 export async function readMark(file: string): Promise<number> {
   const text = await readFile(file, 'latin1').catch(() => '')
   const writes = Number(text.slice(0, 16))

@@ -51,7 +51,7 @@ export class HashIndex {
   }
 }
 
-/** Returns the index of the hash tree leaf for a hex hash. Also accepts a range's upper bound, such as `a3g`. */
+/** Maps a hex hash prefix to a hash tree leaf. A trailing `g`, as in `a3g`, selects the prefix's last leaf. */
 function leafOf(bound: string): number {
   const [digits] = /^[0-9a-f]*/.exec(bound.slice(0, DIGEST_LEVELS))!
   return parseInt(digits.padEnd(DIGEST_LEVELS, digits === bound ? '0' : 'f'), 16)

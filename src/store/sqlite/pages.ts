@@ -48,7 +48,7 @@ export class Pages {
     if (this.#log !== undefined) closeSync(this.#log)
   }
 
-  /** Yields the rows that can still be decoded from a SQLite page. Yields empty rows for tables without `id`. */
+  /** Yields the still readable rows of SQLite page `number`. Rows are empty if their table has no `id` column. */
   *rows(number: number): Generator<Row, void> {
     const page = this.#page(number)
     const head = number === 1 ? 100 : 0

@@ -9,7 +9,7 @@ import { fillReserve, MEBIBYTE, releaseReserve } from './reserve.ts'
 import { LOG_BYTES } from './schema.ts'
 import { Session } from './session.ts'
 
-/** Shortest and longest wait between two probes of a failing disk. */
+/** The initial delay before retrying a failing disk. The delay then grows up to `LONGEST_WAIT_MS`. */
 const FIRST_WAIT_MS = 50
 const LONGEST_WAIT_MS = 2000
 

@@ -21,7 +21,7 @@ export const HELD = 'path, created, updated, origin, data, seq, source, more, su
 
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
-/** Stored codes for which version of a path readers see: the newest (0), none (1) or an older one (2). */
+/** Column codes for the version of a path that readers see: 0 is the newest, 1 is none, 2 is an older one. */
 const NEWEST = 0
 const NOTHING_SEEN = 1
 const OLDER_SEEN = 2
@@ -38,7 +38,7 @@ export function valueOf([key, value, sum]: Row): Uint8Array | undefined {
   return isWhole ? value : undefined
 }
 
-/** Computes the column `created`. It is negative for a path without a visible entry, so that range scans skip the row. */
+/** Computes a row's `created` column. Deleted or hidden entries get a negative value, so time scans skip them. */
 export function createdOf({ entry, visibleEntry }: Held): bigint {
   const shown = visibleEntry === undefined ? entry : visibleEntry
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created

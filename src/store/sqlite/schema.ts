@@ -97,7 +97,7 @@ CREATE VIEW entries AS
   );
 `
 
-/** Adds the rows of `versions` above a given id to the change feed. An insert trigger would slow down imports. */
+/** SQL that adds new `versions` rows (above a given id) to the change feed. A trigger would slow down imports. */
 export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
 
 /** SQL that records a loss of acknowledged writes. The row stays until peers have been asked for those writes. */

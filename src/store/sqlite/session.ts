@@ -25,7 +25,7 @@ const MESSAGE_BYTES = 1024 * 1024
 /** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/** The write-ahead log size above which open cursors move their unread rows to files, so the log can be reset. */
+/** Above this write-ahead log size, open cursors spill their unread rows to files, to let the log reset. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 const WAITING_BYTES = 8 * LOG_BYTES
 
@@ -33,11 +33,11 @@ const WAITING_BYTES = 8 * LOG_BYTES
 const SHRINK_PAGES = 500
 const SHRINK_ROUNDS = 16
 
-/** Increments the write counter. Violates NOT NULL on purpose if another process has written meanwhile. */
+/** SQL that increments the write counter. It fails on purpose if another process has changed the counter. */
 const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL)'
 const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
 
-/** An open database. Its methods run one at a time; after some failures the engine opens a new session. */
+/** An open SQLite database, used by one call at a time. After some failures, a new session replaces it. */
 export class Session {
   readonly snapshots: Snapshots
   readonly writer: WriterThread

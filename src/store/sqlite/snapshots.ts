@@ -22,7 +22,7 @@ export class Snapshots {
   readonly #pins = new Map<Connection, number>()
   readonly #idle: Connection[] = []
   #tickReads = 0
-  /** The time that cursors have spent reading in this event-loop turn; undefined before the first chunk. */
+  /** The total time that database cursors have spent reading in this event-loop turn; undefined if none has read. */
   #turnReadMs: number | undefined
 
   constructor(file: string) {
@@ -48,7 +48,7 @@ export class Snapshots {
     }
   }
 
-  /** Returns a connection for one read. Reads in one event-loop tick share a transaction, to lock files less. */
+  /** Returns a connection for one read. To take fewer file locks, reads in the same tick share a transaction. */
   forRead(): Connection {
     const reads = ++this.#tickReads
     if (reads === 1) process.nextTick(() => (this.#tickReads = 0))
@@ -61,7 +61,7 @@ export class Snapshots {
     return (this.#turnReadMs ?? 0) >= TURN_MS
   }
 
-  /** Reads a cursor's next chunk of rows, and counts the time taken against this event-loop turn's read budget. */
+  /** Reads the next chunk of rows. Adds the elapsed time to the total read time of this event-loop turn. */
   nextOf<Item>(chunks: Chunks<Item>): IteratorResult<readonly Item[], readonly Item[]> {
     if (this.#turnReadMs === undefined) setImmediate(() => (this.#turnReadMs = undefined))
     const fromMs = performance.now() - (this.#turnReadMs ??= 0)
@@ -75,7 +75,7 @@ export class Snapshots {
     if (this.#idle.length === 0) this.#idle.push(connect(this.file, true))
   }
 
-  /** Makes all commits visible to new reads, by switching to another connection if the current one holds a snapshot. */
+  /** Lets new reads see the latest commit. Switches to a free connection if the current one holds a snapshot. */
   advance(): void {
     if (this.#pins.has(this.current)) this.current = this.#idle.pop() ?? connect(this.file, true)
   }
@@ -92,7 +92,7 @@ export class Snapshots {
   }
 }
 
-/** Iterates over a database snapshot in chunks. A result of only one chunk keeps no transaction open. */
+/** Iterates over a database snapshot in chunks. If all rows fit in one chunk, the transaction ends at once. */
 export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
   readonly #snapshots: Snapshots
   readonly #explain: (error: unknown) => Error

@@ -44,9 +44,9 @@ class Writer {
   }
 
   /**
-   * Runs the transaction's last statements and commits. Then saves the write count `mark` to a separate file, without
-   * fsync. That file may lag behind the database, but is never ahead.
-   * @returns the size of the write-ahead log. If a file was moved or deleted, returns which one: `database` or `log`.
+   * Runs the transaction's last statements and commits. Then saves `mark`, the number of writes so far, to a separate
+   * file. That file is not fsynced: it may lag behind the database, but is never ahead.
+   * @returns the size of the write-ahead log; or `database` or `log` if that file was moved or deleted
    */
   commit(commands: readonly Command[], mark?: string): number | 'database' | 'log' {
     this.add(commands)

@@ -78,7 +78,7 @@ export class Collection {
     })
   }
 
-  /** True if `held` is a local delete that still needs its first acknowledgement from a peer. */
+  /** True if the tombstone `held` was written on this node, and must be kept until some peer acknowledges it. */
   #isOnlyHere(held: Held | undefined, { isAwaited }: CollectionRule): boolean {
     if (held?.from !== '') return false
     const { path } = held.entry
@@ -110,9 +110,9 @@ export class Collection {
 }
 
 /**
- * Adopts a peer's GC horizons: the timestamps up to which the peer has purged tombstones. This node never received the
- * purged deletes, so it never passed them on. Its existing replicas are therefore treated as possibly missing those
- * deletes.
+ * Adopts a peer's GC horizons: the timestamps up to which the peer has purged tombstones. This node never received
+ * those deletes, so it could not forward them. Its other peers are therefore treated as possibly missing the deletes
+ * too.
  */
 export function takeHorizonsOver(
   group: Group,

@@ -4,7 +4,7 @@ import type { Engine, EngineOp } from '../engine.ts'
 import { horizonKey, KIND, nameInKey, recordsAt } from '../layout.ts'
 import type { Horizon } from '../store.ts'
 
-/** Tracks how far tombstones have been garbage-collected (the horizon) for each replicated key. */
+/** Tracks the horizon of each replicated path or glob: the point up to which its tombstones have been purged. */
 export class Horizons {
   readonly #horizons = new Map<string, Horizon>()
   #list: readonly Horizon[] | undefined
@@ -30,7 +30,7 @@ export class Horizons {
     return highest
   }
 
-  /** Returns the tombstone GC horizon of `key`, raised to at least `stamp` and `seq`. Undefined if unchanged. */
+  /** Returns the tombstone purge position of `key` after a purge up to `stamp` and `seq`; undefined if unchanged. */
   raised(key: string, stamp: bigint, seq: number): Horizon | undefined {
     const known = this.#horizons.get(key)
     if (known === undefined) return { key, stamp, seq }

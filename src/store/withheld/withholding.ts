@@ -13,13 +13,14 @@ export interface WithholdingContext {
 }
 
 /**
- * Checks whether a peer's version could resurrect a deleted entry whose tombstone was purged. Returns:
+ * Decides how to handle a peer's version that could resurrect a deleted entry. Returns:
  *
- * - `withheld`: the version, or a newer one, is already quarantined for an operator's review.
+ * - `withheld`: this version or a newer one is already quarantined for an operator's review.
  * - `doubted`: quarantine the version.
  * - `deleted`: delete the entry again.
+ * - undefined: merge the version normally.
  *
- * The last two results apply only if the version is no newer than the newest purged tombstone.
+ * A version newer than all purged tombstones is never `doubted` or `deleted`.
  */
 export function suspicionOf(
   entry: Entry,
@@ -43,8 +44,8 @@ export function suspicionOf(
 }
 
 /**
- * Builds the storage operations that save the quarantined versions in `added`, keeping the newest per path. A
- * quarantined version is dropped if a write in `records` supersedes it.
+ * Builds the storage operations that update the quarantine, where versions await operator review. Adds the versions in
+ * `added`, keeping the newest per path. Removes versions superseded by the writes in `records`.
  */
 export function withholdingOps(
   added: readonly Withheld[],

@@ -9,7 +9,7 @@ import { DurableMap } from '../protocol/records.ts'
 /** The name of the stored flag that marks the first sync as complete. */
 const SYNCED = 'synced'
 
-/** Codec for the id of the node last reached at an address. Records of older releases have no id, and give ''. */
+/** Codec for the saved id of the node at a peer address. Reads '' from old records, which have no id. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),
@@ -23,8 +23,8 @@ export class Addresses {
   readonly #nodesByAddress: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /**
-   * Ids of the peers whose incoming connection has already made this node retry its unanswered addresses. Each peer
-   * causes only one retry, so that two nodes can't trigger each other forever.
+   * Ids of the peers that have already triggered a redial. When a peer connects, this node redials all addresses that
+   * never answered. It does so once per peer, so that two nodes can't trigger each other forever.
    */
   readonly #redialedFor = new Set<string>()
   #hasSynced = false
@@ -83,8 +83,8 @@ export class Addresses {
   }
 
   /**
-   * Redials the configured addresses that have never answered, to find the address of the newly connected peer
-   * `nodeId`. Otherwise quorums would count the peer and its address as two nodes.
+   * Redials the configured addresses that have never answered, after the peer `nodeId` has connected. One of them may
+   * belong to that peer. Until it is identified, a quorum would count the address as an extra node.
    */
   async seek(nodeId: string): Promise<void> {
     if (this.#dialers.length === 0 || this.#redialedFor.has(nodeId)) return
@@ -106,7 +106,7 @@ export class Addresses {
     return new Set(nodes.filter((node) => node !== this.#context.store.nodeId)).size
   }
 
-  /** Records that `nodeId` answers at the dialer's URL. Returns the id recorded there before, if different. */
+  /** Records which node was reached at a URL. If another node was recorded for that URL, returns that node's id. */
   async note({ url }: Dialer, nodeId: string): Promise<string | undefined> {
     await this.load()
     const before = this.nodeAt(url)

@@ -48,8 +48,8 @@ export class ClockFilter {
 }
 
 /**
- * Picks a clock offset within the sample's error range. Prefers `knownNs`, then 0. If neither is in the range, returns
- * the end of the range nearest to `knownNs`.
+ * Picks a clock offset within the error range of a clock measurement. The first choice is `knownNs`, the offset known
+ * so far; the second is 0. If neither is in range, returns the in-range value nearest to `knownNs`.
  */
 function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): bigint {
   const errorNs = BigInt(Math.ceil(roundTripMs / 2)) * NS_PER_MS

@@ -13,7 +13,7 @@ export class ClockOffsets {
     if (leads) this.#leader = nodeId
   }
 
-  /** Shifts all offsets after a jump of the local clock. */
+  /** Adds `by` to every peer's measured clock offset, to compensate for a jump of the local clock. */
   shift(by: bigint): void {
     if (by === 0n) return
     for (const [nodeId, offset] of this.#offsets) this.#offsets.set(nodeId, offset + by)

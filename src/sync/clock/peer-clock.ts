@@ -7,9 +7,9 @@ const MAX_UNANSWERED = 16
 
 export interface ClockReader {
   readonly env: Pick<Env, 'now' | 'monotonicMs'>
-  /** True if the peer is this node's leader. Pings read a leader's time including its clock correction. */
+  /** True if the peer is this node's leader. If so, its corrected time is measured instead of its system clock. */
   readonly leads: boolean
-  /** This node's time, corrected by its leader or peers. */
+  /** Returns this node's wall time, adjusted to agree with the clock of its leader or its peers. */
   time(): bigint
 }
 
@@ -17,8 +17,8 @@ export interface ClockReader {
  * Measures the offset of one peer's clock with pings. Round trips are timed with the monotonic clock, so wall-clock
  * jumps don't distort them.
  *
- * Nodes correct their time from these offsets. The measurement uses a peer's uncorrected system clock, or else the
- * nodes could drift together. Only for a leader is the corrected time used.
+ * Nodes use such offsets to correct their own time. A leader is measured by its corrected time. Other peers are
+ * measured by their raw system clock, since nodes that follow each other's corrections could drift together.
  */
 export class PeerClock {
   roundTripMs = 0

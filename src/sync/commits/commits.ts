@@ -137,9 +137,9 @@ export class Commits {
 }
 
 /**
- * Groups a write's changed paths by replica set, for counting acknowledgements. A path's replicas are this node (if
- * durable) and the peers that replicate the path.
- * @param unreached configured addresses that have never answered; each counts as a replica of every path
+ * Groups a write's changed paths by replica set, for counting acknowledgements. A replica set holds the peers that
+ * replicate the path. It also holds this node, if its store is durable.
+ * @param unreached configured peer addresses that have never answered; each is added to every replica set
  */
 export function commitGroups(
   changes: ReadonlyMap<string, number>,

@@ -16,11 +16,11 @@ const REFUSED_FOR_MS = 120_000
 
 const MAX_REFUSED = 10
 
-/** A process that claims a node id. */
+/** One of several processes that use the same node id, for example after a data directory was copied. */
 export interface CloneHolder {
   /** The process's remote or dialed address; undefined if unknown. */
   readonly address: string | undefined
-  /** True if this process holds the connection for its node id. Other processes with that id are refused. */
+  /** True if this process is the connected one, among several with the same node id. The others are refused. */
   readonly linked: boolean
 }
 
@@ -38,7 +38,7 @@ export class Admission {
   readonly #context: SyncContext
   readonly #links: ReadonlyMap<Link, Dialer | undefined>
   readonly #refused = new Map<string, Refusals>()
-  /** By peer id: a promise that resolves once the changes received on its closed connections are merged. */
+  /** Maps a peer id to a promise. It resolves once all changes from the peer's closed connections are merged. */
   readonly #merging = new Map<string, Promise<void>>()
   readonly #waiters = new Map<string, (() => void)[]>()
 
@@ -98,7 +98,7 @@ export class Admission {
     onAdmitted()
   }
 
-  /** Delays a peer's next connection until all changes received over its closed connection `link` are merged. */
+  /** Makes a peer's next connection wait until the changes from its previous connection, `link`, are merged. */
   awaitMerges(nodeId: string, link: Link): void {
     const before = this.#merging.get(nodeId)
     const settled = Promise.all([before, link.session?.settled()]).then(() => {
@@ -126,7 +126,7 @@ export class Admission {
     return old.dialed === mineIsLower
   }
 
-  /** Records the refusal of a process that uses a connected peer's node id. Its retries are not reported again. */
+  /** Records that `link` was refused because its node id is already connected. Reports only the first refusal. */
   #refuseClone(old: Link, link: Link): void {
     const { nodeId: peer, run } = link.peer!
     const refusals = this.#recentRefusals(peer)

@@ -15,15 +15,15 @@ import type { Forget } from '../protocol/messages.ts'
 import { ReplicationPositions } from './positions.ts'
 
 /**
- * Interval between saves of the traffic counters. After a crash, the time of the last save is reported as the time when
- * the peers disconnected.
+ * Interval between saves of the per-peer traffic counters. The last save also serves as an estimate of when this node
+ * crashed, and so of when its peers were disconnected.
  */
 const SAVE_INTERVAL_MS = 600_000
 
 /** A peer is shown as away when a ping is unanswered for this long. */
 export const UNANSWERED_MS = 4000
 
-/** Maps the error code with which a peer closes a link to the state of its disk. */
+/** Maps the error code in a peer's disconnect message to the state of that peer's disk. */
 const DISK_STATES: ReadonlyMap<string, 'full' | 'failed'> = new Map([
   ['SKERRY_STORE_FULL', 'full'],
   ['SKERRY_REDIS_FULL', 'full'],
@@ -90,20 +90,20 @@ export class Fleet {
     for (const link of this.#context.admitted.values()) link.wire.look()
   }
 
-  /** Marks `peer` as disconnected in its report if a ping is overdue, long before the connection times out. */
+  /** Returns the peer's status report, marked as disconnected if the peer is overdue in answering a ping. */
   #unlinkedIfSilent(peer: PeerReport): PeerReport {
     const sinceMs = this.silentSinceMs(peer.id)
     return sinceMs === undefined ? peer : { ...peer, linked: false, sinceMs }
   }
 
-  /** Returns the time of a linked peer's last message, in Unix milliseconds, if its answer to a ping is overdue. */
+  /** Returns when an unresponsive peer last sent a message, in Unix ms. Undefined unless a ping reply is overdue. */
   silentSinceMs(nodeId: string): number | undefined {
     const link = this.#context.admitted.get(nodeId)
     if (link === undefined || link.wire.unansweredMs < UNANSWERED_MS) return undefined
     return Math.round(Number(this.#context.env.now() / NS_PER_MS) - link.wire.silentMs)
   }
 
-  /** Measures the replication lag of all peers, and records since when each linked peer has been far behind. */
+  /** Measures the replication lag of all peers. Tracks how long each connected peer has been lagging badly. */
   async measureLag(): Promise<void> {
     await this.positions.survey.measure()
     const { known, admitted } = this.#context
@@ -178,7 +178,7 @@ export class Fleet {
     }
   }
 
-  /** Marks a node as gone and, if that is new, passes it on to all peers. */
+  /** Marks a node as permanently removed. Tells all connected peers, unless the removal was already known. */
   async #forgetEverywhere(nodeId: string, since: bigint): Promise<void> {
     const { known, admitted } = this.#context
     if (!(await known.forget(nodeId, since))) return

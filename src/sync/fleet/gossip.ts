@@ -6,8 +6,9 @@ import type { Link } from '../link/link.ts'
 const MAX_REPORTS = 1000
 
 /**
- * The maximum cluster size for relaying health reports. In a larger cluster, a node sends only its own report over
- * incoming connections. This keeps a leader's traffic linear in the number of followers.
+ * The largest cluster in which nodes forward each other's health reports freely. In a larger cluster, a node forwards
+ * none over incoming connections, and sends only its own report there. This keeps a leader's traffic linear in the
+ * number of followers.
  */
 export const MAX_RELAYED_REPORTS = 100
 
@@ -20,7 +21,7 @@ export const FIGURES_INTERVAL_MS = 30_000
 /** Rate limit of gossip to all peers together. The more a gossip round sends, the later the next one starts. */
 const CHARACTERS_PER_SECOND = 50_000
 
-/** Minimum gossip interval on a metered connection: `up` for the connecting node, `down` for the accepting one. */
+/** Minimum gossip interval on a connection billed by the byte: `up` for the dialing node, `down` for its peer. */
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
 /** Replication lag below this is left out of gossiped reports, so that they rarely change. */
@@ -43,7 +44,7 @@ export class Gossip {
   readonly #ownFacts: (() => OwnFacts) | undefined
   readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
-  /** For each peer connection: a map from node id to the time of that node's newest report known to the peer. */
+  /** Tracks which health reports each connected peer already has, as the newest report time per reporting node. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
   #lastOwnReport: { readonly body: string; readonly encoded: EncodedReport } | undefined
   /** The earliest time at which each metered link may send its next report. */
@@ -105,7 +106,7 @@ export class Gossip {
     })
   }
 
-  /** Receives reports. A peer with restricted rights may report only itself. */
+  /** Stores the node health reports gossiped by a peer. From a peer with limited rights, only its own is taken. */
   receive(link: Link, texts: readonly string[]): void {
     const peer = link.peer!.nodeId
     for (const text of texts) {
@@ -135,8 +136,8 @@ export class Gossip {
   }
 
   /**
-   * Updates a peer's report with its disk state. A peer with a full or failed disk closes its links, so it can't
-   * report that itself.
+   * Marks a peer's disk as full or failed in this node's copy of the peer's health report. The peer can't send that
+   * update itself, because it closes its connections when its disk is unusable.
    */
   markDisk(nodeId: string, state: 'full' | 'failed'): void {
     const report = this.#reports.get(nodeId)?.report
@@ -194,7 +195,7 @@ export class Gossip {
     return reports.reduce((sum, { length }) => sum + length, 0)
   }
 
-  /** This node's report; the previous one is reused if nothing changed. */
+  /** Encodes this node's health report for gossip. Returns the previous encoding if nothing has changed. */
   #encodeOwnReport(facts: OwnFacts): EncodedReport {
     const report = this.#makeOwnReport(facts)
     const peers = report.peers.map((peer) => rounded(peer, report.madeMs))

@@ -29,8 +29,8 @@ export class LinkQuality {
   }
 
   /**
-   * Records the time at which a connected peer fell far behind. That time can't be derived from `lag`, which gives the
-   * age of unsent changes. Imported or relayed changes are old from the start.
+   * Records when a connected peer began to lag far behind. The age of its missing changes does not tell this, because
+   * imported or relayed changes are already old when they reach this node.
    */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)

@@ -4,13 +4,13 @@ import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
 /**
- * Tracks how far each known peer has acknowledged this store's change feed. For a peer not linked since startup it uses
- * the saved position, which may be slightly behind.
+ * Tracks how far each known peer has acknowledged this store's change feed. If a peer has not connected since startup,
+ * its position comes from disk and may be slightly out of date.
  */
 export class ReplicationPositions {
   readonly survey: LagSurvey
   readonly #context: SyncContext
-  /** For each disconnected peer: its epoch, and its acknowledged change feed positions by replicated path. */
+  /** How far each disconnected peer had acknowledged this node's changes, per path pattern, and the peer's epoch. */
   readonly #ofEndedLinks = new Map<string, { epoch: string; positions: Map<string, number> }>()
 
   constructor(context: SyncContext) {
@@ -40,8 +40,8 @@ export class ReplicationPositions {
   }
 
   /**
-   * Lists a peer's acknowledged positions in this node's change feed, one per replicated path or glob. Returns an empty
-   * list if an operator has removed the peer, or if the peer is diskless and disconnected.
+   * Lists how far a peer has acknowledged this node's change feed, for each replicated path or glob. The list is empty
+   * for a peer removed by an operator, and for a disconnected peer without a disk.
    */
   of(peer: KnownPeer): ReplicationPosition[] {
     const session = this.#context.admitted.get(peer.nodeId)?.session

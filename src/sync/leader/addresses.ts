@@ -23,7 +23,7 @@ interface SavedAddresses {
   readonly announced: readonly AnnouncedAddress[]
   /** The timestamp of the leader's latest announcement of a new address; 0 if there was none. */
   readonly stamp: bigint
-  /** True if the leader has announced a move to the address `announced[0]`, and has not cancelled that move. */
+  /** True while the leader's announced change of address is in effect. The new address is `announced[0]`. */
   readonly moves: boolean
 }
 
@@ -66,7 +66,7 @@ export class LeaderAddresses {
     return this.#saved.named
   }
 
-  /** The address of the leader's announced move, if any. */
+  /** The new address that the leader has announced it is moving to; undefined if no move is announced. */
   get announced(): string | undefined {
     const { announced, moves } = this.#saved
     return moves ? announced[0]?.url : undefined
@@ -84,7 +84,7 @@ export class LeaderAddresses {
     await this.#save({ ...this.#saved, named: urls, announced: [], moves: false })
   }
 
-  /** True if the leader's announcement of a new address has not been applied yet. */
+  /** True if this node has not yet saved the given announcement of its leader's new address. */
   async isNew({ stamp }: Relocation): Promise<boolean> {
     await this.load()
     return stamp !== this.#saved.stamp

@@ -12,8 +12,8 @@ const STEADY_MS = 10_000
 const MAX_ATTEMPT_INTERVAL_MS = 25_000
 
 /**
- * The maximum time credited to a failed connection attempt. The credited time counts towards `MAX_ATTEMPT_INTERVAL_MS`,
- * so a slow failure can shorten the wait before the next attempt.
+ * The duration of a failed connection attempt is subtracted from the maximum wait before the next attempt
+ * (`MAX_ATTEMPT_INTERVAL_MS`). At most this much is subtracted.
  */
 const MAX_ATTEMPT_MS = 10_000
 
@@ -30,8 +30,8 @@ export class Dialer {
   /** True if the dialed node is the leader, whose clock is the reference. */
   readonly leads: boolean
   /**
-   * True if dialing reached this node itself, as happens when all nodes get the same peer list. The address is still
-   * redialed, since a load balancer may pick another node next time.
+   * True if the dialed address turned out to be this node's own. That happens when all nodes get the same peer list.
+   * Dialing continues anyway, because the address may be a load balancer that picks another node next time.
    */
   isOwn = false
   /** The node's addresses, tried in order; a lost link starts again at the first. */

@@ -30,13 +30,14 @@ export interface LinkHost extends WireHost, SessionHost {
   readonly traffic: Traffic
   /** True if this node accepts the gossiped health reports of nodes. */
   readonly reports: boolean
-  /** Returns the link settings that this node proposes. `leads` is true if the peer is this node's leader. */
+  /** Returns this node's preferred settings for a connection. `leads` is true if the peer is this node's leader. */
   preferences(leads: boolean, isRemote: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
   /**
-   * Throws if this node is already connected to the same peer at another address. Call it as soon as the peer's
-   * handshake arrives. Otherwise the peer would drop the existing connection and keep the duplicate.
+   * Throws if `link` duplicates a connection to the same peer at another address. Must run as soon as the peer's
+   * handshake arrives. If it ran later, the peer would already have replaced the existing connection with the
+   * duplicate.
    */
   assertFirst(link: Link): void
   greeted(link: Link): Promise<void>
@@ -50,7 +51,7 @@ export interface LinkHost extends WireHost, SessionHost {
   ended(link: Link, error: SkerryError): void
 }
 
-/** The rights and node ids in the token of a peer. */
+/** The restrictions in a peer's access token: the paths that it may access, and the node ids that it may use. */
 export interface TokenHolder {
   /** The paths that the peer may read and write. Default: all. */
   readonly rights?: PeerRights | undefined

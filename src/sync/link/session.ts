@@ -49,7 +49,7 @@ export interface SessionHost extends IntakeHost {
 export interface Handshake {
   readonly peer: Hello
   readonly sharing: Sharing
-  /** True if this node opened the link, and so drives the repairs. */
+  /** True if this node opened the connection. The opening node initiates the anti-entropy repairs. */
   readonly dialed: boolean
   /** True if the peer is this node's leader. */
   readonly leads: boolean
@@ -77,14 +77,14 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly handover: Handover
   readonly intake: Intake
   readonly repairs: Repairs
-  /** The peer's report on the versions from this node that it has quarantined, because they may undo a delete. */
+  /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  /** The last report sent to the peer about which of its writes this node has quarantined. */
+  /** The last report sent to the peer. It names the peer's writes that this node holds in quarantine. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
   /**
-   * The replicated paths and globs in the last step of anti-entropy repair. In that step, this node adopts the
-   * timestamp of the peer's newest purged tombstone.
+   * The replicated paths and globs whose anti-entropy repair is almost done. For each, this node is still saving the
+   * timestamp up to which the peer has purged tombstones.
    */
   readonly #adoptingHorizon = new Set<string>()
   readonly #hidden = new HiddenChanges()
@@ -122,7 +122,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.store.seq - (this.#outgoing?.acknowledged.latest ?? 0)
   }
 
-  /** The feed position acknowledged by the peer for a path or glob; undefined until its initial repair has ended. */
+  /** Returns how far the peer has acknowledged changes to a path or glob. Undefined until the initial sync ends. */
   position(key: string): number | undefined {
     return this.repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
   }
@@ -153,8 +153,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * The replicated paths and globs where this node may have missed deletes. The peer has already purged the tombstones,
-   * so it quarantines this node's old versions for an operator's review.
+   * The replicated paths and globs where this node may have missed deletes. The peer has purged their tombstones. It
+   * therefore quarantines old versions from this node until an operator reviews them.
    */
   get doubted(): readonly string[] {
     return this.handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
@@ -219,8 +219,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Saves how far the peer has acknowledged this node's changes. Called periodically, and when the connection closes.
-   * @param isQuiet true to save traffic by not sending the peer a checkpoint update
+   * Saves the position up to which the peer has acknowledged this node's changes. Called periodically and on
+   * disconnect.
+   * @param isQuiet true to skip the progress message to the peer, which saves traffic
    */
   async saveProgress(isQuiet = false): Promise<void> {
     this.#sendHorizons()
@@ -240,8 +241,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Starts streaming changes to the peer, resuming at the peer's checkpoints. A checkpoint may reveal that the local
-   * store was rolled back. In that case, the change feed gets a new epoch id and the link closes.
+   * Starts streaming changes to the peer, from the peer's checkpoints. If a checkpoint proves that the local store was
+   * rolled back, closes the connection instead. The change feed then gets a new id (epoch).
    */
   async #startOutgoing(resume: Resume): Promise<void> {
     const { store } = this
@@ -321,8 +322,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Resends versions that the peer received but has since lost. The loss shows when the peer sends an older version of
-   * the same path. The change stream would never send those versions again.
+   * Resends versions that the peer once had but has lost. The peer reveals such a loss by sending an older version of
+   * the same path. Normal replication would not send the lost versions a second time.
    */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
@@ -353,8 +354,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Finishes the anti-entropy repair of a replicated path or glob. After its first repair on this link, this node
-   * adopts the peer's GC horizon (the timestamp of the peer's newest purged tombstone).
+   * Finishes the anti-entropy repair of `key`, a replicated path or glob. If this was the first repair of `key` on this
+   * connection, also adopts the timestamp up to which the peer has purged tombstones.
    */
   async repaired(key: string): Promise<void> {
     if (this.repairs.open.has(key)) await this.#adoptHorizon(key)
@@ -370,7 +371,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (!this.repairs.open.has(key) || this.#adoptingHorizon.has(key)) await this.#adoptHorizon(key)
   }
 
-  /** Raises this node's tombstone purge timestamp for the path pattern `key` to the peer's. Then tells the peer. */
+  /** Adopts the timestamp up to which the peer has purged tombstones for the glob `key`, and confirms that to it. */
   async #adoptHorizon(key: string): Promise<void> {
     const { store } = this
     this.#adoptingHorizon.add(key)
@@ -387,7 +388,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#reportWithheld()
   }
 
-  /** Sends a message to the peer, preceded by a notice of any tombstone purges since the previous message. */
+  /** Sends a message to the peer. First tells the peer of any tombstones purged since the previous message. */
   send(message: Message): number {
     this.#sendHorizons()
     return this.wire.send(message)
@@ -400,8 +401,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Lets tombstone GC use the peer's acknowledgements, unless a repair or merge is running. Returns true if some
-   * acknowledgements have yet to be saved.
+   * Marks the peer's acknowledgements as usable for purging tombstones, unless a repair or merge is running.
+   * @returns true if some acknowledgements are not yet saved to disk
    */
   #settleAcks(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
@@ -415,7 +416,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#outgoing?.acknowledged.save(this, keys)
   }
 
-  /** Reports changes in the list of the peer's quarantined writes, both to the log and to the peer. */
+  /** Logs and tells the peer which of its writes are quarantined on this node. Does nothing if that is unchanged. */
   async #reportWithheld(): Promise<void> {
     const { nodeId: peer } = this.peer
     await this.host.withheldCounts.refresh()

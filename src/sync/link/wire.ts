@@ -23,7 +23,7 @@ export const SILENCE_LIMIT_MS = 30_000
 /** When this node's status is requested, it pings each peer that has been silent for this long. */
 export const QUIET_BEFORE_PING_MS = 2000
 
-/** The longest time until a silent link is closed, since silence is checked only at ping intervals. */
+/** Worst-case time to close a silent peer connection: the silence timeout plus one interval between checks. */
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
 
 /** Ping interval of an idle metered link. Many mobile networks drop a connection after five minutes. */
@@ -32,16 +32,13 @@ const METERED_PING_MS = 240_000
 /** The longest time until a silent metered link is closed. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
-/**
- * The number of ping intervals between checkpoint updates sent to the peer on a metered connection. This amounts to 12
- * minutes.
- */
+/** How often checkpoint updates are sent on a metered connection, counted in ping intervals. Equals 12 minutes. */
 const METERED_PROGRESS_TICKS = 72
 
-/** Threshold for treating a peer as busy sending data, in bytes received per ping interval. */
+/** A peer counts as busy sending if more than this many bytes arrive from it in one ping interval. */
 const BUSY_BYTES = 512
 
-/** Round-trip time at which a link counts as slow. Such a link is congested or leaves the local network. */
+/** The round-trip time from which a connection counts as slow, meaning congested or outside the local network. */
 const SLOW_ROUND_TRIP_MS = 10
 
 /** Limit on immediate retries of an unusable clock measurement. */
@@ -52,7 +49,7 @@ export interface WireListener {
   measured(): void
   /** Called for each frame sent or received, with its size after compression. */
   carried(way: TrafficDirection, bytes: number, message: Message): void
-  /** Called at each ping interval. If `isQuiet` is true, the callback should save traffic by sending no progress. */
+  /** Called once per ping interval. `isQuiet` asks the listener to skip its checkpoint update, to save traffic. */
   tick(isQuiet: boolean): void
   /** Called once, whichever side closed the channel. */
   closed(error: SkerryError): void
@@ -66,12 +63,15 @@ export interface WirePeer {
 
 export interface WireHost {
   readonly env: Env
-  /** The partly received large values, shared by all links of the node. */
+  /** Buffers for large values whose chunks are still arriving. All peer connections of this node share them. */
   readonly partials: Partials
   /** The size, in characters, from which an entry's value is split into parts for sending. */
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
-  /** True to allow minutes between pings on links billed by the byte. Safe only if tombstones are kept long. */
+  /**
+   * True to allow minutes between pings on metered connections. Requires a tombstone lifetime of at least twice the
+   * longest silence on such a connection.
+   */
   readonly mayPingRarely?: boolean
 }
 
@@ -104,7 +104,7 @@ export class Wire {
   #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
-  /** True if this node has sent its next ping early, together with a pong. The timer then skips one ping. */
+  /** True if this node has just sent a ping along with a pong. The next scheduled ping is then skipped. */
   #hasPinged = false
   #closed = false
   /** Time of the oldest unanswered ping, if any. */
@@ -247,8 +247,8 @@ export class Wire {
   }
 
   /**
-   * Answers a ping. On an outgoing connection, may also send this node's next ping early, so that the peer wakes up
-   * only once.
+   * Answers a ping. If this node opened the connection, it may send its own ping early, along with the answer. The peer
+   * then wakes up once for both messages.
    */
   #answerPing(): void {
     this.send(this.#clock.answer())

@@ -28,7 +28,7 @@ interface PartialText {
  */
 export class Partials {
   readonly #hash: Hash
-  /** Partly received values, keyed by hash. Interrupted transfers are evicted in this map's order. */
+  /** Partly received values, by hash. Among interrupted transfers, the one interrupted first is evicted first. */
   readonly #texts = new Map<string, PartialText>()
 
   constructor(hash: Hash) {

@@ -2,12 +2,12 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import type { Partials, PartListener } from './partials.ts'
 
-/** Limit on received large values that still await their entries. Equals the maximum entries per message. */
+/** The most large values to buffer until their entries arrive. One message can carry this many entries. */
 const MAX_COMPLETE_TEXTS = 1000
 
 /**
- * Byte limit of the buffer for large values, which arrive ahead of the entries they belong to. Above the limit, the
- * oldest values are dropped, down to {@link MIN_COMPLETE_TEXTS} values.
+ * Maximum bytes of large values buffered while waiting for their entries to arrive. Above this limit the oldest values
+ * are dropped, but at least {@link MIN_COMPLETE_TEXTS} values are kept.
  */
 const MAX_COMPLETE_BYTES = 64 * 1024 * 1024
 const MIN_COMPLETE_TEXTS = 4
@@ -56,7 +56,7 @@ export class PartReceiver implements PartListener {
     return found.text
   }
 
-  /** Frees the large values that were received in chunks for the last decoded message. Returns their byte size. */
+  /** Frees the large values that the last decoded message referred to. Returns their total size in bytes. */
   takeNamed(): number {
     const bytes = this.#referredBytes
     if (bytes > 0) this.#completeTexts.clear()

@@ -8,7 +8,7 @@ import { SendWindow } from '../protocol/window.ts'
 /** The default size, in characters, from which entry data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** Large values are sent in chunks. The chunk size is the size threshold for chunking divided by this number. */
+/** Sets the chunk size for sending large values: the smallest chunked value is split into this many chunks. */
 const PARTS_IN_SMALLEST = 8
 
 const MAX_WINDOW_BYTES = 1024 * 1024
@@ -61,8 +61,9 @@ export class PartSender {
   }
 
   /**
-   * Sends the entries' large values in chunks. Returns undefined if no value is large. Otherwise resolves to a release
-   * function, and blocks other uploads until it is called. The caller must send the entries themselves, then release.
+   * Sends the entries' large values to the peer in chunks. The caller must then send the entries themselves. Other
+   * uploads wait until the caller releases the upload lock.
+   * @returns a promise of the function that releases the lock; undefined if no value is large
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = new Set<string>()
@@ -92,7 +93,7 @@ export class PartSender {
     }
   }
 
-  /** Returns the id that stands in for already uploaded entry data in a frame; undefined if not uploaded. */
+  /** Returns the id under which `data` was uploaded, for a frame to send in its place. Undefined if not uploaded. */
   refer(data: string): string | undefined {
     // Skip the lookup, which hashes the whole text.
     if (this.#uploaded === NONE) return undefined
@@ -101,7 +102,7 @@ export class PartSender {
     return uploaded?.id
   }
 
-  /** Returns the total bytes of the large values sent separately from the last frame. Resets that total to 0. */
+  /** Returns the total size of the separately uploaded values that frames have referred to since the last call. */
   takeReferred(): number {
     const bytes = this.#referredBytes
     this.#referredBytes = 0

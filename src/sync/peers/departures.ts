@@ -49,7 +49,7 @@ export class Departures extends DurableMap<Departure> {
     }
   }
 
-  /** Updates fields in the record of how a node's last link ended: in memory at once, and then on disk. */
+  /** Updates the stored details of a peer's last disconnection: in memory at once, and then on disk. */
   update(nodeId: string, changed: Departure): Promise<void> {
     const departure = { ...this.get(nodeId), ...changed }
     this.set(nodeId, departure)

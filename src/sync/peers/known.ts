@@ -12,7 +12,7 @@ const MAX_KNOWN_PEERS = 1000
 
 const PREFIX = 'peer/'
 
-/** The stored record of a current or past peer, or of a node that another one reported as gone. */
+/** The stored record of a current or former peer, or of a node known only from a report of its removal. */
 export interface KnownPeer {
   readonly nodeId: string
   /** The epoch (identity) that the peer's change feed had during the last connection to the peer. */
@@ -21,15 +21,15 @@ export interface KnownPeer {
   readonly keys: readonly string[]
   /** The paths and globs that this node receives from the peer but does not send to it. */
   readonly receiveOnlyKeys: readonly string[]
-  /** True if the peer replicates only some of its paths with this node, because this node's rights are limited. */
+  /** True if the peer restricts the replicated paths, because this node's access token has limited rights. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
   /** False if the peer's release accepts only paths of ASCII letters, digits, `_`, `.` and `-`. */
   readonly anyPath: boolean
-  /** True if the peer follows this node; undefined for releases that don't report it. */
+  /** True if the peer has this node as its leader; undefined if the peer's Skerry release is too old to tell. */
   readonly follows?: boolean | undefined
-  /** Time at which the peer last linked or was declared gone, in nanoseconds. */
+  /** When the peer last connected, or when an operator declared it permanently gone. In nanoseconds. */
   readonly since: bigint
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
@@ -87,8 +87,8 @@ export class KnownPeers {
   }
 
   /**
-   * Lists the peers that count towards a quorum, each with its replicated path patterns. A peer with restricted access
-   * rights is listed with all of this node's patterns.
+   * Lists the peers that count towards a quorum, each with the paths and globs that it replicates. A peer with
+   * restricted access rights is treated as replicating everything that this node replicates.
    */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {
@@ -97,8 +97,8 @@ export class KnownPeers {
   }
 
   /**
-   * A predicate that selects the paths whose tombstones must never be purged; undefined if there are no such paths.
-   * These paths come from send-only peers. Such a peer never receives deletes, so it would resurrect a purged entry.
+   * A test for whether a path's tombstone must be kept forever; undefined if every peer receives deletes. A send-only
+   * peer never receives deletes, so it would resurrect an entry once the tombstone is purged.
    */
   get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
@@ -116,7 +116,7 @@ export class KnownPeers {
 
   /**
    * Builds the rule that decides which tombstones may be purged.
-   * @param addresses the number of configured peers; tombstones are kept while fewer peers than this are known
+   * @param addresses the number of configured peer addresses. Tombstones are kept until that many peers are known.
    * @param others the peers that replicate over other protocols
    */
   rule(
@@ -177,7 +177,7 @@ export class KnownPeers {
       .map(({ nodeId, since }) => [nodeId, since] as const)
   }
 
-  /** Marks a peer as permanently gone. Returns false if it already is, or has connected after the time `since`. */
+  /** Marks a peer as permanently gone. Returns false if it is already marked, or has connected after `since`. */
   async forget(nodeId: string, since: bigint): Promise<boolean> {
     const known = this.#peers.get(nodeId)
     if (known !== undefined && (known.forgotten || known.since >= since)) return false
@@ -188,7 +188,7 @@ export class KnownPeers {
     return true
   }
 
-  /** Picks a peer to evict if the peer table is full. Takes the oldest of the non-durable or removed peers. */
+  /** Picks a peer to evict from a full peer table: the oldest one that is memory-only or removed by an operator. */
   #makeRoom(): string | undefined {
     if (this.#peers.size < MAX_KNOWN_PEERS) return undefined
     const free = this.all.filter(({ durable, forgotten }) => !durable || forgotten)

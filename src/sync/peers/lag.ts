@@ -9,10 +9,10 @@ export const MAX_LAG_CHANGES = 10_000
 /** Maximum number of changes scanned to measure replication lag once, for all peers and paths together. */
 const MAX_SCANNED_CHANGES = 100_000
 
-/** Limit on the characters read per measurement of replication lag. Split evenly among peers and their globs. */
+/** Maximum characters read to measure replication lag once. Each pair of peer and glob gets an equal share. */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
-/** Limit on the pairs of peer and key whose lag is measured. The lag of further pairs is reported as unknown. */
+/** Maximum (peer, path pattern) pairs to measure replication lag for. Further pairs report an unknown lag. */
 const MAX_POSITIONS = 10_000
 
 const PAGE_CHANGES = 256
@@ -20,12 +20,12 @@ const PAGE_CHANGES = 256
 /** Minimum interval between two measurements of replication lag. */
 export const MIN_PAUSE_MS = 500
 
-/** After measuring lag, wait this many times as long as the measurement took, up to {@link MAX_PAUSE_MS}. */
+/** The pause between lag measurements, as a multiple of the last one's duration. {@link MAX_PAUSE_MS} caps it. */
 const PAUSE_FACTOR = 50
 
 const MAX_PAUSE_MS = 60_000
 
-/** A peer's replication lag for one key. */
+/** A peer's replication lag for one replicated path or glob. */
 export interface KeyLag {
   readonly key: string
   /** Number of paths with an unacknowledged change; a path with several changes counts once. */
@@ -36,10 +36,10 @@ export interface KeyLag {
   readonly more: boolean
 }
 
-/** A peer's acknowledged position in a store's feed, for one key. */
+/** How far a peer has acknowledged a store's change feed, for one replicated path or glob (`key`). */
 export interface ReplicationPosition {
   readonly store: Store
-  /** The peer's name in the change feed. Changes received from this peer don't count towards its lag. */
+  /** The peer's id as recorded in the change feed. Changes that came from the peer don't count towards its lag. */
   readonly peer: string
   readonly key: string
   readonly position: number
@@ -97,7 +97,7 @@ export class LagSurvey {
     return this.#scanning
   }
 
-  /** Returns a peer's last measured lag for a key. The peer has caught up if `entries` is 0 and `more` is false. */
+  /** Returns a peer's last measured lag for one path or glob. No lag means `entries` is 0 and `more` is false. */
   of(replication: ReplicationPosition): KeyLag {
     const { store, key, position } = replication
     if (position >= store.seq) return { key, entries: 0, seconds: 0, more: false }
@@ -127,7 +127,7 @@ export class LagSurvey {
     }
   }
 
-  /** Returns a peer's cached replication lag. Undefined if the store's epoch changed or the peer was rolled back. */
+  /** Returns a peer's last measured replication lag. Undefined if the change feed or the peer was reset since. */
   #lastCount(replication: ReplicationPosition): LagCount | undefined {
     const found = this.#counts.get(nameOf(replication))
     const { store, position } = replication

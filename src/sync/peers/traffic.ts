@@ -8,7 +8,7 @@ import { DurableMap, json } from '../protocol/records.ts'
 const DAY_MS = 86_400_000
 const DAYS_KEPT = 31
 
-/** Limit on per-path traffic counters for one peer and day. Further paths share one counter, named `**`. */
+/** Limit on the path patterns with their own traffic counter, per peer and day. The rest count under `**`. */
 const MAX_KEYS = 32
 
 /** The label for bytes that belong to no key: pings, acknowledgements, reports and digests. */
@@ -39,7 +39,7 @@ interface Account {
   past?: readonly DayTotals[]
 }
 
-/** Counts the bytes of links by peer, key and day. A crash loses the counts since the last {@link Traffic.save}. */
+/** Counts replication traffic in bytes, per peer, replicated path and day. A crash loses any unsaved counts. */
 export class Traffic {
   readonly #env: Env
   readonly #accounts: DurableMap<Account>
@@ -77,8 +77,8 @@ export class Traffic {
   }
 
   /**
-   * Creates a function that records the traffic with a peer. The function splits each message's bytes among the path
-   * patterns in `keys`. Each pattern's share is proportional to the size of its entries in the message.
+   * Creates a callback that counts the bytes of each message sent to or received from a peer. The bytes are attributed
+   * to the path patterns in `keys`, in proportion to the size of the message's entries under each pattern.
    */
   counter(peer: string, keys: readonly string[]) {
     return (way: TrafficDirection, bytes: number, message?: Message): void => {

@@ -1,12 +1,12 @@
 import type { CollectionRule } from '../../store/replication.ts'
 
-/** Tracks the peers that use another replication protocol than Skerry's. Such peers send no acknowledgements. */
+/** Tracks peers that replicate over another protocol than Skerry's own. They never acknowledge changes. */
 export interface UnlinkedPeers {
   /** Loads the stored records of the peers that use other protocols. Does nothing once a load has succeeded. */
   load(): Promise<void>
-  /** True if this store ever had a non-native peer. Removed peers count, as they may still hold deleted entries. */
+  /** True if a peer ever replicated by another protocol. Even a removed one may still hold deleted entries. */
   readonly any: boolean
-  /** True if the peer at the address currently shares keys. */
+  /** True if this node currently replicates any paths with the peer at `address`. */
   sharesAt(address: string): boolean
   /** Stops keeping tombstones for a peer; false if none were kept. */
   drop(name: string): Promise<boolean>

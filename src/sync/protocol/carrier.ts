@@ -21,13 +21,13 @@ const MAX_NAMED = 10
 const MAX_COUNTED = 10_000
 
 export interface CarrierLink {
-  /** Data of at least this many characters is sent in parts, if the peer supports that. */
+  /** The size, in characters, from which an entry's data is sent in chunks, if the peer supports chunks. */
   readonly partsFrom: number
   /** Sends the entries' large values to the peer in parts, ahead of the frame that carries the entries. */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined
 }
 
-/** Decides which entries a peer's release can accept, and whether their data is sent in parts. */
+/** Decides which entries a peer's software version can receive, and whether to send their data in chunks. */
 export class EntryCarrier {
   readonly #link: CarrierLink
   readonly #takesParts: boolean
@@ -53,12 +53,12 @@ export class EntryCarrier {
     return { count: this.#unsupported.size, named: [...this.#unsupported].slice(0, MAX_NAMED) }
   }
 
-  /** True if the peer accepts the path. Other paths never count as replicated to it. */
+  /** True if the peer's software version supports the path. An unsupported path never counts as replicated to it. */
   takes(path: string): boolean {
     return this.#takesAnyPath || isNarrow(path)
   }
 
-  /** True if the peer accepts the entry's path and size. A rejected entry is recorded for the link's status. */
+  /** True if the peer supports the entry's path and size. If not, notes the path for the connection's status. */
   fits({ path, data }: Entry): boolean {
     if (!this.takes(path)) {
       if (this.#unsupported.size < MAX_COUNTED) this.#unsupported.add(path)
@@ -80,8 +80,8 @@ export class EntryCarrier {
   }
 
   /**
-   * Uploads large entry data to the peer ahead of the entries' frame. Resolves to a release function; call it after
-   * sending the frame. Returns undefined if there is nothing to upload.
+   * Sends the entries' large values to the peer, ahead of the message with the entries themselves.
+   * @returns undefined if no upload is needed; otherwise a promise of a function to call after sending that message
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     return this.#takesParts ? this.#link.upload(entries) : undefined

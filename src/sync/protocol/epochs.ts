@@ -11,16 +11,14 @@ export function isPeerEpoch({ epoch, previousEpochs }: Hello, other: string): bo
   return epoch === other || previousEpochs.includes(other)
 }
 
-/**
- * True if `other` is the current epoch of this store's change feed, or an earlier epoch that ended without data loss.
- */
+/** True if `other` is this store's current epoch (change feed id), or a former epoch that ended without data loss. */
 export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
   return epoch === other || formerly.includes(other)
 }
 
 /**
- * Returns a peer's saved acknowledgement for the replicated path or glob `key`, if there is one. Data loss on the peer
- * voids the acknowledgement: the result is undefined. Data loss on this node resets its `seq` to 0.
+ * Returns the peer's last saved acknowledgement for the path pattern `key`. Returns undefined if there is none, or if
+ * the peer has since lost data. If this node has since lost data, the returned `seq` is 0.
  */
 export function savedAckOf(
   store: Store,
@@ -39,8 +37,8 @@ export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: num
 }
 
 /**
- * Builds the `resume` message, which carries this node's checkpoints in the peer's change feed. The peer also uses
- * these checkpoints to detect that its own store was rolled back.
+ * Builds the `resume` message, which tells a peer how far this node has read the peer's change feed. From these
+ * positions, the peer can also detect a rollback of its own store.
  */
 export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Resume {
   const known = (key: string): Position | undefined => {
@@ -64,7 +62,7 @@ export function provesRewind(store: Store, position: Position | undefined): bool
   return isOwnEpoch(store, position.epoch)
 }
 
-/** Detects that a peer's change feed was rolled back to an earlier epoch. If so, returns the lost epoch's id. */
+/** Detects a peer that went back to an older epoch (id) of its change feed. Returns the lost, newer epoch. */
 function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
   if (seen === undefined || isPeerEpoch(peer, seen.epoch)) return undefined

@@ -10,7 +10,7 @@ import {
 } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 
-/** Returns the id of a large value that was uploaded separately. Returns undefined if the value must go inline. */
+/** Returns an id to send in place of large entry data uploaded earlier. Undefined means: send the data itself. */
 export type Refer = (data: string) => string | undefined
 
 /** Looks up, by its id, a large value that was sent ahead of the frame being decoded. */

@@ -58,7 +58,7 @@ const forgottenNode: Field<Forget['nodes'][number]> = {
   },
 }
 
-/** The codec of a message field that is passed through as a raw tuple. The feature that uses it validates it. */
+/** A codec that passes a message field through as a raw tuple. The code that reads the field must validate it. */
 const opaque: Field<Packable> = {
   write: (value) => value,
   read: (value, name) => readTuple(value, name) as Packable,
@@ -103,7 +103,7 @@ const hello: Field<Body<'hello'>> = {
   },
 }
 
-/** Encodes the paths that a node offers to replicate. Paths in `keys` are omitted: the handshake has them. */
+/** Encodes the path patterns that a node offers to replicate. Omits `keys`, as those are sent separately. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]
@@ -173,7 +173,7 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
 
 const KINDS = Object.keys(FORMATS) as Kind[]
 
-/** Encodes a message, with its frame number on the link. */
+/** Encodes a message as a frame. `frame` is the frame's sequence number on the connection. */
 export function encodeFrame(frame: number, message: Message, refer?: Refer): Uint8Array {
   const fields = FORMATS[message.kind].body.write(message as never, refer) as Packable[]
   return pack([frame, KINDS.indexOf(message.kind), ...fields])
@@ -182,7 +182,7 @@ export function encodeFrame(frame: number, message: Message, refer?: Refer): Uin
 /** The marker in the first frame of an encrypted link. The number is the version of the encryption format. */
 export const SEAL_OFFER = 'skerry seal 1'
 
-/** A frame with its number decoded, so that a duplicate can be dropped before its message is read. */
+/** A received frame with only its sequence number decoded. Duplicates can thus be dropped without decoding. */
 export interface OpenedFrame {
   readonly frame: number
   /**

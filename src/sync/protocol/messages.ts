@@ -19,7 +19,7 @@ export const OLDEST_PROTOCOL = 1
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 
-/** The protocol extension by which a follower asks its leader to announce changes of the leader's address. */
+/** The name of a protocol extension. A follower lists it to be told when its leader's address changes. */
 export const FOLLOWS = 'relocation'
 
 /** True if the sender of a hello lists the protocol extension. */
@@ -30,7 +30,7 @@ export function supports(
   return hello.features?.includes(feature) === true
 }
 
-/** The first message each way: the sender's identity and offered keys. */
+/** The handshake message that each node sends first: its identity, and the paths that it offers to replicate. */
 export interface Hello {
   readonly kind: 'hello'
   readonly oldest: number
@@ -49,33 +49,34 @@ export interface Hello {
   readonly previousEpochs: readonly string[]
   /** True if the sender accepts large data in parts; omitted by older nodes. */
   readonly parts?: boolean | undefined
-  /** True if the sender accepts node reports. */
+  /** True if the sender accepts gossiped health reports about the nodes of the fleet. */
   readonly reports?: boolean | undefined
   /** The sender's protocol extensions, see {@link FEATURES}; omitted by older nodes. */
   readonly features?: readonly string[] | undefined
   /** The paths and globs that the sender offers to replicate, each with its direction. Older nodes omit this. */
   readonly offer?: Offer | undefined
-  /** True if the sender offers to replicate only some of its paths, as the receiver's token has limited rights. */
+  /** True if the sender left some paths out of its replication offer, because the receiver lacks access rights. */
   readonly bounded?: boolean | undefined
-  /** Keys to replicate before all others; omitted by older nodes. */
+  /** The paths and globs to replicate before all others. Nodes of older releases omit this field. */
   readonly first?: readonly string[] | undefined
 }
 
 /**
- * The message that tells how far the sender has merged the receiver's change feed, so that the stream can resume there.
+ * A message that tells the receiver where to resume its change stream. It says how far the sender has applied that
+ * stream.
  */
 export interface Resume {
   readonly kind: 'resume'
   /**
-   * How far the sender has merged the receiver's change feed, for each replicated path pattern. A position from an
-   * earlier epoch of the feed can't be resumed, but can reveal a rollback.
+   * The sender's checkpoints in the receiver's change feed, one per replicated path or glob. A checkpoint from before
+   * the feed was reset can't be resumed from. It still helps to detect a rollback.
    */
   readonly positions: readonly (Position | undefined)[]
-  /** The furthest position in the receiver's feed that the sender has seen; omitted by older nodes. */
+  /** The furthest position that the sender has read in the receiver's change feed. Older releases omit it. */
   readonly seen?: Position | undefined
 }
 
-/** The message that starts a node's change stream. `resumed` flags the globs that need no anti-entropy repair. */
+/** Starts a node's stream of changes. `resumed` says for each glob whether anti-entropy repair can be skipped. */
 export interface Stream {
   readonly kind: 'stream'
   readonly start: number
@@ -83,15 +84,15 @@ export interface Stream {
   /** The sender's GC horizon (the stamp of its newest purged tombstone) for each shared key. */
   readonly horizons: readonly bigint[]
   /**
-   * One flag per replicated path or glob. True if the receiver may have missed deletes there, and the sender has
-   * already purged their tombstones.
+   * One flag per replicated path pattern. True means that the receiver may have missed deletes under that pattern. The
+   * sender can't resend those deletes, because it has purged their tombstones.
    */
   readonly doubted: readonly boolean[]
 }
 
 /**
- * A batch of the sender's changes after `since` up to `upTo`. It omits paths that are not shared, and changes that came
- * from the receiver.
+ * A message with the sender's changes after sequence number `since`, up to `upTo`. It includes only paths that both
+ * nodes replicate. Changes that came from the receiver are not sent back.
  */
 export interface Changes {
   readonly kind: 'changes'
@@ -99,11 +100,11 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * The positions in `entries` of writes that could resurrect deleted data. These are the sender's own old writes,
-   * already acknowledged by some node. That node may have deleted them since. Omitted if there are none.
+   * The indexes in `entries` of old writes that could undo a delete; omitted if there are none. The sender made these
+   * writes, and another node has already acknowledged them. That node may have deleted the data since.
    */
   readonly heard?: readonly number[] | undefined
-  /** The highest sequence number covered by an out-of-order message. Such a message can't advance `upTo`. */
+  /** The highest sequence number sent so far. Set only if it exceeds `upTo`, as when changes go out of order. */
   readonly reached?: number | undefined
 }
 
@@ -111,9 +112,9 @@ export interface Changes {
 export interface Ack {
   readonly kind: 'ack'
   readonly upTo: number
-  /** The sender's own newest sequence number. */
+  /** The newest sequence number in the sender's own change feed. */
   readonly seq: number
-  /** Paths whose versions the sender stores but hides from readers. They are future-dated or may undo a delete. */
+  /** Paths of received changes that are stored but hidden, because they are future-dated or may undo a delete. */
   readonly aside: readonly string[]
 }
 
@@ -126,18 +127,18 @@ export interface Ping {
 export interface Pong {
   readonly kind: 'pong'
   readonly clock: bigint
-  /** The sender's time as corrected by its leader or peers; omitted by older nodes. */
+  /** The sender's wall time, after correction against the clocks of its leader or peers. Older nodes omit it. */
   readonly time?: bigint | undefined
 }
 
 /**
- * An anti-entropy request to compare one level of a hash tree. It carries the sender's hashes of the children of
- * `parents`, or the hash of the root.
+ * An anti-entropy request to compare one level of a hash tree. `sums` holds the sender's hashes for the children of the
+ * tree nodes in `parents`. At the top level, it holds the root hash.
  */
 export interface Compare {
   readonly kind: 'compare'
   readonly id: number
-  /** The position of the compared path or glob in the list of keys that both nodes replicate. */
+  /** Identifies the path or glob to compare, by its index in the list of patterns that both nodes replicate. */
   readonly key: number
   readonly level: number
   /** True if the compared hashes exclude tombstones, since nodes purge tombstones at different times. */
@@ -172,18 +173,18 @@ export interface Copy {
   readonly after: string
 }
 
-/** The entries sent in an anti-entropy repair. The other fields help the receiver avoid undoing deletes. */
+/** The entries sent in an anti-entropy repair, with hints that keep the receiver from undoing deletes. */
 export interface RepairEntries {
   readonly entries: readonly Entry[]
   /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
-  /** Positions in `entries` of versions that the receiver has stored before. Omitted if unknown or not needed. */
+  /** Indexes into `entries`, marking versions that the receiving node once stored. Omitted if unknown or unused. */
   readonly had?: readonly number[] | undefined
-  /** The sender's latest sequence number when it read this message's entries. Older releases omit this field. */
+  /** The last sequence number in the sender's change feed when it read these entries. Older releases omit it. */
   readonly seq?: number | undefined
 }
 
-/** The response to the repair requests `items` and `copy`. It carries the versions that the requester lacks. */
+/** A response during anti-entropy repair, to an `items` or `copy` request. Holds versions the requester lacks. */
 export interface Entries extends RepairEntries {
   readonly kind: 'entries'
   readonly id: number
@@ -213,20 +214,20 @@ export interface Repaired {
 }
 
 /**
- * A message by which the sender confirms that it knows how far the receiver has purged tombstones. The sender's changes
- * after `seq` therefore can't resurrect deleted entries.
+ * A message confirming that its sender has learned how far the receiver has purged tombstones. The sender's changes
+ * after sequence number `seq` can't bring back deleted entries.
  */
 export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
-  /** Echoes the timestamp up to which the receiver has purged tombstones. Nodes of older releases omit it. */
+  /** The tombstone purge timestamp that the sender got from the receiver, sent back. Older releases omit it. */
   readonly stamp?: bigint | undefined
 }
 
 /**
- * A message announcing that the sender has purged tombstones up to `stamp`. The receiver may have missed those deletes.
- * So the sender quarantines old entries from the receiver until this message is confirmed.
+ * A message announcing that the sender has purged tombstones up to the timestamp `stamp`. Old entries from the receiver
+ * could now undo those deletes. The sender therefore quarantines such entries until the receiver confirms this message.
  */
 export interface HorizonRaised {
   readonly kind: 'horizon'
@@ -273,7 +274,7 @@ export interface WithheldReport {
   readonly named: readonly string[]
 }
 
-/** A message that tells a peer how many entries the sender's anti-entropy repair has covered so far. */
+/** A progress message for an anti-entropy repair: the sender has processed `done` of `total` entries. */
 export interface ProgressReport {
   readonly kind: 'progress'
   readonly key: number
@@ -300,9 +301,7 @@ export interface RelocationAnswer {
   readonly refusal: string | undefined
 }
 
-/**
- * Lists the versions of settings that the sender has applied or refused. Sent only to peers that support `receipts`.
- */
+/** A message listing the settings versions that the sender applied or refused. Requires the `receipts` extension. */
 export interface ReceiptList {
   readonly kind: 'receipts'
   /** The encoded list of setting versions that the sender applied or refused. The rollouts feature validates it. */
@@ -321,7 +320,7 @@ export interface Bye {
   readonly message: string
 }
 
-/** A message for the node as a whole, as opposed to the replication over one link. */
+/** A message handled by the node itself, rather than by the replication session of one connection. */
 export type NodeMessage = Forget | Reports | Relocation | RelocationAnswer | ReceiptList
 
 const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([

@@ -12,7 +12,7 @@ export interface Peering {
   /** The epoch (identity) of this node's change feed when the link began. */
   readonly ownEpoch: string
   readonly sharing: Sharing
-  /** Keys that replicate before all others, highest priority first. */
+  /** The paths and globs that are replicated before all others, highest priority first. */
   readonly first: readonly string[]
   readonly carrier: EntryCarrier
   /** Sends a message; returns its size in bytes. */

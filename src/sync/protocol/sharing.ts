@@ -1,7 +1,8 @@
 import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
 
 /**
- * The keys that a node offers to share over a link. A key in both `sends` and `takes` replicates in both directions.
+ * The paths and globs that a node offers to replicate with a peer, by direction. Those listed in both `sends` and
+ * `takes` replicate both ways.
  */
 export interface Offer {
   /** The paths and globs whose changes the node offers to send to the peer. */
@@ -39,7 +40,7 @@ export function offerToLeader(keys: readonly string[], directions = NONE): Offer
   return { sends, takes: keys.filter((key) => directions.get(key) !== 'push'), follows }
 }
 
-/** Lists the paths to replicate with peers other than the leader. Pull-only paths are not accepted from them. */
+/** Lists the paths to send to and accept from non-leader peers. Pull-only paths are sent, but not accepted. */
 export function offerToOthers(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const takes = keys.filter((key) => directions.get(key) !== 'pull')
@@ -55,13 +56,13 @@ export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRigh
   }
 }
 
-/** Lists the paths and globs for a Skerry 0.1.0 peer. Omits one-way paths and `/**` globs as unsupported. */
+/** Lists the offered path patterns that Skerry 0.1.0 supports: those replicated both ways, except `/**` globs. */
 export function plainKeys({ sends, takes }: Offer): string[] {
   const both = sends === takes ? sends : sharedKeys(sends, takes)
   return both.filter((key) => !isSubtree(key))
 }
 
-/** Reads from a peer's handshake which paths it wants to replicate. Falls back to `keys` for release 0.1.0. */
+/** Returns the paths that a peer's handshake offers to replicate. Release 0.1.0 sends only `keys`, no `offer`. */
 export function offerOf({
   keys,
   offer,
@@ -74,18 +75,21 @@ export function offerOf({
 
 /** The keys (paths and globs) that a link replicates, with the direction of each as seen from this node. */
 export class Sharing {
-  /** The shared keys; messages refer to them by index. */
+  /** The paths and globs replicated over this link. Messages refer to them by their index in this array. */
   readonly keys: readonly string[]
   /** The paths and globs whose changes this node sends to the peer. */
   readonly sent: readonly string[]
-  /** Keys whose changes this node accepts. */
+  /** The paths and globs whose changes this node accepts from the peer. */
   readonly taken: readonly string[]
   /** The paths and globs that this node offers to send, but the peer accepts only in part or not at all. */
   readonly unsent: readonly string[]
   readonly #peerWinsKeys: readonly string[]
   readonly #ownWinsKeys: readonly string[]
 
-  /** @param offered the paths and globs that this node would like to send; default `own.sends` */
+  /**
+   * Computes which paths and globs this node and a peer replicate in each direction.
+   * @param offered the paths and globs that this node would like to send; default `own.sends`
+   */
   constructor(own: Offer, theirs: Offer, offered = own.sends) {
     const sent = sharedKeys(own.sends, theirs.takes)
     const isAlike = own.sends === own.takes && theirs.sends === theirs.takes

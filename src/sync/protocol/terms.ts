@@ -2,7 +2,7 @@ import { sharedKeys } from '../../core/path.ts'
 import { FOLLOWS, type Hello } from './messages.ts'
 import type { Offer } from './sharing.ts'
 
-/** Maximum path patterns that a node may ask to replicate first. Each costs a pass over the unsent changes. */
+/** Maximum number of high-priority path patterns. Each pattern costs one extra scan of the unsent changes. */
 export const MAX_FIRST_KEYS = 16
 
 /** Compression modes. `auto` compresses on metered links, and on slow ones to other machines. */
@@ -16,7 +16,7 @@ export interface LinkPreferences {
   readonly first: readonly string[]
   /** True if the peer is this node's leader. */
   readonly follows: boolean
-  /** True if the peer is on another machine. Behind a proxy, only the dialing side knows that. */
+  /** True if the peer is on another machine. Behind a proxy, only the node that opened the connection can tell. */
   readonly isRemote: boolean
 }
 
@@ -31,7 +31,7 @@ export interface LinkTerms {
 /** The default settings of a replication connection, in force until its handshake completes. */
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
-/** Encodes this node's preferred link settings as strings for the `features` of the handshake message. */
+/** Converts this node's connection preferences into the feature names that it sends in the handshake. */
 export function preferredFeatures({
   compress,
   metered,
@@ -47,7 +47,7 @@ export function preferredFeatures({
   ]
 }
 
-/** Limits the high-priority paths (`first`) to those shared with a peer, so that no other path is revealed. */
+/** Filters the high-priority paths `first` to those replicated with a peer. The peer must not learn of others. */
 export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
   return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
 }

@@ -1,4 +1,4 @@
-/** The send window grows after a round trip shorter than this. It shrinks after one longer than `SLOW_MS`. */
+/** The send window grows if a round trip takes less than this, and shrinks if it takes more than `SLOW_MS`. */
 const QUICK_MS = 500
 const SLOW_MS = 2000
 

@@ -29,9 +29,9 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
-  /** A snapshot of which local changes the peer has seen, as a test function. Used to detect conflicts. */
+  /** Tests whether the peer has seen a given local change, as of a fixed moment. Used to detect write conflicts. */
   readonly peerHasSeen: HasSeen
-  /** The replicated paths and globs for which this node sent the peer a position to resume replication from. */
+  /** The paths and globs for which this node has asked the peer to resume replication from a checkpoint. */
   readonly checkpointed: readonly string[]
   readonly host: IntakeHost
 }
@@ -112,9 +112,9 @@ export class Intake {
   }
 
   /**
-   * Lists the paths in a peer's message whose entries might undo a delete. Such entries are quarantined for an
-   * operator's review if they are older than a purged tombstone.
-   * @param accepted the valid entries of the message
+   * Lists the paths of a peer's entries that might resurrect deleted data. The store quarantines such an entry for an
+   * operator's review if it is older than a purged tombstone.
+   * @param accepted the valid entries of the peer's message
    */
   toWithhold(message: Changes, accepted: readonly Entry[]): string[] {
     const { handover, peer, sharing, checkpointed } = this.#link

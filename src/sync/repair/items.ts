@@ -14,7 +14,7 @@ export interface Item {
   readonly settled: boolean
 }
 
-/** A predicate that returns true if the entry is a tombstone and the peer has acknowledged it. */
+/** A predicate: true for a tombstone that the peer has already acknowledged. */
 export type IsSettled = (placed: SequencedEntry) => boolean
 
 export function packItems(
@@ -61,7 +61,7 @@ export function itemOf(hashed: HashedEntry, hash: Hash, isSettled: IsSettled): I
   }
 }
 
-/** Decides which side must send its version. With equal stamps but different contents both do. */
+/** Decides which of two nodes must send its version of an entry. Both must if only the contents differ. */
 export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; theirs: boolean } {
   if (theirs === undefined) return { mine: !mine.settled, theirs: false }
   if (mine.stamp !== theirs.stamp) {

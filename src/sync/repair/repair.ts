@@ -67,7 +67,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /** Whether to compare tombstones. Only a link's first repair compares them, as nodes purge at different times. */
+  /** Whether to compare tombstones. Only a connection's first repair does, since nodes purge at different times. */
   readonly #scope: DigestScope
   #total = 0
 
@@ -175,8 +175,8 @@ export class Repair {
   }
 
   /**
-   * Reports the repair's progress as the number of local entries out of the peer's `total`. The number is capped at
-   * `total`, since this node may have entries that the peer lacks.
+   * Reports the repair's progress by comparing the local entry count with `total`, the peer's entry count. Caps the
+   * local count at `total`, since this node may have extra entries.
    */
   #report(digest: Digest, total: number): void {
     const done = Math.min(digest.count(0, 0, this.#scope), total)
@@ -184,8 +184,8 @@ export class Repair {
   }
 
   /**
-   * Sends the versions that the peer has requested during a repair. For paths that this node only pulls from its
-   * leader, sends nothing and adopts the leader's versions.
+   * Sends the versions that the peer has requested in an anti-entropy repair. If replication is one-way from the peer,
+   * sends nothing, and overwrites the local versions with the peer's instead.
    */
   async #reconcile(local: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link
@@ -207,7 +207,7 @@ export class Repair {
   }
 }
 
-/** Concatenates the hashes of all children of the hash tree nodes `parents`. Level 0 gives the root's hash. */
+/** Concatenates the hashes at `level` of the hash tree below the nodes `parents`. Level 0 is just the root. */
 function packSums(
   digest: Digest,
   scope: DigestScope,

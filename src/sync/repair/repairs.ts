@@ -11,7 +11,7 @@ import { answerCompare, answerCopy, answerItems } from './answers.ts'
 import { Repair, type RepairDriver, type Request, type Response } from './repair.ts'
 import { type RepairLink, repairOrder, type RepairTarget } from './target.ts'
 
-/** The fraction of its entries that an anti-entropy repair must process between two progress messages. */
+/** An anti-entropy repair reports its progress each time it has processed this fraction of its entries. */
 const PROGRESS_STEP = 0.01
 
 /** The minimum number of entries for which an anti-entropy repair reports progress. Smaller ones end too soon. */

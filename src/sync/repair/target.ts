@@ -10,14 +10,14 @@ export const MAX_PAGE_ENTRIES = 1000
 
 export interface RepairLink extends Peering {
   merge(received: RepairEntries, key: string): Promise<void>
-  /** Returns the indexes in `found` of entries that the peer has stored before. May return undefined for unknown. */
+  /** Finds which entries the peer has stored before. Returns their indexes in `found`, or undefined if unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
 }
 
 /** The set of paths that one anti-entropy repair covers: a replicated glob, or a high-priority subset of it. */
 export interface RepairTarget {
   readonly key: string
-  /** The pattern of the paths that this repair compares: the whole replicated pattern `key`, or a subset. */
+  /** The path pattern that this repair compares. It equals `key`, or matches a subset of the paths under `key`. */
   readonly paths: string
   /** The number that identifies this repair target in protocol messages. */
   readonly index: number
@@ -40,12 +40,12 @@ export function repairOrder({ sharing: { keys }, first, peer }: Peering): Repair
   return [...new Set([...order, ...wholes])]
 }
 
-/** Makes a test for whether the peer has acknowledged a tombstone. `key` is the replicated path or glob. */
+/** Returns a function that tests whether the peer has acknowledged a tombstone under the path or glob `key`. */
 export function settledUnder({ store, peer }: Peering, key: string): IsSettled {
   return ({ seq }) => hasAcknowledged(store, peer, key, seq)
 }
 
-/** Builds an anti-entropy message with local entries. Its metadata helps the peer avoid undoing deletes. */
+/** Packs local entries into an anti-entropy message. Adds metadata to keep deleted entries from reappearing. */
 export async function repairEntries(
   link: RepairLink,
   key: string,

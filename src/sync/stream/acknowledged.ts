@@ -1,15 +1,15 @@
 import type { Peering } from '../protocol/peering.ts'
 
-/** A peer's ack. `upTo` is a position in this node's change feed; `seq` is the end of the peer's own feed. */
+/** A peer's ack of this node's changes up to sequence `upTo`. `seq` is the peer's own latest sequence number. */
 interface Ack {
   readonly upTo: number
   readonly seq: number
 }
 
 /**
- * Tracks a peer's acknowledgements. An acknowledgement is "settled" once this node has merged all changes that the peer
- * made before it. Only settled acknowledgements allow purging a tombstone. Otherwise an older version still in flight
- * could undo the delete.
+ * Tracks a peer's acknowledgements, to decide when tombstones may be purged. An acknowledgement counts only after this
+ * node has merged all of the peer's earlier changes. It is then called "settled". Purging sooner would let an old
+ * version in flight undo the delete.
  */
 export class Acknowledged {
   #latest: Ack
@@ -27,20 +27,20 @@ export class Acknowledged {
     return this.#latest.upTo
   }
 
-  /** True if the peer's acknowledgements have advanced since the last save, for replication or for tombstone GC. */
+  /** True if the peer has acknowledged changes and this progress is not yet fully saved to the store. */
   get isUnsaved(): boolean {
     return this.#settled > this.#saved.settled || this.latest > this.#saved.latest
   }
 
-  /** Records a peer's acknowledgement. `upTo` is a position in this node's change feed, `seq` one in the peer's. */
+  /** Records that the peer has this node's changes up to `upTo`. `seq` is the peer's own newest sequence number. */
   note(upTo: number, seq: number): void {
     if (upTo >= this.#latest.upTo) this.#latest = { upTo, seq }
     this.#unsettled ??= this.#latest
   }
 
   /**
-   * Allows tombstone collection to rely on the peer's acknowledgement. Does so only once this node has merged the
-   * peer's changes from before that acknowledgement. Do not call this during anti-entropy repair.
+   * Marks the peer's acknowledgements as usable for purging tombstones. An acknowledgement qualifies once this node has
+   * merged all of the peer's earlier changes. Do not call this during anti-entropy repair.
    * @param merged the sequence number up to which the peer's changes are durable on this node
    */
   settle(merged: number): void {
@@ -50,7 +50,7 @@ export class Acknowledged {
     if (this.#unsettled !== undefined) this.settle(merged)
   }
 
-  /** Saves the peer's latest acknowledgement for `keys`, and the latest one that tombstone collection may use. */
+  /** Saves how far the peer has acknowledged this node's changes, for each replicated path or glob in `keys`. */
   async save({ store, peer, ownEpoch }: Peering, keys: readonly string[]): Promise<void> {
     const [seq, ever] = [this.#settled, this.latest]
     this.#saved = { settled: seq, latest: ever }

@@ -6,31 +6,31 @@ import type { Peering } from '../protocol/peering.ts'
 import { collectedTo } from '../tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
-/** The largest entry size that all Skerry releases accept. Older peers may acknowledge larger entries but drop them. */
+/** The largest entry size that every Skerry release stores. An older peer may silently drop a larger entry. */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
-/** A peer's replication progress for one replicated path or glob (`key`) at the time when the peer connects. */
+/** How far a newly connected peer has replicated one path or glob (`key`). */
 export interface KeyArrival extends Resumption {
   readonly key: string
   /** The sequence number up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
   readonly checkpoint: number | undefined
 }
 
-/** Evaluates a connecting peer's checkpoints, to decide for each path or glob whether replication can resume. */
+/** Decides, for each path or glob, whether replication to a connecting peer can resume where it stopped. */
 export class Arrival {
   readonly keys: readonly KeyArrival[]
   readonly #link: Peering
 
   /**
-   * Evaluates a connecting peer's checkpoints.
-   * @param isForgotten true if an operator declared the peer gone
+   * Checks, for each replicated path or glob, whether a connecting peer can resume from its checkpoint.
+   * @param isForgotten true if an operator has permanently removed the peer
    */
   constructor(link: Peering, { positions }: Resume, isForgotten: boolean) {
     this.#link = link
     this.keys = link.sharing.keys.map((key, i) => this.#judge(key, positions[i], isForgotten))
   }
 
-  /** Rolls back the saved acknowledgements of a peer that was restored to older data, to match that data. */
+  /** Lowers the saved record of what a peer has acknowledged, if that peer was rolled back to older data. */
   async lowerAcknowledgements(): Promise<void> {
     const { store, peer, ownEpoch } = this.#link
     const lowered = this.keys
@@ -41,12 +41,12 @@ export class Arrival {
     if (lowered.length > 0) await store.saveAcknowledgements(lowered)
   }
 
-  /** True if the peer's checkpoints show that it lacks the change to `path` with sequence number `seq`. */
+  /** True if the peer lacks change number `seq` to `path`, judging by its checkpoints for the patterns in `keys`. */
   lacks(path: string, seq: number, keys: readonly string[]): boolean {
     return keys.some((key) => seq > (this.#checkpointOf(key) ?? Infinity) && matches(key, path))
   }
 
-  /** Finds which entries in `found` the peer once had. Returns their array indexes, or undefined if unknown. */
+  /** Returns the indexes of the entries in `found` that the peer has stored before; undefined if that is unknown. */
   async had(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
     const { store, peer } = this.#link
     const checkpoint = this.#checkpointOf(key)

@@ -6,12 +6,12 @@ const MAX_PATHS = 1000
  * or may undo a delete. Hidden changes don't count towards a quorum.
  */
 export class HiddenChanges {
-  /** Maps each path that the peer hides from readers to the sequence number acknowledged with it. Oldest first. */
+  /** Paths stored by the peer but not yet readable there, oldest first. Values are acknowledged sequence numbers. */
   readonly #paths = new Map<string, number>()
-  /** The highest sequence number evicted from `#paths`. The peer is assumed to hide every change up to it. */
+  /** Changes up to this sequence number count as possibly unreadable on the peer, as they are no longer tracked. */
   #hiddenUpTo = 0
 
-  /** Records paths that the peer has stored but hides from readers. `upTo` is its acknowledged sequence number. */
+  /** Records that the peer acknowledged changes up to `upTo`, but does not yet show those at `paths` to readers. */
   note(paths: readonly string[], upTo: number): void {
     for (const path of paths) {
       this.#paths.delete(path)
@@ -23,7 +23,7 @@ export class HiddenChanges {
     }
   }
 
-  /** True if the peer may have stored one of `changes` without showing it to readers yet. */
+  /** True if the peer may be hiding one of `changes` from its readers, for example for a future timestamp. */
   hides(changes: ReadonlyMap<string, number>): boolean {
     for (const seq of changes.values()) if (seq <= this.#hiddenUpTo) return true
     for (const [path, upTo] of this.#paths) {

@@ -4,22 +4,23 @@ import type { Changes } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 
 /**
- * Merges one peer's stream of changes into the local store. Each checkpoint is written atomically with its changes, so
- * it never runs ahead of the data. A path pattern gets no checkpoint while its anti-entropy repair is running.
+ * Merges one peer's stream of changes into the local store. Saves the position in that stream (the checkpoint)
+ * atomically with the changes, so it never runs ahead of the data. Saves no checkpoint for a path or glob during its
+ * anti-entropy repair.
  */
 export class Incoming {
   readonly #link: Peering
   readonly #repairing: Set<string>
   #received: number
-  /** The position in the peer's change feed up to which changes and their checkpoints are durable here. */
+  /** The sequence number up to which this node has durably stored the peer's changes. */
   merged: number
   /** The highest sequence number of the peer that this node has seen (its high watermark). */
   #highWatermark: number
-  /** Entries that arrived while a merge is under way; the next merge takes them together. */
+  /** Entries received during the running merge. The next merge stores them all in one batch. */
   #waitingEntries: Entry[] = []
   /**
-   * Checks that find the queued entries at risk of undoing a delete. Each returns paths. The checks run just before the
-   * merge, because more tombstones may be purged while the entries wait.
+   * Callbacks that return the paths of queued entries to quarantine, since those entries might resurrect deleted data.
+   * The callbacks run just before the merge, because more tombstones may be purged in the meantime.
    */
   #withholdChecks: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
@@ -39,22 +40,22 @@ export class Incoming {
   }
 
   /**
-   * Records a sequence number seen in the peer's change feed. Returns a checkpoint with the highest number so far. The
-   * caller saves the checkpoint, to detect later whether the peer was rolled back.
+   * Records a sequence number seen in the peer's change feed. Returns the highest number seen so far, as a checkpoint
+   * for the caller to save. A saved checkpoint can later reveal that the peer was rolled back.
    */
   saw(seq: number): Checkpoint {
     this.#highWatermark = Math.max(this.#highWatermark, seq)
     return this.#checkpoint(HIGH_WATERMARK, this.#highWatermark)
   }
 
-  /** True if the frame continues the stream without a gap. */
+  /** True if a message of changes starts at the sequence number where the peer's previous message ended. */
   follows({ since, upTo }: Changes): boolean {
     return since === this.#received && upTo >= since
   }
 
   /**
-   * Stores a frame's entries, possibly batched with other frames. Resolves to the batch's result once durable.
-   * @param doubted finds the paths of entries that may undo a delete
+   * Stores the entries of a replication message. Several messages may share a commit. Resolves once that is durable.
+   * @param doubted returns the paths of entries that might resurrect deleted data
    */
   merge(
     entries: readonly Entry[],
@@ -71,8 +72,8 @@ export class Incoming {
   }
 
   /**
-   * Merges the buffered entries into the store once the previous merge, `before`, is done. A failed merge stops all
-   * later merges, since their checkpoints would skip the lost changes.
+   * Merges the buffered entries into the store after the previous merge, `before`, has succeeded. After a failure
+   * nothing more is merged, or the replication checkpoint would move past changes that were never stored.
    */
   async #mergeAfter(before: Promise<unknown>): Promise<Merged | undefined> {
     await before

@@ -7,7 +7,7 @@ export const MAX_FRAME_ENTRIES = 256
 /** Size at which a frame of changes is full, in characters of paths and data. */
 export const MAX_FRAME_CHARACTERS = 256 * 1024
 
-/** A page of changes to high-priority paths, sized for one message. `lane` is the index of their path or glob. */
+/** One message's worth of changes under a high-priority path or glob. `lane` is the index of that path or glob. */
 export interface LanePage extends FeedPage {
   readonly lane: number
 }
@@ -66,7 +66,10 @@ export class Lanes {
     return Math.max(0, ...this.#acknowledged)
   }
 
-  /** Returns a snapshot lookup from a path to the peer's acknowledged sequence number; 0 unless high-priority. */
+  /**
+   * Returns a function from a high-priority path to the sequence number that the peer has acknowledged for it. The
+   * function gives 0 for other paths, and ignores later acknowledgements.
+   */
   get acknowledgedNow(): (path: string) => number {
     const acknowledged = this.#acknowledged
     return (path) => acknowledged[this.#laneOf(path)] ?? 0

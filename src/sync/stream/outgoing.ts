@@ -24,26 +24,26 @@ export interface OutgoingLink extends Peering {
   /** The paths and globs that need anti-entropy repair, because the peer may have missed earlier changes. */
   readonly unrepaired: readonly string[]
   /**
-   * The replicated paths and globs where this node may have missed deletes. The peer has already purged the tombstones.
-   * Unless this list is empty, changes must be sent in change-feed order.
+   * The paths and globs where this node may have missed deletes, because the peer has already purged the tombstones. If
+   * there are any, this node must send its changes strictly in sequence order.
    */
   readonly doubted: readonly string[]
 }
 
-/** Tests a change, by path and sequence number, against a snapshot of what a peer has seen. */
+/** A function that tells whether a peer has seen the change to `path` with sequence number `seq`. */
 export type HasSeen = (path: string, seq: number) => boolean
 
 /** A frame that the peer has yet to acknowledge. */
 interface SentFrame {
   readonly upTo: number
-  /** How far the change feed had been read when this frame was sent. Earlier large entries may still be unsent. */
+  /** The change-feed position read when this frame was sent. Large entries before it may have been postponed. */
   readonly reached: number
   readonly feedEnd: number
   readonly bytes: number
-  /** The versions in this frame whose paths were skipped or postponed earlier. The frame's ack clears them. */
+  /** The versions in this frame whose paths were held back earlier. They stay pending until the frame is acked. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** The frame's send time, for measuring bandwidth. Undefined if the frame did not fill the send window. */
+  /** When the frame was sent, if it filled the flow-control window; otherwise undefined. Used to gauge bandwidth. */
   readonly filledMs: number | undefined
 }
 
@@ -70,13 +70,13 @@ export class Outgoing {
   /** The paths to send to the peer again, because the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The sequence number at which this stream last reached the end of the change feed. Only at such a position has every
-   * path been sent, since the feed lists only each path's newest change.
+   * The sequence number at which this stream last caught up with the change feed. The feed keeps only each path's
+   * newest change. So a stream that has not caught up may still lack some paths entirely.
    */
   #feedEnd: number
-  /** The value of `#feedEnd` (the last position at which this stream was caught up) when the last frame was sent. */
+  /** The last sequence number at which this stream had caught up with the change feed, as of the last frame sent. */
   #feedEndSent: number
-  /** The newest sequence number at which the peer is confirmed to have caught up with this node's change feed. */
+  /** The sequence number at which the peer was last known to have all of this node's changes. */
   #feedEndAcked: number
   #reachedAcked = 0
   #inFlight: SentFrame[] = []
@@ -88,7 +88,7 @@ export class Outgoing {
   #isSending = false
   #closed = false
 
-  /** @param floors the feed position from which to send each replicated key; the stream starts at the lowest */
+  /** @param floors the starting change-feed position for each replicated path or glob; the lowest is read first */
   constructor(link: OutgoingLink, floors: readonly number[]) {
     const { store } = link
     const { window } = link.peer
@@ -106,7 +106,7 @@ export class Outgoing {
     this.#feedEndAcked = this.#feedEnd
   }
 
-  /** The change-feed position at which this stream starts. Valid only until the first frame is sent. */
+  /** The change-feed position at which this replication stream starts. Read it before sending any frame. */
   get start(): number {
     return this.#sent
   }
@@ -122,7 +122,7 @@ export class Outgoing {
     this.#sendLoop().catch(this.#link.fail)
   }
 
-  /** Handles a peer's acknowledgement. `upTo` is a position in this node's change feed, `seq` one in the peer's. */
+  /** Handles the peer's acknowledgement of changes up to `upTo`. `seq` is the peer's own newest sequence number. */
   acknowledge(upTo: number, seq: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].upTo <= upTo) {
       const frame = this.#inFlight.shift()!
@@ -143,8 +143,8 @@ export class Outgoing {
   }
 
   /**
-   * Passes the peer's acknowledgements to the store immediately. After a clock correction, the store uses them to find
-   * unacknowledged writes. Only those writes may get new timestamps.
+   * Tells the store right away which changes the peer has acknowledged. The store needs this after a clock correction,
+   * since it may change the timestamps of unacknowledged writes only.
    */
   recordAcks(): void {
     const { sharing, unrepaired } = this.#link
@@ -155,7 +155,7 @@ export class Outgoing {
     })
   }
 
-  /** Returns a function that tests whether the peer had acknowledged a change when this getter was read. */
+  /** A test for whether the peer has acknowledged a change. The test ignores acks received after its creation. */
   get known(): HasSeen {
     const upTo = Math.max(this.#reachedAcked, this.acknowledged.latest)
     const unacknowledged = this.#postponed.unacknowledgedNow
@@ -224,8 +224,8 @@ export class Outgoing {
   }
 
   /**
-   * True if the stream must wait until its postponed large entries are sent. It waits when too many are postponed, or
-   * when the peer needs all changes in order.
+   * True if the stream must first send the large entries that it has postponed. This is so if too many are postponed,
+   * or if the peer needs all changes in order.
    */
   get #mustWait(): boolean {
     return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.doubted.length > 0)
@@ -300,8 +300,8 @@ export class Outgoing {
   }
 
   /**
-   * Postpones a large entry to send it in parts, or skips an entry that the peer can't accept. Returns true in both
-   * cases, and false if the entry is to be sent normally.
+   * Returns true if the entry must be left out of the normal replication stream. A large entry is queued to be sent in
+   * chunks. An entry that the peer can't accept is skipped.
    */
   #postpones({ entry, seq }: SequencedEntry): boolean {
     const { carrier } = this.#link
@@ -396,8 +396,8 @@ export class Outgoing {
   }
 
   /**
-   * True if this node wrote the version before this replication stream began, and a peer has acknowledged it. Another
-   * node may have deleted such a version since.
+   * True for a local write that some peer has acknowledged and that predates this replication stream. Other nodes have
+   * seen such a write, and may have deleted it since.
    */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
     if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false

@@ -5,7 +5,7 @@ export interface PostponedVersion {
   readonly seq: number
 }
 
-/** Limit on large entries set aside while later changes are sent first. At the limit, replication waits. */
+/** The most large entries that replication may postpone to send later changes first. At the limit, it waits. */
 const MAX_POSTPONED = 1000
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
@@ -23,7 +23,7 @@ export class PostponedEntries {
    */
   readonly #unacknowledged = new Map<string, number>()
 
-  /** True if no large entry is waiting to be sent. Only then may the replication stream's position advance. */
+  /** True if no large entry is waiting to be sent. The replication checkpoint may advance only while this holds. */
   get isEmpty(): boolean {
     return this.#unsent.size === 0
   }
@@ -43,7 +43,7 @@ export class PostponedEntries {
     this.#unacknowledged.set(path, seq)
   }
 
-  /** Cancels the postponed sending of a path's version, since the change feed has a newer version of the path. */
+  /** Removes `path` from the queue of postponed sends. Called when a newer version replaces the queued one. */
   replaced(path: string): void {
     this.#unsent.delete(path)
   }
@@ -61,7 +61,10 @@ export class PostponedEntries {
     if (this.#unsent.get(path) === seq) this.#unsent.delete(path)
   }
 
-  /** Selects the versions that replace a skipped or postponed change. Their acknowledgement covers that change. */
+  /**
+   * Selects the `versions` of paths whose earlier change was skipped or postponed. When the peer acknowledges such a
+   * version, the earlier change counts as acknowledged too.
+   */
   outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {
     if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>
@@ -79,13 +82,13 @@ export class PostponedEntries {
     return this.#unacknowledged.size === 0 ? NOTHING : new Map(this.#unacknowledged)
   }
 
-  /** True if a postponed version of `path` is still unacknowledged, and its sequence number is at most `seq`. */
+  /** True if the peer has yet to acknowledge a delayed change of `path` with a sequence number up to `seq`. */
   #lacksUpTo(path: string, seq: number): boolean {
     const outstanding = this.#unacknowledged.get(path)
     return outstanding !== undefined && outstanding <= seq
   }
 
-  /** True if a postponed large version of `path` awaits acknowledgement. Ignores sequence numbers below `seq`. */
+  /** True if the peer has yet to acknowledge a postponed version of `path` with a sequence number ≥ `seq`. */
   lacks(path: string, seq: number): boolean {
     const outstanding = this.#unacknowledged.get(path)
     return outstanding !== undefined && outstanding >= seq

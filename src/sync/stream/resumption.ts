@@ -5,22 +5,22 @@ import type { Staleness } from '../tombstones/stale-peer.ts'
  * numbers of this store's change feed.
  */
 export interface ResumptionFacts {
-  /** The last sequence number that the peer merged from this store; undefined without a valid checkpoint. */
+  /** The last of this store's sequence numbers applied by the peer; undefined if it has no valid checkpoint. */
   readonly named: number | undefined
   /**
-   * False if the peer's checkpoint predates the oldest restart that this node remembers. In that case, this node can't
-   * tell whether its own data has been rolled back since the checkpoint.
+   * True if this node's log of restarts reaches back to the peer's checkpoint. Otherwise this node can't tell whether
+   * its own data was rolled back after that checkpoint.
    */
   readonly isRemembered: boolean
   readonly acknowledged: number | undefined
-  /** Whether the peer sent `acknowledged` in the current epoch (identity) of its change feed, or in a former one. */
+  /** The epoch (id) of the peer's change feed when it sent `acknowledged`: the present epoch, or a former one. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
   /**
-   * Whether this node's checkpoint refers to the current epoch of the peer's change feed, or to a former one. An epoch
-   * is the feed's identity. Undefined if the checkpoint refers to neither.
+   * The epoch (identity) of the peer's change feed in which this node saved its checkpoint: the current epoch or a
+   * former one. Undefined if it is neither.
    */
   readonly mergedOf: 'present' | 'former' | undefined
-  /** The highest sequence number among the tombstones that this node has purged under the replicated path. */
+  /** The highest sequence number of any tombstone that this node has purged for the path or glob in question. */
   readonly collected: number
   /** True if an operator has declared the peer gone. */
   readonly isForgotten: boolean
@@ -30,11 +30,11 @@ export interface ResumptionFacts {
 export interface Resumption {
   /** The reason to suspect that the peer missed deletes whose tombstones are now purged; undefined if none. */
   readonly staleness: Staleness | undefined
-  /** True if the stream resumes at the peer's checkpoint; otherwise a repair is needed. */
+  /** True if replication can resume from the peer's checkpoint; false if anti-entropy repair is needed. */
   readonly resumes: boolean
 }
 
-/** Decides whether a peer may have missed purged deletes, and whether the stream can resume without a repair. */
+/** Decides whether replication to a peer can resume from a checkpoint, and whether it may have missed deletes. */
 export function judgeResumption(facts: ResumptionFacts): Resumption {
   const staleness = judgeStaleness(facts)
   // A peer in an unseen epoch may have lost its own writes, which are never streamed back. A stale peer lacks

@@ -3,19 +3,20 @@ import type { HorizonRaised } from '../protocol/messages.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
 
 /**
- * Exchanges tombstone GC horizons with a peer, one per replicated path or glob. A horizon is the timestamp of a node's
- * newest purged tombstone. A node adopts its peer's horizon if it may have missed the purged deletes.
+ * Tells a peer how far this node has purged tombstones, and learns the same from the peer. The progress is a "horizon"
+ * per replicated path or glob: the timestamp of the newest purged tombstone. If a node may have missed the purged
+ * deletes, it adopts the peer's horizon.
  */
 export class Handover {
-  /** Replicated paths and globs where the peer may have missed deletes whose tombstones this node has purged. */
+  /** The replicated path patterns where the peer may have missed deletes. This node has purged those tombstones. */
   readonly staleKeys = new StaleKeys()
-  /** The path patterns for which this node may have missed deletes, because the peer has purged the tombstones. */
+  /** The path patterns under which this node may have missed deletes. The peer has already purged the tombstones. */
   readonly doubted = new StaleKeys()
   readonly #store: Store
   readonly #keys: readonly string[]
   /** The tombstone GC horizon last sent to the peer, for each replicated path or glob. Negative if none was sent. */
   readonly #sentHorizons: bigint[] = []
-  /** How far the store had purged tombstones when last read. Kept to detect that it has purged more since. */
+  /** The store's tombstone purge progress at the last check. Compared with the current one to detect new purges. */
   #lastChecked: readonly Horizon[] = []
   /** For each replicated path or glob, the timestamp of the newest tombstone that the peer has purged. */
   #peerHorizons: bigint[] = []
@@ -26,8 +27,8 @@ export class Handover {
   }
 
   /**
-   * Records the replicated paths and globs under which the peer may have missed a delete.
-   * @param keys the peer's state for each replicated path or glob
+   * Starts tracking the replicated paths and globs where the peer may have missed a delete.
+   * @param keys for each path or glob, whether the peer resumes from a checkpoint, and whether it may be stale
    * @returns for each path or glob, the timestamp up to which this node has purged tombstones
    */
   begin(keys: readonly { resumes: boolean; staleness: Staleness | undefined }[]): bigint[] {
@@ -40,19 +41,22 @@ export class Handover {
     return horizons
   }
 
-  /** Records the peer's tombstone GC horizons. `doubted` flags the paths where this node may have missed deletes. */
+  /**
+   * Records up to which timestamp the peer has purged tombstones, for each replicated path or glob.
+   * @param doubted for each path or glob, true if this node may have missed deletes there
+   */
   receive(horizons: readonly bigint[], doubted: readonly boolean[]): void {
     this.#peerHorizons = [...horizons]
     for (const key of this.#keys.filter((_, i) => doubted[i])) this.doubted.begin(key)
   }
 
-  /** Handles a peer's notice that it has purged tombstones. This node may have missed the purged deletes. */
+  /** Handles a peer's notice that it has purged tombstones. Notes that this node may have missed those deletes. */
   raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the timestamp of the peer's newest purged tombstone under `key`. Records that the peer knows of it. */
+  /** Returns the timestamp up to which the peer has purged tombstones under `key`. Avoids echoing it to the peer. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n
@@ -61,10 +65,10 @@ export class Handover {
   }
 
   /**
-   * Lists the purge notices to send to the peer, one per replicated path or glob. A notice says that tombstones were
-   * purged before the peer received them. Until the peer confirms a notice, this node hides the peer's old versions of
-   * the affected paths.
-   * @param has returns the peer's position in this node's change feed for a path or glob, or undefined until
+   * Lists the messages that warn the peer of tombstones purged before it received them. There is at most one message
+   * per replicated path or glob. Until the peer confirms a warning, this node hides old versions received from that
+   * peer.
+   * @param has returns how far the peer has received this node's change feed for a path or glob; undefined until
    * anti-entropy repair ends
    */
   due(has: (key: string) => number | undefined): HorizonRaised[] {

@@ -3,13 +3,13 @@ import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Staleness } from './stale-peer.ts'
 
-/** How to handle an old entry from a peer. The entry might undo a delete whose tombstone was purged here. */
+/** The decision on a peer's old entry that may have been deleted here, with the tombstone since purged. */
 export type Ruling =
   /** Merge the peer's entry into the local store, like any other replicated change. */
   | 'merged'
   /** Hide the peer's entry from readers until an operator accepts or drops it. */
   | 'withheld'
-  /** This node had already deleted the peer's entry, so delete it everywhere, using the entry's own timestamp. */
+  /** Delete the peer's entry on all nodes, as this node deleted it before. The tombstone reuses its timestamp. */
   | 'deleted'
 
 export interface OfferingPeer {
@@ -17,21 +17,21 @@ export interface OfferingPeer {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly staleness: Staleness
-  /** True if this node once stored the entry that the peer is sending; undefined if unknown. */
+  /** True if this node has stored the peer's entry at some time in the past; undefined if unknown. */
   readonly had: boolean | undefined
 }
 
 /**
- * Decides whether to keep an old entry sent by a stale peer. Such a peer may have missed deletes whose tombstones are
- * now purged. Normally an operator decides. On paths with the option `leaderWins`, the entry is deleted if the leader
- * once had it, and kept otherwise.
+ * Decides whether to keep an old entry from a long-disconnected peer. The entry may have been deleted meanwhile, and
+ * its tombstone purged. By default an operator decides. With the option `leaderWins`, the entry is deleted if the
+ * leader once had it, and kept otherwise.
  */
 export class Precedence {
   readonly #keys: readonly string[]
   readonly #isKnown: (nodeId: string) => boolean
 
   /**
-   * @param keys the paths and globs where the leader's data wins over a stale peer's
+   * @param keys the paths and globs where the leader's data wins over that of a peer that may have missed deletes
    * @param isKnown tests whether a node id belongs to a known peer
    */
   constructor(keys: readonly string[], isKnown: (nodeId: string) => boolean) {

@@ -4,7 +4,7 @@ import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Horizon } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
 
-/** Returns the timestamp of the newest purged tombstone, or 0. Considers all globs that overlap `key`. */
+/** Returns the timestamp of the newest purged tombstone in any path pattern overlapping `key`; 0 if none. */
 export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   let highest = 0n
   for (const { key: other, stamp } of horizons) {
@@ -13,33 +13,33 @@ export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   return highest
 }
 
-/** Returns the highest sequence number of the purged tombstones that may concern the path pattern `key`. */
+/** Returns the sequence number up to which tombstones may have been purged under the path or glob `key`. */
 export function collectedTo(horizons: readonly Horizon[], key: string): number {
   const sharing = horizons.filter((each) => intersect(each.key, key) !== undefined)
   return Math.max(0, ...sharing.map(({ seq }) => seq))
 }
 
 /**
- * The reason why a peer may have missed deletes whose tombstones are purged.
+ * The reason why a peer may have missed deletes whose tombstones this node has purged.
  *
  * - `unknown`: this node has no record of the peer.
- * - `fenced`: the peer's position is before the purged tombstones, or an operator declared the peer gone.
+ * - `fenced`: tombstones were purged before the peer acknowledged them, or an operator removed the peer.
  * - `rewound`: the peer has lost changes after acknowledging them.
  */
 export type Staleness = 'unknown' | 'fenced' | 'rewound'
 
 /**
  * Tracks the replicated paths and globs where a node may have missed deletes, because its peer has purged the
- * tombstones. Tracking ends when that node adopts the peer's tombstone GC horizon.
+ * tombstones. Tracking ends once the node has recorded the timestamp up to which the peer purged them.
  */
 export class StaleKeys {
   readonly #staleKeys = new Map<string, { staleness: Staleness; stamp: bigint; until: number }>()
 
   /**
-   * Marks the path or glob `key` as stale: one node may have missed deletes there, and its peer has purged the
-   * tombstones.
-   * @param staleness why the deletes may have been missed; known only to the purging node
-   * @param stamp the timestamp up to which tombstones were purged; the stale node must adopt it
+   * Records that a node may have missed deletes under the path or glob `key`. The tombstones of those deletes are
+   * already purged.
+   * @param staleness why the deletes may have been missed; only the node that purged the tombstones knows this
+   * @param stamp the timestamp up to which tombstones were purged; the node that missed them must adopt it
    */
   begin(key: string, staleness: Staleness = 'unknown', stamp = 0n): void {
     this.#staleKeys.set(key, { staleness, stamp, until: Infinity })
@@ -50,9 +50,9 @@ export class StaleKeys {
   }
 
   /**
-   * Marks the peer as no longer stale for the path pattern `key`, from sequence number `seq` on. Does nothing if
-   * tombstones newer than `stamp` have been purged.
-   * @param stamp the newest purge timestamp that the stale peer has adopted; older releases omit it
+   * Stops suspecting the peer of having missed deletes under the path pattern `key`, from sequence number `seq` on.
+   * @param stamp the timestamp up to which the peer knows of purged tombstones. If this node has purged newer ones, the
+   * call does nothing. Older releases omit it.
    */
   end(key: string, seq: number, stamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
@@ -61,9 +61,10 @@ export class StaleKeys {
   }
 
   /**
-   * Finds the received entries that could undo a delete whose tombstone is purged. Returns each entry with its
-   * replicated path or glob (`key`). Skips the peer's own unacknowledged writes, unless the peer was rolled back.
-   * @param accepted the valid entries of the received message
+   * Finds the entries in a peer's message that could resurrect deleted data after its tombstone was purged. Returns
+   * each with its replicated path or glob (`key`). The peer's own new writes are exempt, unless the peer was rolled
+   * back to older data.
+   * @param accepted the valid entries of the message
    */
   paths(
     { since, entries, heard = [] }: Changes,
@@ -82,7 +83,7 @@ export class StaleKeys {
     })
   }
 
-  /** Lists the paths and globs still marked as stale at stream position `since`. Removes the expired marks. */
+  /** Lists the paths and globs where a node may still have missed deletes, as of its sequence number `since`. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]

@@ -5,7 +5,7 @@ const MAX_NAMED = 100
 
 const PAGE = 1000
 
-/** Interval for recounting each peer's quarantined versions. They may change while their total stays the same. */
+/** Interval for recounting quarantined versions per peer. An unchanged total can hide changes in these counts. */
 const RECOUNT_MS = 60_000
 
 /** Summarises one peer's versions that are quarantined for operator review, as they may revive deleted entries. */
@@ -17,12 +17,12 @@ export interface WithheldFromPeer {
 
 export const NOTHING_WITHHELD: WithheldFromPeer = { count: 0, named: [] }
 
-/** Counts, for each sending peer, the versions held for an operator's decision. All links share one instance. */
+/** Counts each peer's quarantined versions, which await an operator's review. Shared by all connections. */
 export class WithheldCounts {
   readonly #store: Store
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
-  /** The store's total of quarantined versions at the last recount. A different total triggers a new recount. */
+  /** The number of quarantined versions when the per-peer counts were computed. A change triggers a recount. */
   #totalAtLastCount = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined
@@ -38,7 +38,7 @@ export class WithheldCounts {
       : (this.#peers.get(peer) ?? NOTHING_WITHHELD)
   }
 
-  /** Recounts each peer's withheld versions, if the store's total has changed or the counts are outdated. */
+  /** Recounts the quarantined versions from each peer, if their total has changed or the last count is old. */
   async refresh(): Promise<void> {
     const { withheldCount } = this.#store
     const isOld = this.#env.monotonicMs() - this.#countedAtMs >= RECOUNT_MS

@@ -9,7 +9,7 @@ import { type Secret, sharedSecret } from './secrets.ts'
 
 const NONCE_BYTES = 32
 
-/** Limit on the frames queued until the keys are agreed. Until then a link sends only its hello and pings. */
+/** Limit on frames queued until the encryption handshake ends. Only the hello message and pings wait there. */
 const MAX_WAITING = 16
 
 /** The maximum number of shared secrets that a peer may offer, by id, in the encryption handshake. */

@@ -26,7 +26,7 @@ export class Seal {
   }
 }
 
-/** Decrypts the frames of a {@link Seal} with the same key, and drops replays. */
+/** Decrypts frames that a {@link Seal} has encrypted with the same key. Drops replayed frames. */
 export class Opener {
   readonly #key: Uint8Array
   #next = 0

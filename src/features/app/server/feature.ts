@@ -10,7 +10,7 @@ import { AppFolder, assertOutside } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
-/** The internal route for the web app's files. They can't use `/*`, which serves data and needs a token. */
+/** The internal route for the web app's static files. The route `/*` is taken: it serves data, with a token. */
 const FILES_ROUTE = '/_skerry/app/'
 
 const POLL_INTERVAL_MS = 1000
@@ -102,7 +102,7 @@ function appRoutes(app: FastifyInstance, folder: AppFolder): void {
   )
 }
 
-/** Rewrites the URL of a request for an app file; other URLs stay unchanged. */
+/** Maps a request for a static file of the hosted web app to the internal file route. Keeps other URLs as is. */
 function targetOf({ method, url = '', headers }: IncomingMessage, { assets }: Release): string {
   if (method !== 'GET' && method !== 'HEAD') return url
   const file = fileOf(url)

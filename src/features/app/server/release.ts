@@ -8,7 +8,7 @@ export interface Release {
   /** A hash of the files, equal on every node. */
   readonly version: string
   readonly assets: ReadonlyMap<string, Asset>
-  /** An error if a file of the app is missing. Browsers then get no service worker, and keep the old release. */
+  /** An error message if a file of the app is missing. Browsers then keep the previous release of the app. */
   readonly problem: string | undefined
 }
 

@@ -33,11 +33,12 @@ export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) 
 `
 
 /**
- * The source code of the service worker. Each release of the app has its own cache. A page keeps using the release that
- * was newest and fully cached when the page loaded.
+ * The source code of the web app's service worker. Each release of the app has its own cache. On loading, a page picks
+ * the newest fully cached release, and then stays on that release.
  *
- * A new worker only downloads its release; the old worker then serves those files. This avoids waiting for all pages to
- * close, which never happens on a kiosk. It also avoids `skipWaiting`, which can stall page loads in Chromium.
+ * An updated service worker only downloads its release. The old, still active worker serves the new files. So an update
+ * need not wait for all pages to close, which never happens on a kiosk. It also needs no `skipWaiting`, which can stall
+ * page loads in Chromium.
  */
 const WORKER = `
 const ROOT = registration.scope

@@ -27,7 +27,7 @@ export interface BackupManifest {
   readonly epoch: string
   /** The total number of records in the backup. */
   readonly records: number
-  /** The number of records by part: `hints`, `events`, `cluster`, `store`. */
+  /** The number of records in each backed-up database, by its name: `hints`, `events`, `cluster` or `store`. */
   readonly parts?: Readonly<Record<string, number>>
   /** The paths or keys of damaged records that the backup lacks; absent if there are none. */
   readonly damaged?: readonly string[]

@@ -8,7 +8,7 @@ import { LOCK } from '../../../store/sqlite/files.ts'
 const OTHER_PARTS = ['hints', 'events', 'cluster']
 export const STORE = 'store'
 
-/** The databases that hold entries by path, rather than raw records. */
+/** The names of the databases that store JSON entries by path. Other databases hold raw key-value records. */
 export const STORES = ['cluster', STORE]
 
 /** The names that a directory may contain and still count as empty. Some file systems create `lost+found`. */

@@ -119,10 +119,10 @@ async function join(
 }
 
 /**
- * Builds the record of a member to add to the cluster. Uses the address `at` if given, or else looks up `id` in the
- * member list.
- * @returns undefined if `id` is the contacted node itself and is no longer a member. That node needs no record to
- * rejoin.
+ * Describes the member to add to the cluster. Uses the address `at` if given; otherwise looks up `id` in the member
+ * list.
+ * @returns undefined if `id` is not in the member list and is the id of the node that the CLI is talking to. That node
+ * can rejoin without a description.
  */
 async function memberToJoin(
   control: ClusterControl,

@@ -36,7 +36,7 @@ const SCORE_MAX = 7
  * own network may be at fault.
  */
 const SELF_SUSPICION_ROUNDS = 3
-/** Fraction of members that must fail their health checks for this monitor to suspect its own network instead. */
+/** If this fraction of the members fails health checks, the failure detector suspects its own network. */
 const WIDESPREAD_SHARE = 0.75
 const WIDESPREAD_MEMBERS_MIN = 4
 /**
@@ -45,20 +45,20 @@ const WIDESPREAD_MEMBERS_MIN = 4
  */
 const HANGING_SHARE = 0.1
 /**
- * A shortened wait before a suspect member is declared dead, as a fraction of the health check timeout. Used if the
- * member fails its health check and has also stopped sending heartbeats.
+ * The wait before declaring a member dead if it has failed a health check and also stopped its heartbeats. Given as a
+ * fraction of the health check timeout. Other suspect members get the full timeout.
  */
 const SILENT_SHARE = 0.3
-/** Fraction of the timeout by which a timer must fire late to count as an event loop stall. */
+/** The event loop counts as stalled if a timer is late by this fraction of the health check timeout. */
 const LATE_SHARE = 0.25
 
 /**
- * Failure detector after Lifeguard (Dadgar et al., 2018; hashicorp/memberlist), for probes over
- * HTTP. Only consecutive misses count, and other monitors are asked before a member is declared
- * dead. If this monitor's event loop lags, or most members fail at once, it probes less often and
- * delays its verdicts.
+ * A failure detector for HTTP health checks, based on Lifeguard (Dadgar et al., 2018; hashicorp/memberlist). A member
+ * is declared dead after consecutive missed checks, unless another monitor can still reach it. The detector distrusts
+ * itself if its event loop lags, or if most members fail at once. It then checks less often, and waits longer before
+ * declaring a member dead.
  *
- * It does no IO: methods take `now` (monotonic milliseconds) and return actions.
+ * The class does no IO: methods take `now` (monotonic milliseconds) and return actions.
  *
  *     alive ──miss──▶ suspect ──maxFailures misses, nobody vouches──▶ dead
  *       ▲────────────answer───────┴────────────────answer──────────────┘
@@ -76,8 +76,8 @@ export class Detector {
   }
 
   /**
-   * This monitor's own health score, from 0 (best) to 7. A higher score makes health checks less
-   * frequent.
+   * A score of how unreliable this failure detector itself is, from 0 (healthy) to 7. With a higher score, it checks
+   * the members less often.
    */
   get score(): number {
     return this.#score
@@ -135,7 +135,7 @@ export class Detector {
     return this.#takeEffects()
   }
 
-  /** Records that another monitor has reached a suspect member. This keeps the member from being declared dead. */
+  /** Records that a suspect member has answered another monitor's health check, so it is not declared dead. */
   recordVouch(id: string, incarnation: number): void {
     const target = this.#targets.get(id)
     if (target?.incarnation !== incarnation || target.status !== 'suspect') return
@@ -226,8 +226,8 @@ export class Detector {
   }
 
   /**
-   * Updates this monitor's own health score once per interval. Event loop stalls and widespread
-   * check failures worsen it.
+   * Updates this monitor's rating of its own health, once per check interval. The rating worsens if the event loop
+   * stalled or many members failed their checks.
    */
   #endRound(now: number): void {
     this.#roundEndsAt ??= now + this.#options.intervalMs
@@ -276,7 +276,7 @@ interface Target {
   failures: number
   probeAt: number
   sentAt: number | undefined
-  /** True if this process stalled during the current probe, so a failure is ignored. */
+  /** True if this process was stalled during the current health check. A failure of that check is then ignored. */
   stalled: boolean
   /** Time at which other monitors were asked to probe the member. */
   askedAt: number | undefined

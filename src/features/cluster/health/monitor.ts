@@ -32,14 +32,11 @@ const POLLS_PER_LEASE = 15
  */
 const SILENT_SHARE = 0.5
 /**
- * Fraction of the lease period without heartbeats after which another monitor replaces the leader. An early takeover is
- * safe, since writes with the old leader's term are rejected.
+ * How long the leader may send no heartbeat before another monitor takes over, as a fraction of the lease period.
+ * Taking over before the lease ends is safe, since writes with the old leader's term are rejected.
  */
 const TAKEOVER_SHARE = 0.5
-/**
- * Number of lease periods without a worker session after which a member is marked as having no
- * worker.
- */
+/** A member is marked as having no worker after this many lease periods without a worker session. */
 const ABSENT_LEASES = 3
 /** Safety factor when waiting out another process's lease, since clocks run at different rates. */
 export const LEASE_MARGIN = 1.25
@@ -48,8 +45,8 @@ const TICKS_PER_INTERVAL = 200
 const TICK_MIN_MS = 5
 const TICK_MAX_MS = 100
 /**
- * The maximum number of concurrent health checks that a monitor runs when the leader asks it to confirm suspected
- * failures.
+ * The most health checks that a monitor runs at once on behalf of the leader. The leader requests these checks to
+ * confirm that a member has failed.
  */
 const SUSPECT_CHECKS_MAX = 64
 
@@ -397,7 +394,7 @@ function withChangedHealth(
 class StallTimer {
   readonly #seen = new Map<string, { count: string; at: number }>()
 
-  /** Records `count` as the value of the counter `name`, and returns how many ms that value has been unchanged. */
+  /** Returns how many ms the heartbeat counter `name` has been stuck at the value `count`; 0 if the value is new. */
   since(name: string, count: string, now: number): number {
     const seen = this.#seen.get(name)
     if (seen?.count === count) return now - seen.at

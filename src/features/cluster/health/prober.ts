@@ -10,7 +10,7 @@ export interface ProbeResult {
 
 /** Runs health checks. The simulator has its own implementation. */
 export interface Prober {
-  /** Resolves within `timeoutMs`, and never rejects. Closing the prober ends it with `missed`. */
+  /** Runs one health check. Resolves within `timeoutMs`, and never rejects. Gives `missed` if the prober closes. */
   probe(url: string, timeoutMs: number): Promise<ProbeResult>
   close(): void
 }

@@ -24,8 +24,8 @@ interface Follower {
   readonly id: string
   position?: Position
   /**
-   * The latest round of heartbeats that the follower has acknowledged. Confirms that the sender
-   * still leads.
+   * The number of the latest heartbeat round acknowledged by this follower. The Raft leader uses it to confirm that it
+   * is still the leader.
    */
   confirmed: number
   lastContactAt: number

@@ -105,7 +105,7 @@ export class Keeper {
   }
 
   /**
-   * Asks the Raft followers anew, and resolves once a majority confirms that this node is the leader of `term`.
+   * Checks with the Raft followers that this node is still the leader in `term`. Resolves once a majority confirms.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async confirm(term: number): Promise<void> {

@@ -22,7 +22,7 @@ export type KeeperMessage =
       readonly position: Position
       readonly isTrial: boolean
     }
-  /** A heartbeat of the leader, with any new changes. */
+  /** A heartbeat from the Raft leader to a follower, carrying any new log entries. */
   | {
       readonly type: 'follow'
       readonly term: number
@@ -41,7 +41,7 @@ export type KeeperMessage =
   | { readonly type: 'resign'; readonly term: number; readonly from: string }
 
 export interface KeeperReply {
-  /** The receiver's term; higher than that of the message if the sender was deposed. */
+  /** The replying node's Raft term. It exceeds the request's term if the requester has been deposed. */
   readonly term: number
   /** True if the vote was granted, or the sender was accepted as leader. */
   readonly isGranted: boolean

@@ -25,7 +25,10 @@ export class SeveralRegistry extends ForwardingRegistry {
   #slots = 0
   #isClosed = false
 
-  /** @param connectors a client factory for each registry node */
+  /**
+   * Creates a client for a membership registry replicated on several nodes.
+   * @param connectors one function per node, which creates a client for that node
+   */
   constructor(env: Env, connectors: readonly (() => Registry)[]) {
     super()
     this.#env = env

@@ -40,8 +40,8 @@ export class RedisRegistry implements Registry {
   readonly #closing = new AbortController()
   #slots = 0
   /**
-   * True after a failed request to add or remove work keys. Redis may have applied that request anyway, so the retry
-   * must always announce a change.
+   * True after a request to add or remove work keys (job names) has failed. Redis may have applied it anyway. The retry
+   * must then announce a change, even if it finds nothing left to change.
    */
   #hasUncountedChange = false
   #settingFaults: readonly Error[] = []

@@ -1,6 +1,6 @@
 /**
- * Lua scripts for the registry's atomic operations. They mirror `RegistryState`, and share its test suite. No script
- * iterates over all members or keys.
+ * Lua scripts for the atomic operations of the cluster's membership registry in Redis. They behave like the in-memory
+ * implementation, `RegistryState`, and pass the same tests. No script iterates over all members or work keys.
  */
 
 /** The Redis keys that every script receives, in this order. */
@@ -15,8 +15,8 @@ export const SCRIPT_KEYS = [
 ] as const
 
 /**
- * Lua that precedes every script. It detects that Redis has restarted, failed over or lost keys. It
- * then drops all sessions and leases, and marks the registry as recovering.
+ * Lua code prepended to every script. It checks whether Redis has restarted, failed over or lost keys. If so, it drops
+ * all worker sessions and leases, and marks the cluster registry as recovering.
  */
 const PRELUDE = `
 local head, members, table_, log, sessions, rights, checkpoints = unpack(KEYS)
@@ -77,9 +77,9 @@ return field('slots')
 `,
 
   /**
-   * Commits a change of members and slot owners by compare-and-set.
-   * Arguments: base version, term or '', slot table or '', log record, number of removed members, their ids, then
-   * pairs of member id and row.
+   * Lua script that updates the cluster's members and hash slot owners by compare-and-set.
+   * Arguments, in order: expected registry version; leader term or ''; slot table or ''; change log record; number of
+   * removed members; their ids; pairs of member id and member record.
    */
   skerryCommit: `
 if recovering and field('fresh') ~= '1' then return 'recovering' end

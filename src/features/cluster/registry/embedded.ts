@@ -27,8 +27,8 @@ const CHECKPOINTS = 'cluster/checkpoints'
 export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 const WRITES_MAX = 500
 /**
- * The number of fencing tokens reserved with one disk write. Reserving ensures that no token is reused after a restart,
- * even if the clock goes back.
+ * The number of fencing tokens to reserve per disk write. A restarted registry continues after the reserved range, so
+ * it never reuses a token, even if the clock goes back.
  */
 const EPOCHS_RESERVED = 3_600_000
 
@@ -44,8 +44,8 @@ export interface EmbeddedOptions {
   /** Persists rows atomically and durably. Default: the store's own `write`. */
   readonly write?: ((rows: readonly Row[]) => Promise<void>) | undefined
   /**
-   * True if other processes use this registry. A restarted registry then assigns no work until the leases from before
-   * the restart have expired. Default false.
+   * True if other processes use this registry. They may still hold work leases when the registry restarts. The registry
+   * then waits for those leases to expire before assigning work. Default false.
    */
   readonly shared?: boolean
 }
@@ -61,7 +61,7 @@ export class EmbeddedRegistry extends RegistryProxy {
   #state: RegistryState
   #store: RegistryStore | undefined
   #reservedEpoch = 0
-  /** True after a restore from a backup: other processes may know of newer changes. */
+  /** True if this registry was restored from a backup. Other processes may then have seen newer registry state. */
   #isRewound = false
   #isOpen = false
   /** Serialises changes, so that each is durable before the next is decided. */
@@ -301,9 +301,9 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Makes a cluster registry safe to use after a restore from backup. Advances its fencing tokens by `aheadMs`, past all
- * tokens issued since the backup. Marks the registry as restored, so that running processes send it their newer cluster
- * state.
+ * Prepares a cluster registry for use after a restore from backup. Advances the time-based fencing tokens by `aheadMs`,
+ * so that they exceed all tokens issued since the backup. Also flags the registry as restored. The flag makes running
+ * processes upload their newer cluster state.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)

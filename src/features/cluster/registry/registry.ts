@@ -24,8 +24,9 @@ export interface Registry extends Partial<Checkpoints> {
   head(): Promise<Head>
   read(): Promise<Snapshot>
   /**
-   * Returns the registry's changes after `version`, in order. Returns undefined if the log no longer has them, or if
-   * the registry has restarted and so has another `run` id.
+   * Returns the registry's changes after `version`, in order. Returns undefined if those changes are no longer in the
+   * log, or if the registry has restarted.
+   * @param run the registry's id as last seen by the caller; each restart changes it
    */
   changesAfter(run: string, version: number): Promise<Change[] | undefined>
   commit(proposal: Proposal): Promise<CommitAnswer>
@@ -57,12 +58,12 @@ export interface Registry extends Partial<Checkpoints> {
   endRecovery(term: number, run: string): Promise<void>
 
   openSession(session: string, worker: string): Promise<void>
-  /** Records a worker's heartbeat. The lease runs from the time that the heartbeat was sent. */
+  /** Records a worker's heartbeat, which renews its lease. The lease period counts from when the worker sent it. */
   beatSession(session: string): Promise<SessionAnswer>
   sessions(): Promise<Session[]>
   /**
-   * Ends a worker's session and frees its slots, unless it has sent a heartbeat since `session` was
-   * read.
+   * Ends a worker's session and frees its hash slots. Does nothing if the worker has sent a heartbeat since the caller
+   * read `session`.
    */
   fence(term: number, session: Session): Promise<boolean>
   closeSession(session: string): Promise<void>
@@ -77,9 +78,9 @@ export interface Registry extends Partial<Checkpoints> {
    */
   release(session: string, version: number, slots: readonly number[]): Promise<boolean>
   /**
-   * Re-registers a worker's slot leases after the registry lost them in a restart. If two workers claim a slot, the
-   * higher fencing token wins.
-   * @returns the slots that the worker still holds, or `closed` if the registry's recovery period has ended
+   * Registers a worker's leases on hash slots again, after a registry restart has erased them. If two workers claim a
+   * slot, the higher fencing token wins.
+   * @returns the slots that the worker still holds, or `closed` if the time for re-registering is over
    */
   reassert(session: Omit<Session, 'beat'>, rights: readonly Right[]): Promise<number[] | 'closed'>
 
@@ -109,8 +110,8 @@ export interface Checkpoint {
 }
 
 /**
- * The result of saving a job's progress. `moved`: another worker holds the slot. `unknown`: the
- * session has ended.
+ * The result of saving a job's checkpoint. `done`: saved. `moved`: the job's hash slot now belongs to another worker.
+ * `unknown`: the worker's session has ended.
  */
 export type CheckpointAnswer = 'done' | 'moved' | 'unknown'
 
@@ -122,8 +123,8 @@ export interface Head {
   readonly version: number
   readonly recovering: boolean
   /**
-   * True if the cluster registry has restarted and lost only the workers' leases. While it recovers from this, the
-   * registry accepts membership changes but grants no new leases.
+   * True if the cluster registry kept all its data through a restart, except for the workers' leases. The registry then
+   * accepts membership changes even during its recovery period, but grants no new leases.
    */
   readonly isWhole?: boolean
   /**
@@ -172,7 +173,7 @@ export interface Change {
 
 export interface Proposal extends Omit<Change, 'version'> {
   readonly base: number
-  /** The proposer's election term. Set only for changes that are reserved to the cluster's leader. */
+  /** The election term of the leader proposing this change. Omitted if the change does not require leadership. */
   readonly term?: number
   readonly owners: readonly string[]
 }

@@ -45,8 +45,8 @@ export class RegistryState implements StateVerbs {
   readonly #nowMs: () => number
   #recovering: boolean
   /**
-   * True if the registry may accept changes during its recovery from a restart. That is safe if the registry started
-   * empty, or lost nothing but leases.
+   * True if the registry accepts changes while it is still recovering from a restart. This is allowed if the registry
+   * started empty, or if it lost only its leases.
    */
   #writable = false
   readonly #isWhole: boolean
@@ -58,9 +58,10 @@ export class RegistryState implements StateVerbs {
   readonly #rights = new Map<number, { session: string; epoch: number }>()
 
   /**
+   * Creates the state of a membership registry.
    * @param nowMs reads the wall clock. Fencing tokens are at least the current time, so they rise even after data loss.
-   * @param recovering true if the registry has restarted and workers may still hold old leases. `whole` means the same,
-   * and adds that all data except the leases survived.
+   * @param recovering false on a first start. True after a restart, when workers may still hold old leases. `whole`
+   * after a restart that lost only the leases.
    */
   constructor(
     run: string,
@@ -265,7 +266,7 @@ export class RegistryState implements StateVerbs {
     return this.data.checkpoints.get(key)
   }
 
-  /** Checks that a session holds the slot's lease, and so may save a job's progress. Saves nothing. */
+  /** Checks whether a worker's session may save job progress. The session must hold the lease on the hash slot. */
   checkCheckpoint(session: string, { slot, epoch }: Right): CheckpointAnswer {
     if (!this.#sessions.has(session)) return 'unknown'
     const held = this.#rights.get(slot)

@@ -10,8 +10,8 @@ export type SlotAssigner = (
 ) => Promise<readonly string[]>
 
 /**
- * Creates the function that assigns slots to members, by the configured algorithm.
- * @param usedSlots lists the slots that contain keys, in ascending order; these are spread evenly
+ * Creates a function that assigns hash slots to cluster members, using the configured algorithm.
+ * @param usedSlots returns the non-empty slots in ascending order, so that they can be spread evenly over the members
  */
 export function slotAssignerFor(
   { algorithm, virtualNodes, balanceFactor }: AssignerOptions,

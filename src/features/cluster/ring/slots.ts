@@ -54,7 +54,7 @@ export class SlotRing extends NodeRing {
   }
 }
 
-/** Lists the owner of a slot, then all other nodes in an order specific to the slot. */
+/** Lists all nodes in their order of preference for a hash slot, starting with the slot's owner. */
 export function ownerFirst(owner: string, slot: number, rendezvous: Rendezvous): RingMember[] {
   const ranking = rendezvous.ranking(murmur3(`slot ${slot}`))
   const first = ranking.filter(({ id }) => id === owner)

@@ -10,14 +10,15 @@ export const NOBODY = ''
 const ROUNDING = 1e-9
 
 /**
- * Reassigns slots with as few moves as possible. Unowned slots go to the nodes furthest below quota. New or
- * underloaded nodes take slots from the most loaded, and nodes above `quota × balanceFactor` shed the excess. So a
- * join moves slots only to the new node, and a leave only from the departed node. With at least 20 slots per node,
- * max/mean per weight is at most 1.05.
+ * Rebalances hash slots among nodes with as few moves as possible. A node's quota is its fair share by weight. Unowned
+ * slots go to the nodes furthest below quota. New or underloaded nodes take slots from the most loaded ones. Nodes
+ * above `quota × balanceFactor` give up the excess.
  *
- * The contract is that of Riak's claim (riak_core, claim-version4) and of Kafka's sticky assignor.
+ * Slots thus move only to a joining node, or only from a leaving one. With at least 20 slots per node, no node exceeds
+ * 1.05 times its quota. Riak's claim algorithm (riak_core, claim-version4) and Kafka's sticky assignor have the same
+ * contract.
  *
- * @param owners slot → id; ids that are not in `nodes` count as departed.
+ * @param owners the owner's id for each slot; ids that are not in `nodes` count as departed.
  * @param nodes in any order.
  * @returns a new table; `NOBODY` everywhere if there are no nodes.
  */
@@ -75,7 +76,7 @@ class Rebalancing {
     for (const slot of this.#orphans) this.#give(slot, leastLoaded(this.#loads))
   }
 
-  /** Moves hash slots to underloaded nodes: those with no slots, or with less than `quota / balanceFactor`. */
+  /** Moves hash slots to underloaded nodes. Such a node has no slots, or under `1 / balanceFactor` of its share. */
   fillUnderloaded(balanceFactor: number): void {
     const underloaded = this.#loads.filter(
       ({ slots, quota }) =>
@@ -215,8 +216,8 @@ export interface KeptTable {
 }
 
 /**
- * Parses a stored slot table. A damaged table yields a fault and unassigned slots, so that the
- * cluster keeps running.
+ * Parses the stored table that assigns hash slots to nodes. If it is damaged, returns the error and leaves all slots
+ * unassigned, so that the cluster keeps running.
  */
 export function readKeptTable(text: string | null, slots: number): KeptTable {
   try {

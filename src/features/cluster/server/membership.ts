@@ -88,8 +88,8 @@ export class Membership {
   }
 
   /**
-   * The `Cluster` object, available even before this node has joined. Until the join, only its `worker()` method may be
-   * called.
+   * The `Cluster` object, without a check that this node has joined the cluster. Before the node has joined, only the
+   * method `worker()` may be called.
    */
   get uncheckedCluster(): Cluster {
     return this.#cluster
@@ -108,7 +108,7 @@ export class Membership {
   }
 
   /**
-   * The registry hosted by this node, for requests that name the cluster `name`.
+   * Returns the membership registry hosted by this node, after checking that this node's cluster is called `name`.
    * @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH, SKERRY_CLUSTER_JOINING
    */
   registryFor(name: string): Registry {
@@ -179,7 +179,7 @@ export class Membership {
     }
   }
 
-  /** Closes the cluster: workers hand over, and a leader resigns. The node stays a member. */
+  /** Stops this node's cluster activity, handing over its work and any leadership. The node stays a member. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancelRetry()

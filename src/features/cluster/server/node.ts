@@ -19,8 +19,8 @@ import { clusterRoutes, operations } from './routes.ts'
 const JOIN_MS = 5000
 
 /**
- * How far fencing tokens jump ahead when the cluster registry is restored from a backup: one year. The tokens are based
- * on time, so new ones then exceed all those issued since the backup.
+ * The amount added to fencing tokens when the cluster registry is restored from a backup: one year. Fencing tokens are
+ * timestamps, so this jump puts new tokens above all tokens issued since the backup.
  */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
@@ -54,7 +54,7 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
   }
 }
 
-/** Advances the fencing tokens of a cluster registry restored from a backup, so that none is issued twice. */
+/** Raises the fencing token counter of a cluster registry after a restore from backup, so no token is reused. */
 export async function supersedeRegistry(engine: StoreEngine): Promise<void> {
   const registry = await LocalStore.open(engine, machineEnv)
   await registry.renewEpoch()

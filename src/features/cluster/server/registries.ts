@@ -52,7 +52,7 @@ export function keepersIn(place: string): string[] {
   return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
 }
 
-/** @throws SKERRY_OPTION_INVALID unless `url` addresses a Redis, or one or several nodes */
+/** @throws SKERRY_OPTION_INVALID if `url` names neither a Redis server nor one or more Skerry nodes */
 export function assertRegistryUrl(url: string): void {
   const keepers = keepersIn(url)
   if (keepers.length > 1) return assertKeepers(url, keepers)

@@ -15,8 +15,8 @@ export type ClusterEvent =
   /** Hash slots moved from the member `from` to the member `nodeId`. An empty id means no owner. */
   | ({ readonly type: 'moved'; readonly nodeId: string; readonly version: number } & SlotMove)
   /**
-   * The event that summarises the slots reassigned by one cluster change. `nodeId` is the member that caused the
-   * change; empty if no member did.
+   * Summarises one rebalancing of hash slots. `nodeId` is the member that caused the rebalancing, or empty if no member
+   * did.
    */
   | {
       readonly type: 'rebalanced'

@@ -14,8 +14,8 @@ import type { Draft, View } from './view.ts'
 const ATTEMPTS_MAX = 100
 const BACKOFF_MAX_MS = 200
 /**
- * The weight of a retry toward the attempt limit while the registry recovers from a restart. A normal retry weighs 1.
- * The lower weight lets the retries outlast recovery, which may take two lease periods.
+ * The fraction of an attempt that one retry counts as while the cluster registry recovers from a restart. Recovery may
+ * take two lease periods. If retries counted in full, they would reach the attempt limit too early.
  */
 const RECOVERY_COST = 0.2
 

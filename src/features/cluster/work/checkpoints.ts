@@ -28,9 +28,9 @@ export interface CheckpointContext {
   readonly env: Env
   readonly registry: Registry
   readonly leaseMs: number
-  /** Returns the worker's session id if the worker still holds this lease; otherwise undefined. */
+  /** Returns the worker's session id, or undefined if the worker has lost `right`, its lease on a hash slot. */
   sessionFor(right: Right): string | undefined
-  /** Sends the worker's heartbeat now. After a registry restart, the heartbeat also reclaims the worker's slots. */
+  /** Sends the worker's heartbeat at once. After a cluster registry restart, this reclaims its hash slots. */
   beatNow(): void
 }
 

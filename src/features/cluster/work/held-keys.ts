@@ -5,10 +5,7 @@ import type { Head, Registry } from '../registry/registry.ts'
 const RENEW_TIMEOUT_MS = 500
 
 interface Keys {
-  /**
-   * Sequence number of the request that read these keys, so that a late reply does not replace a
-   * newer one.
-   */
+  /** The serial number of the request that fetched these work keys. It keeps a late reply from replacing newer data. */
   readonly readNumber: number
   readonly names: readonly string[]
 }
@@ -40,8 +37,8 @@ export class HeldKeys {
   }
 
   /**
-   * Loads the work keys of these hash slots from the cluster registry. If the registry has lost its data, first
-   * restores its keys from this cache.
+   * Loads the work keys (job names) in these hash slots from the cluster registry. If the registry has lost its data,
+   * first writes the locally cached keys back to it.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async read(slots: readonly number[]): Promise<void> {
@@ -67,7 +64,7 @@ export class HeldKeys {
     await sleep(this.#env, RENEW_TIMEOUT_MS, settled.signal)
   }
 
-  /** Reloads the work keys if they may have changed in the cluster registry. @returns true if reloaded */
+  /** Reloads the job keys of the given hash slots from the registry, if outdated. @returns true if reloaded */
   async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =

@@ -70,8 +70,8 @@ export class Jobs {
   }
 
   /**
-   * Runs a job, and retries it after errors. Resolves only once the job is aborted, so that a
-   * finished job is not restarted.
+   * Runs a job, and retries it after errors. Even after success, the promise stays pending until the job is aborted.
+   * This keeps a finished job from being started again.
    */
   async #run(key: string, { right, abort }: Running): Promise<void> {
     const { signal } = abort

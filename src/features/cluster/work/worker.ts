@@ -50,7 +50,7 @@ export interface WorkerParts {
 }
 
 const BEATS_PER_LEASE = 4
-/** Interval of the lease expiry check, which bounds the delay after the machine wakes from sleep. */
+/** How often a worker checks for an expired lease. Polling notices an expiry soon after the machine has slept. */
 const EXPIRY_POLL_MS = 250
 const BATCH = 256
 
@@ -145,7 +145,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#jobs.reconcile()
   }
 
-  /** Releases all slots, once jobs and `revoked` listeners have finished. */
+  /** Stops the worker. Waits for its jobs and `revoked` event listeners to finish, then releases its hash slots. */
   async stop(): Promise<void> {
     this.#stopping = true
     // Keeps renewing the lease, since finishing jobs still need their rights.
@@ -246,7 +246,7 @@ export class Worker extends EventStream<WorkerEvent> {
     )
   }
 
-  /** Claims assigned slots, and hands over all others. */
+  /** Claims the hash slots assigned to this worker, and releases the slots no longer assigned to it. */
   async #reconcile(): Promise<void> {
     const { replica, options } = this.#parts
     const session = this.#session
@@ -402,7 +402,7 @@ export class Worker extends EventStream<WorkerEvent> {
     void this.#task.wake()
   }
 
-  /** True while this worker holds the slot with this epoch, including during a handover. */
+  /** True while this worker has a valid lease on the slot under the fencing token `epoch`, even mid-handover. */
   #holdsLease({ slot, epoch }: Right): boolean {
     return this.#isLeaseValid() && (this.#held.get(slot) ?? this.#leaving.get(slot)) === epoch
   }

@@ -8,7 +8,7 @@ export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/** The delay before retrying to set a member's `hasWorker` flag. A cluster registry on Skerry 0.1 drops the flag. */
+/** Retry delay after the registry fails to keep a member's `hasWorker` flag. Skerry 0.1 never stores that flag. */
 const RETRY_MS = 60_000
 
 /**

@@ -4,13 +4,13 @@ import type { Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
 const KEYS_BATCH = 100_000
-/** With fewer hash slots per work key than this, hashing alone spreads the keys evenly enough. */
+/** Work keys need explicit balancing only if the cluster has at least this many hash slots per key. */
 const SLOTS_PER_KEY = 4
-/** The number of hash slots in the first sample when estimating the number of work keys. */
+/** The number of hash slots that are read first, as a sample, to estimate how many work keys the cluster has. */
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
 
-/** The work keys that a cluster divides among its members, stored in the registry as one set per hash slot. */
+/** The set of work items that a cluster divides among its members. The registry stores their keys by hash slot. */
 export class Workload {
   readonly #registry: Registry
   readonly #slots: number

@@ -15,9 +15,10 @@ export interface Front {
 }
 
 /**
- * Adds `GET /`, which serves the dashboard page. The page needs no token, because Go peers use this URL as a health
- * check. With the query parameter `api`, the route returns the dashboard's data as JSON. A request that accepts only
- * JSON gets a list of all paths instead. This list requires the right to read everything.
+ * Adds `GET /`, which has three responses:
+ * - By default, the dashboard page. It needs no token, because legacy Go servers use it as a health check.
+ * - With the query parameter `api`, the dashboard's data as JSON.
+ * - If the request accepts only JSON, a list of all paths. This requires read access to all paths.
  */
 export function frontRoute(
   app: FastifyInstance,

@@ -69,7 +69,7 @@ export class Inspector {
     return this.#parts.rules.reader(pattern) !== undefined
   }
 
-  /** Applies the read filters to a version; undefined if they hide it. A read filter hides all tombstones. */
+  /** Returns a version as the read filters show it, or undefined if hidden. Filtered paths never show tombstones. */
   shown(entry: Entry): Entry | undefined {
     const reader = this.#parts.rules.reader(entry.path)
     if (reader === undefined) return entry

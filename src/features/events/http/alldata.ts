@@ -97,8 +97,9 @@ abstract class AlldataHttpServer<
   protected abstract failed(error: Error): void
 
   /**
-   * Passes a request's body to the event listeners. Calls `callback` with an error if no listener exists or one throws.
-   * @param emitted emits the event; returns false if it has no listener
+   * Delivers an HTTP request's body to the event listeners. Passes an error to `callback` if there is no listener, or
+   * if a listener throws.
+   * @param emitted a function that emits the event, and returns false if there is no listener
    */
   protected deliver(emitted: () => boolean, callback: Answer): void {
     try {

@@ -23,10 +23,10 @@ export interface HttpTransportOptions {
   readonly reach?: Reach | undefined
 }
 
-/** Limits of one request: number of replicas, and their total characters. */
+/** The maximum number of event replicas in one HTTP request. */
 const MAX_BATCH = 256
 const MAX_BATCH_CHARACTERS = 1 << 20
-/** Maximum concurrent requests per peer. Further replicas are batched into the next request. */
+/** Maximum concurrent HTTP requests per peer. At the limit, events queue up and are sent later as one batch. */
 const MAX_REQUESTS = 2
 const MAX_QUEUED = 20_000
 const MAX_REPLY_BYTES = 64 * 1024 * 1024

@@ -28,7 +28,7 @@ export interface Interval {
  */
 export class IntervalCalendar {
   readonly #lengthMs: number
-  /** The cached range of keys allowed for new events. Valid during the time partition that starts at `current`. */
+  /** Caches the key range open to new events. `current` is the start of the time partition it was computed in. */
   #open: { readonly current: number; readonly keys: Interval } | undefined
 
   constructor(length: IntervalLength) {
@@ -36,8 +36,8 @@ export class IntervalCalendar {
   }
 
   /**
-   * Returns the range of keys that new events may have at this time: the previous, current and next
-   * interval.
+   * Returns the range of time-based keys allowed for new events at `nowMs`. The range spans three time partitions of
+   * the log: the previous, the current and the next.
    */
   openAt(nowMs: number): Interval {
     const current = this.#startOf(nowMs)

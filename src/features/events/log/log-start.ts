@@ -11,7 +11,7 @@ export class LogStart {
   readonly #prefix: string
   readonly #indexChanges: (key: string, text: string) => RecordChange[]
   #key: string
-  /** False while events below the cutoff may be left on the disk. */
+  /** True once all events older than the retention cutoff are known to be deleted from the disk. */
   #isClean = false
 
   /**

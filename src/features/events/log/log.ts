@@ -28,8 +28,8 @@ export interface EventLogOptions {
   /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
   /**
-   * Time to wait for puts in flight before a finished time partition is announced as closed, in
-   * milliseconds; default 10,000. It must exceed `putTimeoutMs` plus clock skew.
+   * Delay between the end of a time partition and the announcement that it is closed, in milliseconds; default 10,000.
+   * The delay lets pending writes finish. It must exceed `putTimeoutMs` plus clock skew.
    */
   readonly closeGraceMs?: number | undefined
   /** The JSON field by which events are indexed, such as `vehicle`. Default: no index. */
@@ -48,8 +48,8 @@ export interface EventLogEvents {
 }
 
 /**
- * The result of starting a replica write. `done` resolves once it is durable; `error` is set if it was refused. Both
- * are absent if the replica was already stored.
+ * The result of starting to store a copy of an event. `done` resolves once the copy is durable. `error` is set if the
+ * write was refused. Neither is set if this node already had the event.
  */
 interface Written {
   readonly done?: Promise<void> | undefined
@@ -267,7 +267,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
   }
 
-  /** Validates and stores a copy of an event. Returns undefined instead of a promise if it is already durable. */
+  /** Validates and stores an event. Returns a promise for the write, or undefined if the event is already stored. */
   #write({ key, text }: StoredReplica, below: string): Promise<void> | undefined {
     this.#assertKey(key)
     if (key >= below) throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, keyAt(0), below)

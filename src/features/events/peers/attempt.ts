@@ -27,12 +27,12 @@ export interface AttemptHost {
  */
 export class Attempt {
   readonly node: WriteNode
-  /** The failed attempt that this attempt retries on a substitute node. For a first attempt, the value is `this`. */
+  /** The first attempt to write this replica. It is `this`, unless this attempt is a retry on another node. */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
   /**
-   * True once the replica is stored, by this attempt or by a retry on another node. Set only on the original attempt.
+   * True once this write or a retry on another node has stored the replica. Only the first attempt has this flag set.
    */
   isFilled = false
   readonly #host: AttemptHost
@@ -53,7 +53,7 @@ export class Attempt {
     return this.original !== this
   }
 
-  /** True if the intended replica node failed, timed out or is down. Always false for a write to a fallback node. */
+  /** True if this write to a preferred replica node failed, timed out or found it down. False for fallback nodes. */
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'

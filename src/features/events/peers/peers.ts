@@ -17,9 +17,7 @@ export interface PeerLocation {
   readonly zone?: string | undefined
   /** The peer's region, if that differs from this node's. */
   readonly region?: string | undefined
-  /**
-   * The peer's zone within its own region, if that region is not this node's. Only repair uses it.
-   */
+  /** The peer's zone, for a peer in another region. Only anti-entropy repair uses this field. */
   readonly zoneInRegion?: string | undefined
   /** The peer's relative share of the replicas; default 1. */
   readonly weight?: number | undefined

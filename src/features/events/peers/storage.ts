@@ -63,8 +63,7 @@ export interface StoredReplica {
 }
 
 /**
- * A storage from which replicas can be read back, as reads and repair require. Events are passed as
- * JSON text, to avoid parsing.
+ * A readable store of event replicas, needed for reads and repair. Events are passed as JSON text, to avoid parsing.
  */
 export interface ReplicaStore {
   /**
@@ -84,18 +83,18 @@ export interface ReplicaStore {
 }
 
 export interface DroppingStore extends ReplicaStore {
-  /** The retention cutoff: the lowest key that an event can have. Empty until the first deletion. */
+  /** The retention cutoff, as an event key: all events with lower keys are deleted. Empty if none were deleted. */
   readonly start: string
   /** The key of the oldest stored event, if any. */
   readonly oldest: string | undefined
   /**
-   * Announces that this node is ready to delete the events with keys below `droppable`. Peers learn of this proposed
-   * retention cutoff when they next scan this node's events.
+   * Proposes a retention cutoff: this node agrees to delete the events with keys below `droppable`. Peers see the
+   * proposal when they next scan this node's events.
    */
   agreeToDrop(droppable: string): void
   /**
-   * Returns a retention cutoff: events with lower keys may be deleted. The cutoff preserves all events since `timeMs`,
-   * and all time partitions still open for writes.
+   * Computes a retention cutoff: the key below which events may be deleted. Events from `timeMs` onwards are kept, and
+   * so is every time partition that still accepts writes.
    */
   startFor(timeMs: number): string
   intervalOf(key: string): { readonly from: string; readonly below: string }

@@ -11,9 +11,9 @@ export interface RepairPlan {
   readonly copies: readonly string[]
   /** Fallback nodes, in case a copy fails. */
   readonly spares: readonly string[]
-  /** The number of replicas that the event will still lack after it is copied to the nodes in `copies`. */
+  /** The number of replicas that will still be missing after the planned copies (`copies`) are made. */
   readonly missing: number
-  /** The number of replicas assumed to be on nodes that did not answer. */
+  /** The number of the event's replicas that unreachable nodes are assumed to hold. */
   readonly unconfirmed: number
 }
 
@@ -41,15 +41,16 @@ export interface CopyRule {
   next(holders: readonly string[], candidates: readonly string[]): string | undefined
 }
 
-/** A placement rule that ignores zones and regions: picks candidates in order, up to the replication factor. */
+/** Creates a replica placement rule that takes the first `replicationFactor` nodes, ignoring zones and regions. */
 function inOrder(replicationFactor: number): CopyRule {
   const missing = (holders: readonly string[]) => Math.max(0, replicationFactor - holders.length)
   return { missing, next: (_holders, [first]) => first }
 }
 
 /**
- * Chooses more replica nodes for an event until the placement rule is satisfied. Appends the chosen nodes to `holders`.
- * @param useful true to stop as soon as another node would not reduce the number of missing replicas
+ * Chooses additional replica nodes for an event until `rule` is satisfied.
+ * @param holders the nodes with a replica; the chosen nodes are appended
+ * @param useful true to stop early if the next node would not help to satisfy `rule`
  * @returns the chosen nodes
  */
 function choose(rule: CopyRule, holders: string[], candidates: readonly string[], useful: boolean) {

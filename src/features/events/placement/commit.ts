@@ -24,8 +24,8 @@ export interface ReplicaNode {
 }
 
 /**
- * A condition for acknowledging a put: at least `needed` nodes for which `covers` is true must have
- * stored the event.
+ * A condition for acknowledging a put: at least `needed` nodes must have stored the event. `covers` selects the nodes
+ * that count.
  */
 export interface Requirement {
   readonly needed: number
@@ -90,10 +90,10 @@ function counterOf(requirement: Requirement): Counter {
 }
 
 /**
- * Decides a put by counting the nodes' acknowledgements and failures, in any order. It succeeds
- * once enough distinct nodes have acknowledged, and fails once that is no longer possible.
+ * Decides whether an event write has reached its consistency level. The write succeeds once enough distinct nodes have
+ * acknowledged it, and fails once that is impossible. Replies may arrive in any order.
  *
- * After Cassandra's AbstractWriteResponseHandler, with substitute nodes counted too.
+ * Modelled on Cassandra's AbstractWriteResponseHandler, but also counts nodes that stand in for failed ones.
  */
 export class CommitTracker {
   readonly #counters: readonly Counter[]

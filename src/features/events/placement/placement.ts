@@ -8,20 +8,20 @@ export interface ReplicationStrategy {
 
 /** The peers chosen to store the remote replicas of one event. */
 export interface Placement {
-  /** The chosen peers, in order: those in other zones, those in other regions, then those in this node's zone. */
+  /** The peers chosen to store replicas. Order: other zones first, then other regions, then this node's zone. */
   readonly replicas: readonly PlacedPeer[]
   /** All other peers, in the order in which they replace a peer that fails. */
   readonly spares: readonly PlacedPeer[]
 }
 
 /**
- * Chooses the peers for the replicas of `key`: first in other zones, then in other regions, then in this zone, then
- * anywhere. The choice is deterministic, so that a reader knows where to look first.
+ * Chooses the peers that store replicas of the event `key`. The choice is deterministic, so readers know where to look
+ * first.
  *
- * Peers are ranked by weighted rendezvous hashing. As in Cassandra's NetworkTopologyStrategy, each zone is used once
- * before any is used twice.
- *
- * @param count the number of replicas besides the local one; fewer are returned if there are too few peers
+ * The order of preference is: other zones, other regions, the local zone, any peer. Within each group, peers are ranked
+ * by weighted rendezvous hashing. Each zone is used once before any is used twice, as in Cassandra's
+ * NetworkTopologyStrategy.
+ * @param count the number of peers to choose; fewer are returned if there are too few peers
  */
 export function place(
   key: string,
@@ -108,7 +108,7 @@ function inOtherRegion(peer: PlacedPeer): boolean {
 
 type Kind = 'own zone' | 'other zone' | 'other region'
 
-/** Preferred substitute locations for a failed replica. A remote replica stays remote if possible. */
+/** Where to seek a substitute for a failed replica node, best place first, by the failed node's location. */
 const SUBSTITUTE_ORDER: Readonly<Record<Kind, readonly Kind[]>> = {
   'own zone': ['own zone', 'other zone', 'other region'],
   'other zone': ['other zone', 'other region', 'own zone'],

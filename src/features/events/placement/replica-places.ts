@@ -20,7 +20,7 @@ interface Site {
   readonly zone: string
 }
 
-/** A number of replicas (`copies`), and the number of distinct zones or regions that they span (`places`). */
+/** A required number of replicas (`copies`), spread over a number of zones or regions (`places`). */
 interface Share {
   readonly copies: number
   readonly places: number
@@ -39,11 +39,11 @@ interface RequiredReplicas {
 interface MissingReplicas {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
-  /** The number of further replicas needed outside the zone or region in which the event was written. */
+  /** The number of replicas still needed outside the event's home zone or region (where it was written). */
   readonly elsewhere: number
   /**
-   * The number of replicas still missing in the zone where the event was written. It only breaks ties between candidate
-   * nodes for the next replica.
+   * The number of replicas still missing in the event's zone of origin. Used only as a tie-breaker when choosing the
+   * node for the next replica.
    */
   readonly nearby: number
 }
@@ -51,9 +51,9 @@ interface MissingReplicas {
 const MAX_SETS = 10_000
 
 /**
- * Checks that an event's replicas span enough zones and regions, and picks the node for the next replica. The placement
- * rules depend on which node first accepted the event. That node is not recorded, so any node with a replica may stand
- * in for it.
+ * Checks that an event's replicas span enough zones and regions, and picks the node for the next replica. Placement
+ * rules are relative to the node that first accepted the event. Since that node is not recorded, the rules may be met
+ * relative to any node with a replica.
  */
 export class ReplicaPlaces {
   readonly #options: CopyOptions
@@ -131,8 +131,8 @@ export class ReplicaPlaces {
   }
 
   /**
-   * Counts an event's missing replicas. Placement rules depend on the node that accepted the event, so this tries each
-   * candidate node in `origins` and returns the best result.
+   * Counts an event's missing replicas. The required placement depends on which node first accepted the event. Tries
+   * each node of `origins` in that role, and returns the smallest shortfall.
    */
   #missingReplicas(holders: readonly string[], origins: readonly string[]): MissingReplicas {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)
@@ -158,8 +158,8 @@ export class ReplicaPlaces {
   }
 
   /**
-   * Computes how many replicas an event written at `origin` needs in other zones, other regions and
-   * the same zone.
+   * Computes how many replicas of an event must go to other zones, to other regions, and to the writer's own zone.
+   * @param origin the region and zone of the writing node
    */
   #requiredFrom(origin: Site): RequiredReplicas {
     const place = JSON.stringify([origin.region, origin.zone])

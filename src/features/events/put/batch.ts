@@ -43,8 +43,8 @@ export interface BatchHost {
 }
 
 /**
- * Writes several events to the same replica nodes, with one request per node. An event is retried alone if it is
- * refused or times out. Only that retry uses hinted handoff and substitute nodes.
+ * Writes several events to the same replica nodes, with one request per node. A refused or timed-out event is retried
+ * as a single write. Only single writes fall back to hinted handoff or to other nodes.
  */
 export class Batch {
   readonly #host: BatchHost

@@ -30,8 +30,8 @@ export class Planner {
   readonly #peers: PeerBook
   readonly #local: LocalNode
   /**
-   * Cached placements by commit level, used when every node gets a replica. Cleared when the peers
-   * change.
+   * Cached replica placements, by commit level. Used only if every node stores every event. Cleared when the set of
+   * peers changes.
    */
   readonly #plans = new Map<CommitLevel, Plan>()
   #peerList: readonly PlacedPeer[] = []

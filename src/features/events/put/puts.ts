@@ -117,7 +117,7 @@ export class Puts implements WriteHost {
     this.#deadlines.close()
   }
 
-  /** Returns monotonic time in whole milliseconds, since V8 allocates fractional numbers on the heap. */
+  /** Returns monotonic time, rounded down to whole milliseconds. Integers avoid a heap allocation in V8. */
   nowMs(): number {
     return Math.floor(this.#host.options.env.monotonicMs())
   }
@@ -167,8 +167,8 @@ export class Puts implements WriteHost {
   }
 
   /**
-   * Chooses the replica nodes for one event of a batch. Returns undefined if the event needs an
-   * individual put.
+   * Chooses the replica nodes for one event of a batch. Returns undefined if the event must be written on its own,
+   * outside the batch.
    */
   #planInBatch(request: PutRequest, size: number): Plan | undefined {
     if (!this.#host.sender.canBatch) return undefined
@@ -234,7 +234,7 @@ export class Puts implements WriteHost {
     write.replicaDeadline = this.#writes.add(write, write.startedMs)
   }
 
-  /** Times out a write's overdue requests to replicas. Also starts the write's overall deadline, if not yet set. */
+  /** Fails the replica requests of a write that have timed out. Starts the write's overall timeout on first use. */
   #timeOut(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)

@@ -66,14 +66,14 @@ export interface PutRequest {
 export class Write {
   readonly request: PutRequest
   readonly startedMs: number
-  /** The timer for this put's next timeout of a replica write. */
+  /** The timer that fires when the next of this put's pending replica writes times out. */
   replicaDeadline: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
   readonly #plan: Plan
   readonly #tracker: CommitTracker
   readonly #attempts: Attempt[]
-  /** Peers that can still replace a failed replica node, best first. */
+  /** Spare peers not yet tried, in order of preference. One takes over when a write to a replica fails. */
   readonly #untried: PlacedPeer[]
   /** Failed replica writes for which no substitute node is available. */
   #unfilled: Attempt[] | undefined

@@ -34,8 +34,8 @@ const OVERLAP_MS = 10_000
 const INCOMPLETE_MS = 60_000
 
 /**
- * Passes each event of a cluster to a handler once, and resumes after a restart. It rescans recent events to catch late
- * arrivals. To skip duplicates, it stores each handled event's key until rescans no longer cover that key.
+ * Passes each event of a cluster to a handler once, and resumes after a restart. Rescans recent events to catch late
+ * arrivals. Remembers the keys of recently handled events, so that a rescan skips them.
  */
 export class Consumer {
   readonly name: string

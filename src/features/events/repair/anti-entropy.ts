@@ -106,8 +106,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Keeps an event for hinted handoff to a node that missed it. If too many are kept, records the
-   * event as under-replicated instead.
+   * Stores an event for later delivery to `target`, a node that missed it (hinted handoff). If the hint queue is full,
+   * marks the event as under-replicated instead.
    */
   storeHint(target: string, key: string, text: string): void {
     this.runInBackground(async () => {
@@ -120,7 +120,7 @@ export class AntiEntropy {
     })
   }
 
-  /** Handles a late acknowledgement of the event `key` from the node `target`. Cancels the hinted handoff to it. */
+  /** Cancels the hinted handoff of the event `key` to the node `target`, which has acknowledged it after all. */
   acknowledgedLate(target: string, key: string, holders: readonly string[]): void {
     this.runInBackground(async () => {
       await this.hints.remove(target, [key])
@@ -128,7 +128,7 @@ export class AntiEntropy {
     })
   }
 
-  /** Records an event as under-replicated, or clears the record if no replica is missing. */
+  /** Adds an event to the list of under-replicated events, or removes the event if it has all its replicas. */
   async list(key: string, found: readonly string[], why: string, text?: string): Promise<void> {
     if (this.#host.isDropped(key)) {
       await this.underReplicated.remove(key)
@@ -198,7 +198,7 @@ export class AntiEntropy {
     return { sweeps: this.#sweeps, copied: this.#copied }
   }
 
-  /** Records which nodes store an under-replicated event. `holders` lists the nodes that a repair scan found. */
+  /** Updates the record of an under-replicated event with `holders`, the nodes found to have a copy. */
   async #replaceHolders(key: string, holders: readonly string[], reason: string): Promise<void> {
     if (this.underReplicated.has(key) && this.#host.places.missing(holders) > 0) {
       await this.underReplicated.remove(key)

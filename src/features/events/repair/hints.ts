@@ -23,7 +23,10 @@ export class Hints {
   readonly #keys = new Map<string, Set<string>>()
   #total = 0
 
-  /** @param max limit on the stored hints for all peers together */
+  /**
+   * Creates the store for hinted handoff. A hint records an event that a peer still has to receive.
+   * @param max limit on the stored hints for all peers together
+   */
   constructor(records: Records, env: Pick<Env, 'now'>, max: number) {
     this.#records = records
     this.#env = env

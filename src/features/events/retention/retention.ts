@@ -109,8 +109,9 @@ export class Retention {
   }
 
   /**
-   * Returns the retention cutoff that is safe to apply. A new cutoff first waits an hour (at most a tenth of the
-   * retention period), so that a briefly wrong clock deletes no events.
+   * Delays advances of the retention cutoff, so that a briefly wrong clock deletes no events. The delay is one hour or
+   * a tenth of the retention period, whichever is shorter. Takes the newest cutoff, `start`, and returns the one to
+   * apply now.
    */
   #trustedCutoff(start: string): string {
     const { env, retentionMs = 0 } = this.#host.options
@@ -126,8 +127,8 @@ export class Retention {
   }
 
   /**
-   * Fetches the current and proposed retention cutoff of each reachable peer; undefined for peers
-   * too old to report them.
+   * Asks each reachable peer for its current and its proposed retention cutoff. A peer maps to undefined if its Skerry
+   * release does not report cutoffs.
    */
   async #fetchExtents(): Promise<PeerExtents> {
     const { nodes, peers } = this.#host
@@ -145,7 +146,7 @@ export class Retention {
     return extents
   }
 
-  /** Returns the retention cutoff (an event key) agreed by all nodes. Empty if no majority of nodes answered. */
+  /** Returns the event key below which all nodes agree to drop events; empty unless a majority of nodes answered. */
   #agreedCutoff(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
     const { list, size } = this.#host.peers
     let agreed = droppable

@@ -13,8 +13,9 @@ export interface BatchOptions {
 }
 
 /**
- * Adds `POST /batch?level=`. The body is a JSON array or NDJSON of `{"event":…}`, with an optional `"key"` for
- * retries. The response lists all keys in order, and each unacknowledged event by index and line.
+ * Adds `POST /batch?level=`, which stores several events. The body is a JSON array or NDJSON of `{"event":…}`. An
+ * optional `"key"` per event makes retries safe. The response lists the events' keys and the positions of failed
+ * events.
  */
 export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: BatchOptions): void {
   const bodyLimit = BATCH_CHARACTERS_MAX

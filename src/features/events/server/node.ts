@@ -36,7 +36,7 @@ export interface EventNodeParts {
   readonly options: ResolvedServerEvents
   readonly headers: PeerHeaders
   readonly tls: PeerTls | undefined
-  /** Restricts the addresses of cluster members; undefined for no restriction. */
+  /** Limits which member addresses this node may connect to; undefined allows all. */
   readonly reach: Reach | undefined
   /** The node's data directory; undefined to keep events in memory. */
   readonly directory: string | undefined
@@ -124,8 +124,8 @@ export class EventNode {
   }
 
   /**
-   * Returns the byte streams of a backup: first the hinted-handoff queue, then the event log. This order ensures that
-   * the saved log contains the event of every saved hint.
+   * Returns the byte streams of a backup: first the hinted-handoff queue, then the event log. The log comes last so
+   * that it contains every event referenced by the saved queue.
    */
   backup(): BackupPart[] {
     const { engine, hints } = this.#opened

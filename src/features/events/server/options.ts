@@ -26,7 +26,7 @@ export interface ResolvedServerEvents {
   readonly exportDirectory: string | undefined
 }
 
-/** A server's default interval between anti-entropy repairs of events. Outside a server, the default is none. */
+/** Default interval between anti-entropy repairs of events on a server. Library use has no periodic repair. */
 const SWEEP_INTERVAL_MS = 600_000
 const CLOSE_GRACE_MS = 10_000
 

@@ -187,7 +187,7 @@ export class Metrics {
     })
   }
 
-  /** Registers a gauge that counts processes with duplicate node ids. Address labels omit the ephemeral port. */
+  /** Registers a gauge that counts processes sharing a node id. Its `address` label omits the port, which varies. */
   #cloneGauge(): void {
     const gauge = new Gauge({
       name: 'skerry_cloned_nodes',

@@ -79,7 +79,7 @@ class RouteFigures {
     series.observe(status, elapsedMs / 1000)
   }
 
-  /** Moves the counts since the last scrape to prom-client. */
+  /** Adds this route's request counts to the Prometheus counter `requests`, and resets them. */
   flush(route: string, requests: Counter): void {
     for (const [method, { statuses }] of this.series) {
       for (const [status, count] of statuses) {

@@ -16,8 +16,8 @@ export interface Delivery {
 }
 
 /**
- * Splits the pending writes into messages for the node. Each write carries its own timestamp and that of the previous
- * queued write. This tells the node that the client has nothing left to send between those two times.
+ * Splits the pending writes into messages for the server. Each write includes the timestamp of the write queued before
+ * it. The server then knows that no write between the two is still to come.
  */
 export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
@@ -59,7 +59,7 @@ export function byStamp(a: PendingWrite, b: PendingWrite): number {
 /** The time that a tab waits for the delivery lock. Then it delivers anyway, since nodes ignore duplicates. */
 const LOCK_TIMEOUT_MS = 10_000
 
-/** Runs a task in one browser tab at a time, where the Web Locks API exists. */
+/** Runs a task under a lock shared by all browser tabs. Without the Web Locks API, runs the task unlocked. */
 export async function exclusively(
   { globals, after }: Platform,
   name: string,

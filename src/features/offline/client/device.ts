@@ -34,8 +34,8 @@ export function lifetimeOf(lasts: boolean): SyncState['storage'] {
 }
 
 /**
- * Moves an offline client's unsent writes to another storage. The writes keep their client id, so the server detects
- * duplicates if both storages send them.
+ * Moves an offline client's unsent writes to another local database. Each write keeps its original client id. The
+ * server can thus detect a write sent from both databases.
  */
 export async function takeOver(
   from: Storage,

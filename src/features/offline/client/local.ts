@@ -33,8 +33,8 @@ export async function readLocally(
 }
 
 /**
- * Reads the cached value of a path, glob or query. A query is recomputed from the cached entries of its glob, if those
- * are newer than its cached result.
+ * Reads the value of a path, glob or query from the offline cache. For a query, the cache may also hold all entries of
+ * the queried glob. If those are newer than the cached result, runs the query on them.
  * @param needsWhole false to return a cached query result without reading the glob's entries
  */
 export async function copiesOf(

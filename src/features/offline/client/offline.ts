@@ -33,8 +33,8 @@ const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 const REOPEN_MS = 1000
 
 /**
- * A function that chooses an offline client's next local database. It returns `storageMap` with the key `last` set to
- * the chosen name. `before` gives the current database's name, and whether it has pending writes (`busy`).
+ * Selects the local database that an offline client opens next. Returns `storageMap` with its key `last` set to the
+ * selected name. `before` describes the current database; `busy` is true if it has unsent writes.
  */
 type StorageChoice = (
   storageMap: StorageMap,
@@ -125,8 +125,8 @@ class Offline implements OfflineMode {
   }
 
   /**
-   * Updates all watches after the write queue changes. Once the writes from before sign-in are delivered, switches to
-   * the user's own storage.
+   * Updates all watches after a change to the queue of offline writes. Also switches from temporary storage to the
+   * signed-in user's storage, once the queue is empty.
    */
   #changed(overlay: Overlay | undefined): void {
     const { watches } = this.#user
@@ -143,7 +143,7 @@ class Offline implements OfflineMode {
     void this.opened(this.#hello)
   }
 
-  /** Tells the server how many offline writes it has refused. A count of 0 is sent only if no write is pending. */
+  /** Reports the number of refused offline writes to the server. Zero is reported only once no write is pending. */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}
@@ -251,7 +251,7 @@ class Offline implements OfflineMode {
     }
   }
 
-  /** Runs a read on the open storage, and repeats it if the storage was switched meanwhile. */
+  /** Runs `find` on the current offline storage. Retries if the client switched to another storage meanwhile. */
   async #read<T>(find: (opened: OpenStorage) => Promise<T>): Promise<T> {
     const opening = this.#opening
     const found = await find(await opening)

@@ -49,8 +49,8 @@ export interface OutboxUser {
 }
 
 /**
- * A client's writes, kept until a node has them. Each is stamped by the client's hybrid clock when made, and
- * delivered in order under that stamp, so a late delivery does not overwrite newer writes.
+ * A queue of a client's writes that no node has stored yet. The writes are delivered in order. Each keeps the hybrid
+ * clock timestamp of its creation, so a late delivery does not overwrite newer writes.
  */
 export class Outbox {
   readonly #storage: Storage
@@ -71,7 +71,7 @@ export class Outbox {
   #cancelRefresh: (() => void) | undefined
   #cancelRequeue: (() => void) | undefined
   #requeues = 0
-  /** The number of writes being saved to local storage. Early replies to them are buffered in `#earlyOutcomes`. */
+  /** The number of writes being saved locally. Server replies that beat the save wait in `#earlyOutcomes`. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
   /** The number of writes saved to local storage. If it changes while the queue is loading, the load is repeated. */

@@ -19,7 +19,7 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
 }
 
 export interface ShownWrite extends PendingWrite {
-  /** The error, if the server refused this write. A refused write never hides an existing entry. */
+  /** The server's error, if it refused this write. Reads then show the stored entry instead, if there is one. */
   readonly refused?: Refusal
   /** True once this queued offline write has been delivered to the server. */
   readonly landed?: true
@@ -31,8 +31,9 @@ export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
 }
 
 /**
- * Applies a client's pending writes to the result of a read. An entry is left unchanged if it is newer than the write.
- * @param whole all entries of the queried glob, if known. A pending patch may make one of them match the query.
+ * Applies a client's pending writes to the result of a read. An entry that is newer than a write is left unchanged.
+ * @param whole the glob's entries before the query filtered them, if known. Needed because a pending patch can make a
+ * filtered-out entry match.
  */
 export function overlaid(
   target: string,

@@ -5,7 +5,7 @@ import type { PendingWrite } from '../../../client/writes.ts'
 // So each addition counts once, whichever node takes it. The client stores receipts without reading
 // them.
 
-/** A node's proofs that it applied a client's counter increments, by path and then by JSON field. */
+/** The server's confirmations of this client's applied counter increments, by path and then by JSON field. */
 type Receipts = Readonly<Record<string, object>>
 
 export interface ReceiptRow {
@@ -24,7 +24,7 @@ export async function readReceipts(
   return rows.filter(Boolean) as ReceiptRow[]
 }
 
-/** Saves a node's confirmations of this client's counter increments. Keeps those saved for other counters. */
+/** Saves receipts: a node's confirmations of this client's counter increments. Other saved receipts stay. */
 export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
   for (const row of rows) {
     const key = `${row.client} ${row.path}`
@@ -40,7 +40,7 @@ export async function dropReceipts(record: Table): Promise<boolean> {
   return rows.length > 0
 }
 
-/** Formats receipts (a node's records of this client's increments) as `,"receipts":{…}` for a request. */
+/** Formats the request field `,"receipts":{…}`. A receipt is a node's record of this client's increments. */
 export function receiptsMember(rows: readonly ReceiptRow[]): string {
   const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`

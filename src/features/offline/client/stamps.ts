@@ -5,7 +5,7 @@ import { partsOf } from './overlay.ts'
 import { type Platform, ticks } from './platform.ts'
 import type { ClientRecord } from './storage.ts'
 
-/** Stamps a client's writes by the device's clock, corrected by the last known offset to the node. */
+/** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
 export class Stamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
   #highestStampRead = 0n
@@ -69,9 +69,9 @@ export class Stamps {
 }
 
 /**
- * Copies a node's handshake message, and turns its `time` field into a running clock. Sends one ping to correct for
- * network latency.
- * @param ping resolves to the node's time; nodes of release 0.1.0 answer `null`
+ * Returns a copy of a node's handshake message in which `time` always reads the node's estimated current time. Sends
+ * one ping to correct for network latency.
+ * @param ping asks the node for its time; nodes of release 0.1.0 answer `null`
  */
 export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {
   const asked = ticks()

@@ -5,16 +5,16 @@
 export type StorageMap = Readonly<Record<string, string>>
 
 export interface StorageUser {
-  /** The name of the device's first offline database, which all users shared in release 0.1.0. */
+  /** The name of the device's original offline database. In release 0.1.0, all users shared that database. */
   readonly base: string
   /** The lookup key derived from the client's access token by `tokenKey`. It does not reveal the token. */
   readonly key: string
 }
 
-/** Limit on the remembered tokens of known principals; the oldest are dropped first. */
+/** The maximum number of access tokens remembered for known users. The oldest tokens are dropped first. */
 const MAX_TOKENS = 100
 
-/** Selects or allocates the local database for a token. In the returned map, `last` is the database's name. */
+/** Finds or assigns the offline database for an access token. Returns the map with `last` set to its name. */
 export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser): StorageMap {
   const name = storageMap[key] ?? unused(storageMap, base)
   return { ...storageMap, [key]: name, last: name }
@@ -23,9 +23,9 @@ export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser
 /**
  * Chooses the offline database for a newly authenticated user.
  * @param holder the user's name; empty if anonymous
- * @param name the database used for the user's token so far
- * @param busy true if the database `name` has pending writes
- * @returns the updated map, with the name of the chosen database under the key `last`
+ * @param name the database that was in use before the server identified the user
+ * @param busy true if that database has pending writes
+ * @returns a copy of `storageMap` whose key `last` names the chosen database
  */
 export function selectByPrincipal(
   storageMap: StorageMap,
@@ -40,7 +40,7 @@ export function selectByPrincipal(
   return pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
 
-/** Drops the oldest tokens from the map. A dropped token's storage can still be found by its user's name. */
+/** Drops the oldest access tokens from the map of offline databases. Each database stays listed by user name. */
 function pruned(storageMap: StorageMap): StorageMap {
   const tokens = Object.keys(storageMap).filter(
     (key) => key[0] === 't' && isOwned(storageMap, storageMap[key]),

@@ -34,7 +34,7 @@ export interface Outgoing {
 
 export interface Settlement {
   readonly settled: readonly PendingWrite[]
-  /** The writes that the server accepted. Each stays queued until the client's cached data includes it. */
+  /** The writes that the server accepted. They stay in the client's queue until its read cache reflects them. */
   readonly written: ReadonlySet<PendingWrite>
   readonly receipts?: readonly ReceiptRow[] | undefined
   readonly refused: readonly RefusedWrite[]
@@ -43,11 +43,11 @@ export interface Settlement {
 /** A stored pending write. Sorting the rows by `key` puts them in timestamp order. */
 type OutboxRow = PendingWrite & {
   readonly key: string
-  /** Set once a node has accepted this write. The row stays in the outbox until cached reads include the write. */
+  /** True once a node has accepted this write. The write stays in the outbox until the local cache reflects it. */
   readonly landed?: true
 }
 
-/** Opens a storage engine and calls `begin` to initialise it. `begin` rejects if the engine is not writable. */
+/** A function that opens a storage engine and passes it to `begin` for setup. `begin` fails if it can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
 /** Limit on the cached paths, globs and queries; the least recently written is evicted first. */
@@ -75,7 +75,7 @@ export class Storage {
     return (await this.#engine()).lasts
   }
 
-  /** Queues a write in the outbox. `mint` builds the write and advances the clock; both are saved atomically. */
+  /** Queues the write built by `mint`. The same transaction saves the client's clock, as advanced by `mint`. */
   async append(
     mint: (record: ClientRecord) => [ClientRecord, PendingWrite],
   ): Promise<PendingWrite> {
@@ -142,10 +142,11 @@ export class Storage {
   }
 
   /**
-   * Hands over the pending writes, so that they can move to another user's storage. The writes keep their client id,
-   * and this storage gets the new client id `name`.
+   * Returns the pending offline writes, so that the caller can move them to another user's storage. The writes keep
+   * their client id. This storage switches to the new client id `name`.
    *
-   * Two storages must not share a client id: a node skips any write older than the last one from the same id.
+   * The switch keeps two storages from sharing an id. With a shared id, the server would skip older writes as
+   * duplicates.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
@@ -160,8 +161,8 @@ export class Storage {
   }
 
   /**
-   * Atomically adds another user's pending writes to this outbox. On a timestamp collision with a different stored
-   * write, adds nothing and returns false.
+   * Atomically adds another user's pending writes to this user's queue. Returns false and adds nothing if a different
+   * queued or refused write has the same timestamp as one of them.
    */
   adopt(writes: readonly PendingWrite[], receipts: readonly ReceiptRow[]): Promise<boolean> {
     return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
@@ -224,7 +225,7 @@ export class Storage {
     })
   }
 
-  /** Saves `kept` to the offline cache. Also folds acknowledged writes from the outbox into all cached values. */
+  /** Saves the read results `kept` in the offline cache. Also applies delivered writes to all cached results. */
   keepCopies(kept: ReadonlyMap<string, KeptCopy>): Promise<void> {
     const keep: Step<void> = async ({ copies, outbox }) => {
       const [rows, patterns] = await Promise.all([outbox.all(), copies.keys() as Promise<string[]>])
@@ -357,7 +358,7 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
   return (rows as OutboxRow[]).filter(({ landed }) => landed)
 }
 
-/** Applies acknowledged writes to a cached value. If the value changes, clears its now outdated version id. */
+/** Applies acknowledged writes to a cached value. A changed value loses its version id, which is now outdated. */
 function withDelivered(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { ...copy, value, version: undefined }

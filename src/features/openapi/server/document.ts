@@ -65,7 +65,7 @@ export class Routes {
     return [...this.#keys]
   }
 
-  /** Routes without declared access; any principal may use them. */
+  /** The routes that declare no required permissions. Any caller may use them. */
   get undeclared(): readonly string[] {
     return [...this.#undeclared]
   }

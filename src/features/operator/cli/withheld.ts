@@ -6,7 +6,7 @@ import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts
 
 const ROUTE = '/_skerry/withheld'
 
-/** The node's limit on the paths of one request. */
+/** The maximum number of paths that a node accepts in one request to release or drop quarantined versions. */
 const MAX_PATHS = 1000
 
 /** The value of the flag `--release` or `--drop`: a list of paths, or `true` if the flag has no arguments. */
@@ -29,7 +29,7 @@ interface Version {
 
 interface Page {
   readonly versions: readonly Version[]
-  /** The GC horizon of each key: tombstones up to this stamp were collected. */
+  /** The progress of tombstone garbage collection: under the glob `key`, tombstones up to time `stamp` are gone. */
   readonly horizons: readonly { readonly key: string; readonly stamp: bigint }[]
 }
 
@@ -136,7 +136,7 @@ async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {
   process.stdout.write(`${json === true ? JSON.stringify(counts) : said}\n`)
 }
 
-/** Returns the paths given to `--release` or `--drop`. With none given, `--all` or `--from` selects every path. */
+/** Returns the paths listed after `--release` or `--drop`. The bare flag with `--all` or `--from` means all. */
 function patternsOf(name: 'release' | 'drop', flags: WithheldFlags): readonly string[] {
   const { [name]: chosen, all, from } = flags
   if (chosen === undefined) return []

@@ -63,7 +63,7 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
   )
 }
 
-/** Formats the tombstone GC horizons as a JSON field. Includes only the globs that match an entry in `listed`. */
+/** Builds a JSON field that tells how far tombstones are purged, for each glob with an entry in `listed`. */
 function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   const horizons = store
     .horizons()
@@ -91,7 +91,7 @@ function pathsOf(name: string, value: unknown = []): string[] {
   throw skerryError('REQUEST_INVALID', why)
 }
 
-/** Reads a page of quarantined versions. Skips those the principal may not read, so the cursor leaks no path. */
+/** Reads a page of versions that await an operator's review. Omits forbidden paths, even from the cursor. */
 async function readablePage(store: Store, principal: Principal, after: string | undefined) {
   const listed = []
   while (listed.length < MAX_WITHHELD_PATHS) {

@@ -3,11 +3,11 @@
  * data loss at the leader.
  */
 export interface PullRecord {
-  /** The time of the leader's last change to the replicated path or glob, as of the last successful pull. */
+  /** The time at which the leader last changed the replicated data, as learned in this follower's last pull. */
   readonly lastEntry: bigint
   /** The local store's sequence number when this follower last pulled from its leader. */
   readonly seq: number
-  /** The local sequence number of the last write that the leader had acknowledged before the last pull began. */
+  /** The local sequence number up to which the leader had acknowledged writes when the last pull began. */
   readonly cursor: number
   /** True if the leader has lost entries, and this follower has not finished resending them. */
   readonly rewound: boolean
@@ -17,17 +17,17 @@ export interface PullRecord {
 
 export interface PullFindings {
   readonly lastEntry: bigint
-  /** An id of the leader's process, fetched after pulling its entries, to detect a restart; undefined if unknown. */
+  /** The id of the leader's running process after the pull; undefined if unknown. A new id reveals a restart. */
   readonly incarnation: string | undefined
   readonly listed: number
   /**
-   * True if an entry from the previous pull is still on the leader, unchanged. That is evidence that the leader has
-   * kept its data.
+   * True if the leader still has at least one entry exactly as in the previous pull. This suggests that the leader has
+   * not lost its data.
    */
   readonly hasUnchangedEntry: boolean
   /**
-   * The timestamp of the newest entry that the leader once acknowledged but no longer lists. Undefined if there is no
-   * such entry.
+   * The newest timestamp among the entries missing from the leader. Only entries once acknowledged by the leader count.
+   * Undefined if none is missing.
    */
   readonly missing: bigint | undefined
 }
@@ -42,12 +42,13 @@ export interface PullFindings {
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Decides whether entries missing from the leader's list were deleted on purpose or lost in a restart. They count as
- * deleted if the same leader process served this list and the previous one.
+ * Decides whether entries missing from the leader's list were deleted on purpose or lost in a leader restart. If the
+ * leader's process id is unchanged since the previous pull, they were deleted.
  *
- * If the leader does not identify its process, a delete requires both of these conditions:
- * - The time of the leader's last change has not decreased.
- * - The list still has an unchanged entry. An empty list must instead be newer than every missing entry.
+ * Some leaders send no process id. Missing entries then count as deleted only if two checks pass:
+ * - The leader's last-change time has not gone backwards.
+ * - At least one listed entry is unchanged. For an empty list, the last-change time must instead be later than all
+ * missing entries.
  */
 export function judgeAbsence(record: PullRecord | undefined, findings: PullFindings): Verdict {
   const { lastEntry, listed, hasUnchangedEntry, missing, incarnation } = findings

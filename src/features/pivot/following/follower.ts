@@ -75,11 +75,11 @@ interface Followed {
   /** True if the follower must pull the leader's changes before it pushes its own. */
   behind: boolean
   /**
-   * True if the leader may have new changes. This forces the next pull to fetch entries, regardless of the last-change
-   * time reported by the leader.
+   * True if the leader may have new changes. Normally, this follower skips fetching entries if the leader's last-change
+   * time shows nothing new. This flag forces the next fetch.
    */
   notified: boolean
-  /** A copy of the entries last pulled from the leader. Used to avoid pushing versions that the leader has. */
+  /** The leader's entries as of the last pull, by path. The follower does not push these versions back. */
   listed: ReadonlyMap<string, Entry> | undefined
 }
 
@@ -98,7 +98,7 @@ export class Follower {
   readonly #allKeys: readonly Followed[]
   #followed: readonly Followed[]
   readonly #survey: LagSurvey
-  /** The keys due for a pull, with the callers waiting for each. */
+  /** The paths and globs waiting to be pulled from the leader, each with the callers that await the pull. */
   #duePulls = new Map<Followed, Waiter[]>()
   #cancel: CancelTimer = () => undefined
   #running: Promise<void> | undefined
@@ -147,8 +147,8 @@ export class Follower {
   }
 
   /**
-   * Stops replicating over HTTP, because a WebSocket link to the leader has taken over. Keys in a
-   * separate store continue, since links don't carry them.
+   * Stops replicating over HTTP, because a WebSocket connection to the leader has taken over. Paths kept in a separate
+   * store still replicate over HTTP, since the WebSocket does not carry them.
    */
   async suspend(): Promise<void> {
     const { peers } = this.#options
@@ -342,7 +342,7 @@ export class Follower {
     this.#requireCatchUp()
   }
 
-  /** Forces a pull before the next push, since the leader may have changed in the meantime. */
+  /** Makes this follower pull from the leader before it pushes again, since the leader may have new data. */
   #requireCatchUp(): void {
     for (const followed of this.#followed) followed.behind = true
     this.#needsRestamp = true
@@ -360,8 +360,8 @@ export class Follower {
   }
 
   /**
-   * Pulls and pushes all keys until they are in sync. An error response for one key does not block
-   * the others.
+   * Syncs all replicated paths and globs with the leader, pulling and pushing until nothing is left. An error response
+   * for one path or glob does not block the others.
    */
   async #syncAll(): Promise<void> {
     let refusal: SkerryError | undefined

@@ -9,17 +9,17 @@ import { isDeferred } from '../protocol/receiver.ts'
 import { isSameWrite } from '../protocol/wire.ts'
 import { readNote } from '../../../store/reading.ts'
 
-/** A version that the leader refused, or that can't be sent yet. It does not count as acknowledged. */
+/** A local write that the leader refused, or that can't be pushed to the leader yet. It stays unacknowledged. */
 export interface Undeliverable {
   readonly path: string
   readonly seq: number
   /**
-   * The HTTP status with which the leader refused the version. 0 means that the version was not sent, since its
-   * timestamp is in the future. 200 means that the leader stored the version but hides it from readers.
+   * The HTTP status of the leader's refusal of this write. Two values are special. 0: the write was not sent, because
+   * its timestamp is in the future. 200: the leader stored the write, but hides it from readers.
    */
   readonly status: number
   readonly reason: string
-  /** Wall time of the first refusal, in nanoseconds. */
+  /** The wall-clock time at which the leader first refused this pushed version, in nanoseconds. */
   readonly since: bigint
 }
 
@@ -49,9 +49,7 @@ const PARALLEL = 8
 
 export interface OutboxHost {
   readonly env: Env
-  /**
-   * The leader's name as a peer. Changes received from it carry this name, and are not pushed back.
-   */
+  /** The leader's peer name. It marks the changes received from the leader, so that they are not sent back. */
   readonly leader: string
   /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
   push(entry: Entry): Promise<Pushed>
@@ -72,16 +70,16 @@ export class Outbox {
   readonly #notePrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
   /**
-   * The paths that must be pushed to the leader again. Each path gets a new serial number whenever it is queued. This
-   * reveals whether the path was queued again during a push.
+   * The paths to push to the leader again, each with a serial number. Queuing a path again changes its number, so a
+   * push can detect that the path was queued again meanwhile.
    */
   readonly #retries = new Map<string, number>()
   #retrySerial = 0
   readonly #cursorNote: string
-  /** Sequence number up to which all changes are delivered or listed as undeliverable. */
+  /** All local changes up to this sequence number were pushed to the leader, or recorded as undeliverable. */
   #cursor = 0
   #savedCursor = 0
-  /** The sequence number up to which local changes were read for pushing to the leader, delivered or not. */
+  /** The sequence number of the last local change read for pushing to the leader. It may not be delivered yet. */
   #readUpTo = 0
   #retriesSinceMs = 0
 
@@ -128,8 +126,8 @@ export class Outbox {
   }
 
   /**
-   * Queues a change for pushing to the leader, if the scan of the change feed has already passed it. That happens when
-   * a version with a future timestamp finally becomes visible.
+   * Queues a change for pushing to the leader, if it lies behind this outbox's change-feed cursor. That happens when a
+   * future-dated version finally becomes visible.
    */
   note(change: SequencedEntry): void {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
@@ -146,7 +144,8 @@ export class Outbox {
   }
 
   /**
-   * True if the leader has this version of an entry: the leader either sent it, or accepted a push of it.
+   * True if the leader has this version of an entry. That holds if the version came from the leader, or was pushed to
+   * it successfully.
    * @param cursor the sequence number up to which local changes were pushed
    */
   isAcknowledged({ seq, from, entry }: SequencedEntry, cursor: number): boolean {
@@ -204,8 +203,8 @@ export class Outbox {
   }
 
   /**
-   * Pushes versions to the leader in parallel. If any pushes fail, returns the failure with the oldest version. A
-   * limited number of versions refused by the leader are set aside for a retry, and don't count as failures.
+   * Sends local changes to the leader in parallel. Returns the failure of the oldest change that failed, if any.
+   * A refusal by the leader does not count as a failure: the change is queued for a retry, up to a limit.
    */
   async #pushAll(
     due: readonly SequencedEntry[],
@@ -311,7 +310,7 @@ export function isRefusal(error: unknown): error is SkerryError {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }
 
-/** The HTTP status recorded when the leader accepts a pushed version but hides it from readers. */
+/** The HTTP status recorded for a write that the leader stored but hides, for example as future-dated. */
 const HIDDEN = 200
 
 const HIDDEN_REASON =

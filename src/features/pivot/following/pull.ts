@@ -43,7 +43,7 @@ interface PullStart {
   readonly incarnation: string | undefined
 }
 
-/** Pulls one key from its leader, and detects entries that the leader has deleted or lost. */
+/** Pulls the entries of one replicated path or glob from the leader. Detects those deleted or lost there. */
 export class Puller {
   readonly #options: PullerOptions
   readonly #noteName: string
@@ -106,9 +106,10 @@ export class Puller {
   }
 
   /**
-   * Fetches and merges the leader's changes: as a delta if supported, else as a full list. Skips the fetch if the
-   * leader reports the same last-change time as before. A leader written in Go does not update that time for late
-   * writes. With such a leader, the fetch is skipped only if `reason` is `read`.
+   * Fetches and merges the leader's changes, as a delta if possible and otherwise as a full list.
+   *
+   * The fetch is skipped if the leader's last-change time has not moved. The Go server does not move that time for late
+   * writes. So with a Go leader, only pulls triggered by a local read are skipped.
    * @returns the leader's entries, if the full list was fetched
    */
   async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
@@ -141,7 +142,7 @@ export class Puller {
     return isDelta(response) ? undefined : response.entries
   }
 
-  /** Identifies the leader's current process, to detect restarts. */
+  /** Returns an id of the leader's running process. The id changes when the leader restarts. */
   async #incarnationAt(place: string | undefined): Promise<string | undefined> {
     return place === undefined ? this.#options.remote.process() : runOf(place)
   }
@@ -205,7 +206,7 @@ export class Puller {
 
   /**
    * Returns the paths of writes that the leader acknowledged and later lost.
-   * @param lost the versions on the leader that are outdated, and so may indicate a lost write
+   * @param lost the leader's outdated versions. Each is checked for a newer write that the leader has acknowledged.
    */
   async #findLostWrites(lost: readonly Entry[], cursor: number): Promise<string[]> {
     const { key, outbox, removed } = this.#options

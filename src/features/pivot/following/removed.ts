@@ -34,8 +34,8 @@ export class RemovedEntries {
   }
 
   /**
-   * Loads the saved copies of deleted entries. The caller must already be forwarding the store's commits to this
-   * object's `follow` method.
+   * Loads the saved copies of deleted entries. Before calling this, start passing each commit of the store to {@link
+   * follow}.
    */
   async open(): Promise<void> {
     for (const { name, value } of await this.#store.notes(PREFIX)) {
@@ -86,7 +86,7 @@ export class RemovedEntries {
     return found
   }
 
-  /** True if this node deleted the version only because the leader did not list it. */
+  /** True if this follower deleted `path`, at version `stamp`, only because the leader did not have the entry. */
   async wasRemoved(path: string, stamp: bigint): Promise<boolean> {
     const note = await readNote(this.#store, PREFIX + path)
     if (note === undefined) return false
@@ -124,7 +124,7 @@ export class RemovedEntries {
     }
   }
 
-  /** True if the removed entry's path has not been written since the removal. */
+  /** True if the path of a deleted entry is still deleted, with no newer write since. */
   async #isInEffect(entry: Entry): Promise<boolean> {
     const held = await this.#store.newest(entry.path)
     return held === undefined || (held.data === null && stampOf(held) === stampOf(entry))

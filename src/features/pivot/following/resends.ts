@@ -18,7 +18,7 @@ export class Resends {
     this.#env = env
   }
 
-  /** Returns the `paths` that are due to be resent to the leader. Forgets the backoff of all unlisted paths. */
+  /** Selects from `paths` those due for a resend to the leader. Resets the backoff of any path not in `paths`. */
   due(paths: Iterable<string>): string[] {
     const nowMs = this.#env.monotonicMs()
     const sent = new Map<string, Resend>()
@@ -37,7 +37,7 @@ export class Resends {
     return due
   }
 
-  /** True if the last pull from the leader found no entries that must be pushed to the leader again. */
+  /** True if this follower is tracking no entries for resending to its leader. */
   get isEmpty(): boolean {
     return this.#sent.size === 0
   }

@@ -2,12 +2,12 @@ import type { Env } from '../../../core/env.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 
 /**
- * Time limit for a leader to block its followers' polls. The leader blocks them while it fetches a follower's unsent
- * writes.
+ * The longest time for which a leader refuses polls from its followers. It refuses polls while it is fetching writes
+ * that a follower has not pushed yet.
  */
 export const HOLD_LIMIT_MS = 5000
 
-/** The time that a leader waits after refusing a poll, before it tells all followers to poll again. */
+/** After refusing a follower's poll, the leader waits this long and then tells all followers to poll again. */
 const REFUSED_MS = 500
 
 interface Hold {
@@ -16,9 +16,9 @@ interface Hold {
 }
 
 /**
- * Briefly blocks followers' polls while the leader fetches unsent writes from a follower written in Go. If that
- * follower polled first, it would delete those writes, because the leader lacks them. Followers are notified when the
- * block ends.
+ * Briefly refuses followers' polls while the leader fetches missing writes from a follower that runs the Go library
+ * pivot. Such a follower deletes all entries that the leader lacks, so an early poll would destroy those writes.
+ * Followers are notified when they may poll again.
  */
 export class Holds {
   readonly #env: Env
@@ -48,8 +48,8 @@ export class Holds {
   }
 
   /**
-   * True if this leader is refusing polls of `key` for now. A true result also schedules a notification, which tells
-   * the followers when they can poll again.
+   * True if this leader is temporarily refusing followers' polls of the replicated path or glob `key`. If so, also
+   * arranges to notify the followers once they can poll again.
    */
   refuses(key: PivotKey): boolean {
     const hold = this.#holds.get(key)

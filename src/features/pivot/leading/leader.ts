@@ -15,8 +15,8 @@ import type { Registrars } from './registrars.ts'
 export const MAX_NODES = 1024
 
 /**
- * Limit on the legacy Go followers contacted before answering one pull. The leader fetches unsent writes from the
- * followers at the caller's IP address.
+ * Before answering a pull, the leader fetches unsent writes from the legacy Go followers at the requester's IP address.
+ * This is the maximum number of followers that it contacts.
  */
 const MAX_COLLECTED_NODES = 8
 
@@ -30,7 +30,7 @@ export interface LeaderOptions {
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
-  /** Where followers register their addresses: the path pattern of the registration entries, and their store. */
+  /** The path pattern and the store of the entries in which followers register their addresses. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
   /**
    * Restricts each registered follower to the write permissions of whoever registered it. Default:
@@ -38,14 +38,14 @@ export interface LeaderOptions {
    */
   readonly registrars?: Registrars | undefined
   /**
-   * Followers named in the configuration, as `host:port`. They are notified of changes to every replicated path, even
-   * where this node is not the leader.
+   * Statically configured followers, as `host:port`. This node notifies them of changes to all replicated paths,
+   * including paths for which it is not the leader.
    */
   readonly extraNodes: readonly string[]
   /** This node's own address, if known, so that it does not notify itself. */
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
-  /** Makes followers pull a path or glob again, by advancing the modification time that this leader reports. */
+  /** Advances the last-modified time that this leader reports for `key`, so that followers pull `key` again. */
   readonly bumpLastEntry: (key: PivotKey, above?: bigint) => void
   /** Returns the time of the last change under a replicated path or glob, as reported to followers written in Go. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
@@ -63,8 +63,8 @@ export class Leader {
   readonly #nodes = new Map<string, NodePeer>()
   readonly #registered = new Map<string, string>()
   /**
-   * The addresses of followers that are listed in the status but never contacted. Each was registered by a user without
-   * write access to any replicated path.
+   * The addresses of followers that this leader never contacts, though its status lists them. The users who registered
+   * these followers may not write any replicated path.
    */
   #barred: readonly string[] = []
   #ignored = 0
@@ -90,10 +90,7 @@ export class Leader {
     this.#schedule()
   }
 
-  /**
-   * Handles a commit: updates the list of registered followers, and notifies them of the changed
-   * keys.
-   */
+  /** Notifies followers of the paths changed by a commit. Also applies any follower registrations in the commit. */
   follow(store: Store, changes: readonly Change[]): void {
     const { nodesKey, keys } = this.#options
     const counts = new Map<PivotKey, Map<string, PeerChanges>>()
@@ -120,8 +117,8 @@ export class Leader {
   }
 
   /**
-   * True if this leader must refuse a follower's poll for now. The leader must first fetch a legacy Go follower's
-   * unsent writes, because such a follower deletes them when it pulls.
+   * True if this leader must refuse a follower's poll for now. A follower written in Go deletes its unsent writes when
+   * it pulls. So the leader must fetch those writes first.
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)
@@ -137,9 +134,9 @@ export class Leader {
   }
 
   /**
-   * Fetches a legacy Go follower's unsent writes before answering its pull. Otherwise the follower would delete them,
-   * as they are missing from the answer. The pull can't simply be refused: a Go follower with a large backlog may
-   * deadlock.
+   * Collects the unsent writes of a follower running the legacy Go server. Runs before the leader answers that
+   * follower's pull, because the follower deletes any entry missing from the answer. Refusing the pull instead could
+   * deadlock a Go follower with a large backlog.
    */
   async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
@@ -171,8 +168,8 @@ export class Leader {
   }
 
   /**
-   * Fetches and merges the writes under `key` that a legacy Go follower has not sent yet. Meanwhile, refuses polls of
-   * `key`: pulling this node's data too early would make the follower delete its unsent writes.
+   * Fetches and merges a legacy Go follower's unsent writes under `key`. Followers' polls of `key` are refused until
+   * the merge ends. Otherwise the follower would see that this leader lacks those writes, and would delete them.
    */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
     const { http, bumpLastEntry } = this.#options

@@ -19,12 +19,13 @@ export interface NodeHealth {
   readonly compatible: boolean
   readonly reason: string
   /**
-   * The number of changes that the follower has yet to fetch, for each replicated path or glob. An item's `more` flag
-   * means that the true number is unknown, as after an outage.
+   * The follower's replication lag for each path pattern, as a number of unfetched changes. An item has `more` set if
+   * the exact number is unknown, for example after an outage.
    */
   readonly lag: readonly KeyLag[]
   /**
-   * Keys not replicated with this follower, because the user who registered it may not write them.
+   * The paths and globs not replicated with this follower. The user who registered the follower has no right to write
+   * them.
    */
   readonly barredKeys: readonly string[]
 }
@@ -39,22 +40,22 @@ export interface NodePeerOptions {
   changed(): void
   lastEntry(key: PivotKey): Promise<bigint>
   /**
-   * Fetches and merges the unpushed writes under `key` from a follower that runs the Go library pivot.
-   * @param isFetching true if the follower is pulling from this leader right now. If false, the follower is told to
-   * pull when it is behind.
+   * Fetches a legacy Go follower's unsent writes under the path pattern `key`, and merges them into this leader.
+   * @param isFetching true if the follower is already pulling from this leader. Otherwise an outdated follower is told
+   * to pull.
    */
   collect(address: string, key: PivotKey, isFetching: boolean): Promise<void>
 }
 
 /**
- * Minimum interval between notifications to a Go follower, since each may make it fetch all entries
- * of a key.
+ * Minimum interval between change notifications to a follower that runs the legacy Go server. Each notification may
+ * make that follower fetch a whole collection again.
  */
 const NOTIFY_PAUSE_MS = 200
 
 /**
- * Health checks are this many times less frequent for followers that use a WebSocket link or never
- * pull.
+ * Multiplier of the health check interval for followers that don't poll this leader over HTTP, such as those connected
+ * by WebSocket.
  */
 const IDLE_CHECK_FACTOR = 10
 const MAX_IDLE_CHECK_MS = 30_000
@@ -63,7 +64,10 @@ const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/** A follower's write counts as concurrent with a change notification up to this long after it, for clock skew. */
+/**
+ * Allowance for clock skew. A follower's write counts as concurrent with a change notification sent to that follower up
+ * to this long before the write.
+ */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Backlog {
@@ -95,15 +99,15 @@ export class NodePeer {
    */
   #isCollected = false
   /**
-   * True if a poll arrived from the follower's IP address too early: before this leader had fetched the follower's
-   * offline writes.
+   * True if the follower may have polled this leader before the leader fetched the follower's offline writes. The poll
+   * is attributed to the follower by its IP address only.
    */
   #hostHasPolled = false
-  /** The replicated paths and globs that the follower did not poll after being notified of a change. */
+  /** The replicated paths and globs for which the follower has ignored a change notification from this leader. */
   readonly #ignoredKeys = new Set<PivotKey>()
-  /** True if the follower may have polled this leader in response to the latest change notification. */
+  /** True if a poll, possibly from this follower, has arrived since the leader last notified it of a change. */
   #hasPolled = false
-  /** Each key's last-change time, as the follower reported it at the last health check. */
+  /** For each replicated path or glob, the last-change time that the follower reported at its last health check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()
   #isPausing = false
   #isRecorded = false
@@ -144,7 +148,7 @@ export class NodePeer {
     }
   }
 
-  /** Adds changes to the follower's backlog, and notifies it at once. */
+  /** Adds `entries` changes to the count that the follower has yet to fetch, and notifies the follower at once. */
   recordChanges(key: PivotKey, entries: number): void {
     this.#addToBacklog(key, entries)
     if (!this.#options.keys.includes(key)) return
@@ -166,9 +170,9 @@ export class NodePeer {
   }
 
   /**
-   * Handles a poll from this follower's IP address. The follower may hold writes that it failed to push, so the leader
-   * starts fetching them if needed.
-   * @returns true if the poll must be refused until those writes are fetched
+   * Called when this follower's IP address polls the leader for changes. The follower may still hold writes that never
+   * reached the leader. If so, the leader starts fetching those writes.
+   * @returns true if the leader must refuse the poll until it has fetched the writes
    */
   async needsCollecting(): Promise<boolean> {
     if (this.#isCollected || this.#stopped) return false
@@ -178,16 +182,16 @@ export class NodePeer {
     return true
   }
 
-  /** Fetches a healthy Go follower's unsent writes under `key`. Runs before this leader answers that follower. */
+  /** Fetches this follower's unsent writes under `key` before it pulls. Applies only to healthy Go followers. */
   async collectBefore(key: PivotKey): Promise<void> {
     if (!this.#isCollected || this.#isSkerry || !this.#healthy || this.#stopped) return
     await this.#options.collect(this.address, key, true)
   }
 
   /**
-   * Schedules a change notification for writes that seem to come from this follower itself. The notification is still
-   * needed, since the sender is unverified. It normally waits for the next health check. It is sent at once if the
-   * writes overlapped an earlier notification, which the follower may have ignored.
+   * Handles writes that claim to come from this follower. The claim is unverified, so the follower is still notified of
+   * them, normally at the next health check. If the writes overlapped an earlier notification, the follower may have
+   * ignored that one. It is then notified at once.
    */
   recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n
@@ -369,9 +373,7 @@ export class NodePeer {
     }
   }
 
-  /**
-   * Records the follower as a peer before the first contact, so that tombstones are kept for it.
-   */
+  /** Saves the follower in the peer list before first contacting it, so that this node keeps tombstones for it. */
   async #recordPeer(): Promise<void> {
     if (this.#isRecorded) return
     await this.#options.peers.expect(peerName(this.address), this.#options.keys)
@@ -379,8 +381,8 @@ export class NodePeer {
   }
 
   /**
-   * Records that the follower was seen, so that this node keeps tombstones for it. A follower that replicates over
-   * WebSocket has its progress tracked there, so its record is deleted instead.
+   * Records a contact with the follower, so that this node keeps tombstones for it.
+   * @param linksNatively true to delete the record instead, since the follower's WebSocket link tracks its progress
    */
   async #recordContact(linksNatively: boolean): Promise<void> {
     const { peers, keys } = this.#options

@@ -9,27 +9,27 @@ import { serial } from '../../../core/serial.ts'
 const NOTES = 'pivot/registrar/'
 
 /**
- * The name of the stored flag that says the leader tracks its followers' permissions. Followers registered before the
- * flag was set keep full permissions.
+ * The name of a stored flag, set when this leader starts recording its followers' write permissions. Followers
+ * registered before then keep full permissions.
  */
 const RECORDING_MARKER = 'pivot/registrars'
 
 /** Prefix of the names of peers that use the pivot protocol. */
 const PIVOT_PEER = peerName('')
 
-/** The keys that a follower may change; undefined means all. */
+/** The path patterns that a follower may write to; undefined means no restriction. */
 type Keys = readonly string[] | undefined
 
 export interface RegistrarsOptions {
   readonly store: Store
   readonly keys: readonly string[]
-  /** Returns the keys replicated with a peer over its WebSocket link. */
+  /** Returns the paths and globs that this node replicates with `peer` over WebSocket. */
   readonly sharedWith: (peer: string) => readonly string[]
 }
 
 /**
- * Records the permissions of the user who registered each follower. A follower may change only the
- * keys that this user could write at the time.
+ * Records the permissions of the user who registered each follower. A follower may change only the paths that this user
+ * could write at the time of registration.
  */
 export class Registrars {
   readonly #options: RegistrarsOptions
@@ -41,8 +41,8 @@ export class Registrars {
   }
 
   /**
-   * Loads each follower's saved permissions. If this node has never saved any permissions, it grants full access to the
-   * followers in `registered`.
+   * Loads the saved permissions of this node's followers. If none were ever saved, the followers listed in `registered`
+   * get full access.
    */
   async load(registered: readonly string[]): Promise<void> {
     const { store } = this.#options
@@ -75,8 +75,8 @@ export class Registrars {
   }
 
   /**
-   * True if the follower with the registration entry `path` may write to the replicated path or glob `key`. False if no
-   * permissions are recorded for that follower.
+   * True if a follower may write to the replicated path or glob `key`. False if its permissions are not recorded.
+   * @param path the path of the entry that registers the follower with this leader
    */
   allows(path: string, key: string): boolean {
     if (!this.#rights.has(path)) return false
@@ -93,8 +93,8 @@ export class Registrars {
   }
 
   /**
-   * Saves a follower's permissions in the background. If the save fails, the permissions are lost at this node's next
-   * restart. The loss then shows in the node's status.
+   * Saves a follower's permissions in the background. A failed save is ignored, so the permissions then last only until
+   * this node restarts.
    */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
@@ -102,7 +102,7 @@ export class Registrars {
   }
 }
 
-/** Filters path patterns by `allowed`. Returns undefined, meaning "no restriction", if all of them pass. */
+/** Returns the path patterns that pass `allowed`. If all pass, returns undefined to mean "no restriction". */
 function allowedKeys(keys: readonly string[], allowed: (key: string) => boolean): Keys {
   return keys.every(allowed) ? undefined : keys.filter(allowed)
 }

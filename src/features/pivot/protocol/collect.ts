@@ -13,9 +13,9 @@ import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './w
 const BATCH = 500
 
 /**
- * Fetches a follower's entries under a replicated path or glob, and merges them into this leader. This is needed for
- * followers written in Go: they never retry a failed push, and their next pull deletes the unsent entry. The merge
- * deletes nothing just because the follower lacks it.
+ * Fetches a follower's entries for one path pattern, and merges them into this leader. Entries missing on the follower
+ * are not deleted. This protects writes on legacy Go followers. They never retry a failed push, and their next pull
+ * would delete the unsent entry.
  * @returns true if the follower lacks a write or a delete
  */
 export async function collectFrom(
@@ -49,8 +49,8 @@ export async function collectFrom(
 }
 
 /**
- * Fetches the time of a key's last change from a follower that runs the Go implementation. Such a follower pulls only
- * if its leader reports a later time.
+ * Asks a follower when its data under a replicated path or glob last changed. Used for followers that run the legacy Go
+ * server. Such a follower pulls changes only if its leader reports a later time than its own.
  */
 export async function activityOf(
   http: HttpClient,

@@ -26,8 +26,8 @@ export class DeltaFeed {
   readonly #key: PivotKey
   #seq: number
   /**
-   * A counter that invalidates all change-feed cursors issued to followers so far. It is incremented when a change
-   * becomes visible out of order, as a future-dated version does.
+   * Part of every change feed cursor given to followers, so incrementing it invalidates all earlier cursors. It is
+   * incremented when a change becomes visible out of order, such as a future-dated write whose time has come.
    */
   #generation = 0
 
@@ -46,7 +46,7 @@ export class DeltaFeed {
     return `${epoch}.${run}.${this.#generation}.${seq}`
   }
 
-  /** Returns the changes after the change feed position `place`, as JSON; undefined if a full list must be sent. */
+  /** Returns the changes after the cursor `place`, as JSON. Undefined if the follower must refetch all entries. */
   async since(place: string): Promise<string | undefined> {
     const key = this.#key
     const { store } = key

@@ -11,7 +11,7 @@ export interface PivotKey {
   readonly base: string
   readonly isGlob: boolean
   readonly store: Store
-  /** The URL of the leader for this key; undefined if this node is the leader. */
+  /** The URL of the leader for this replicated path or glob; undefined if this node is that leader. */
   readonly leader: string | undefined
 }
 
@@ -29,7 +29,7 @@ export function pivotKey(path: string, store: Store, leader: string | undefined)
   return { path, base: glob ? path.slice(0, -2) : path, isGlob: glob, store, leader }
 }
 
-/** Finds a replicated path or glob by its name without the final `/*`. For example, `users` finds `users/*`. */
+/** Finds the replicated path or glob named `base`. A glob is named without its `/*`: `users` means `users/*`. */
 export function polledKey(keys: readonly PivotKey[], base: string): PivotKey | undefined {
   return keys.find((key) => key.base === base)
 }

@@ -9,7 +9,7 @@ import { ANONYMOUS, peerName } from './address.ts'
 import type { PivotKey } from './keys.ts'
 import { serial } from '../../../core/serial.ts'
 
-/** Limit on the peers recorded by name. Further ones share one anonymous record. */
+/** The maximum number of peers tracked individually. All further peers share one anonymous record. */
 export const MAX_PIVOT_PEERS = 1000
 
 const NOTES = 'pivot/peer/'
@@ -20,7 +20,7 @@ const CONTACT_NS = 3_600_000n * NS_PER_MS
 export interface PivotPeer {
   /** The peer's name, `pivot:host:port`, with which its changes are tagged. */
   readonly name: string
-  /** The paths and globs replicated with the peer. Empty if this node no longer keeps tombstones for the peer. */
+  /** The paths and globs replicated with the peer. Empty once the peer no longer delays tombstone purging. */
   readonly keys: readonly string[]
   /** Time of the last contact with the peer, in Unix nanoseconds. Updated at most once an hour. */
   readonly since: bigint
@@ -46,7 +46,7 @@ export class PivotPeers implements UnlinkedPeers {
     return [...this.#peers.values()].filter(({ keys }) => keys.length > 0)
   }
 
-  /** True if the given path or glob is kept in the node's main store, the only store replicated over WebSockets. */
+  /** True if WebSocket replication can carry this path or glob. That requires it to be in the node's main store. */
   isLinked({ store }: PivotKey): boolean {
     return store === this.#store
   }
@@ -78,8 +78,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Records that an anonymous peer has pulled the path or glob `key`, so that tombstones under `key` are kept for that
-   * peer. Does nothing if a named peer already replicates `key`.
+   * Records that an unidentified peer has pulled the path or glob `key`. Tombstones under `key` are then kept for that
+   * peer. Does nothing if an identified peer already replicates `key`.
    */
   async read(key: PivotKey): Promise<void> {
     await this.load()
@@ -90,8 +90,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Stops keeping tombstones for a peer; returns false if none were kept. The peer stays on record, since it may still
-   * hold copies of entries that were deleted here.
+   * Stops keeping tombstones for a peer. Returns false if this node was not keeping any for it. The peer stays in the
+   * peer list, since it may still hold entries that were deleted here.
    */
   async drop(name: string): Promise<boolean> {
     await this.load()
@@ -143,7 +143,7 @@ export class PivotPeers implements UnlinkedPeers {
     this.#peers.set(name, peer)
   }
 
-  /** Picks a former peer to evict if the peer table is full and lacks the peer `name`; otherwise undefined. */
+  /** Picks a former peer to evict from a full peer table, to make room for `name`; otherwise returns undefined. */
   #evictable(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name

@@ -19,7 +19,7 @@ export interface Target {
 }
 
 export interface PostResult {
-  /** The time at which this node deleted the entry. Set only if the delete is newer than the peer's write. */
+  /** Set if the peer's write lost to a newer delete on this node. The value is the timestamp of that delete. */
   readonly deleted?: bigint
   /**
    * Set if the version was stored but is not yet visible to readers. The sender must keep its copy.
@@ -28,8 +28,8 @@ export interface PostResult {
 }
 
 /**
- * Applies writes and deletes pushed by peers, using last-writer-wins. If the local version wins, it gets a new
- * timestamp. That makes the peer pull the winning version.
+ * Applies writes and deletes pushed by peers, using last-writer-wins. A local version that wins gets a new timestamp,
+ * so that the peer will pull it.
  */
 export class Receiver {
   readonly #peers: PivotPeers
@@ -73,8 +73,8 @@ export class Receiver {
   }
 
   /**
-   * Applies a peer's delete with timestamp `time`. It is ignored unless newer than the stored
-   * version, since Go servers also send deletes for entries that they merely lack.
+   * Applies a peer's delete if its timestamp `time` is newer than the stored version. The check matters because peers
+   * that run the Go library pivot also send deletes for entries that they merely lack.
    */
   async delete(target: Target, time: bigint): Promise<void> {
     const { store } = target.key
@@ -104,7 +104,7 @@ export class Receiver {
   }
 
   /**
-   * Gives a new timestamp to the local winner of a conflict. The peer then pulls this version, and replaces its own.
+   * Gives a new timestamp to a local entry that won a conflict, so that the peer pulls it and drops its own version.
    */
   async #restampWinner(target: Target): Promise<void> {
     const { store } = target.key
@@ -119,7 +119,7 @@ async function write({ key, path, by }: Target, data: string | null): Promise<vo
   await key.store.write([{ path, by, decide: () => data }])
 }
 
-/** True if `newest` is hidden from readers because its timestamp is in the future. Readers see `shown` instead. */
+/** True if a path's `newest` version is future-dated and still hidden. `shown` is the version that readers see. */
 export function isDeferred(newest: Entry, shown: Entry | undefined): boolean {
   if (shown === undefined) return newest.data !== null
   return newest.data === null || stampOf(shown) !== stampOf(newest)

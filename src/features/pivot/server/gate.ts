@@ -65,15 +65,15 @@ export class PivotGate {
   }
 
   /**
-   * Throws if the key has read filters and the caller is not a trusted node, since replication
-   * would bypass them.
+   * Refuses to replicate `key`, a path or glob, to an untrusted caller if read filters apply to it. Replication would
+   * bypass those filters.
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN
    */
   assertShown({ principal }: FastifyRequest, key: string): void {
     if (!isNode(principal)) this.#filters.assertUnfiltered(key)
   }
 
-  /** Returns the function that runs a caller's data through the write filters; undefined if it is a trusted node. */
+  /** Returns a function that applies the write filters to a request's data. Undefined for trusted peer nodes. */
   admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
     if (isNode(principal)) return undefined
     return (path, data) => this.#filters.admitted(path, data, principal)

@@ -33,9 +33,9 @@ export function resolvePivot(options: ResolvedOptions) {
 }
 
 /**
- * Adds `nodesKey` to the replicated paths. Followers register themselves under that path.
- * @throws SKERRY_OPTION_INVALID if a path or glob must replicate over the pivot HTTP protocol, but the protocol does
- * not support it
+ * Returns the options with one more replicated path: `nodesKey`, where followers register their addresses.
+ * @throws SKERRY_OPTION_INVALID if a path or glob needs the legacy HTTP protocol (pivot), but that protocol can't carry
+ * it
  */
 export function withNodesKey(options: AllOptions): AllOptions {
   const { keys, nodesKey, nativeLink } = options

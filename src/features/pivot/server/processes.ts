@@ -6,14 +6,14 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 const ANSWER_LIMIT_MS = 2000
 
 /**
- * A path subscribed to in order to detect restarts of a Go server. Nothing writes to the path, so its version changes
- * only when the server restarts.
+ * An unused path on a legacy Go server, watched to detect that server's restarts. Nothing writes to this path, so only
+ * a restart changes its version.
  */
 const QUIET_PATH = '/skerry/process'
 
 /**
- * The WebSocket path at which a legacy Go server streams its time. This node detects restarts of a Go server by
- * subscribing to it, and falls back to this path if `QUIET_PATH` is refused.
+ * The WebSocket path at which a legacy Go server streams its time. This node keeps a subscription open to detect
+ * restarts of that server. It subscribes to this path only if the server refuses `QUIET_PATH`.
  */
 const CLOCK_PATH = '/'
 
@@ -33,9 +33,8 @@ interface Contact {
 }
 
 /**
- * Detects restarts of Go servers by giving each server process an id. To get the id, this class subscribes to an unused
- * path and takes the version in the reply. If the reply has no version, the id is random and lasts until the WebSocket
- * closes.
+ * Detects restarts of Go servers by giving each server process an id. Subscribes to an unused path over WebSocket, and
+ * uses the version in the server's reply as the id. Without a version, a random id is used until the WebSocket closes.
  */
 export class ProcessNames {
   readonly #credentials: SocketCredentials

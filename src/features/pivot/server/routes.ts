@@ -25,8 +25,8 @@ const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
 /**
- * A follower pulls changes when the leader notifies it. It answers the notification after at most this time, even if
- * the pull is unfinished. The leader's request times out after 5 s.
+ * The longest time that a follower takes to answer the leader's change notification. The follower pulls the changes
+ * first, but answers at this limit even if still pulling. The leader waits only 5 s.
  */
 const PULL_ANSWER_MS = 4000
 
@@ -120,8 +120,8 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
 }
 
 /**
- * Returns the Fastify options for a route that requires `access`. The options turn off the server's standard
- * authentication, since pivot-protocol routes also admit peers by IP address.
+ * Returns the Fastify options for a route that requires the rights in `access`. The route skips standard
+ * authentication, because pivot-protocol peers may be admitted by IP address.
  */
 function asks(access: Access) {
   return { config: { open: true, access } }
@@ -154,7 +154,7 @@ function rest(request: FastifyRequest, prefix: string): string {
   return targetPath(request.raw.url!).slice(PIVOT_ROUTE.length - 1 + prefix.length)
 }
 
-/** Splits the target of a DELETE into the path and the time in its last segment. */
+/** Splits the URL of a DELETE request, `<path>/<time>`, into the entry's path and the time of the delete. */
 function deletionOf(request: FastifyRequest): { path: string; time: string } {
   const target = pathOf(request)
   const slash = target.lastIndexOf('/')

@@ -19,7 +19,7 @@ export interface Work<T> {
    */
   readonly paths: readonly string[]
   readonly run: (group: Group) => T | Steps<T>
-  /** True if only the lease holder may run the operation. */
+  /** True if the operation may run only on the server that holds the store's replication lease. */
   readonly fenced?: boolean
   /** Returns the operation's result with its provisional sequence numbers replaced by the committed ones. */
   renumbered?(result: T, renumber: (seq: number) => number): T
@@ -55,8 +55,8 @@ export interface Attempt {
 export interface AttemptContext {
   readonly clock: HybridClock
   /**
-   * Timestamps reserved in Redis for retrying a commit. They are needed when another server has issued newer timestamps
-   * than the commit's first attempt used.
+   * Timestamps reserved in Redis for retrying a commit. A retry needs them if another server's timestamps have
+   * overtaken those of the first attempt.
    */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
@@ -69,7 +69,7 @@ export interface AttemptContext {
   known(path: string): Held | undefined
 }
 
-/** Runs as many requests as fit into a new group commit, and rejects each request that throws. */
+/** Stages write requests into a new group commit until it is full. A request that throws is rejected. */
 export function* attempt(requests: readonly Request[], context: AttemptContext): Steps<Attempt> {
   const { provisional, remains } = context
   const clock = new GroupClock(context.clock, context.grant)
@@ -126,8 +126,8 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
 }
 
 /**
- * Returns the newer of two copies of a record, by sequence number. On a tie, prefers the copy that is not hiding a
- * future-dated version from readers.
+ * Returns the record with the higher sequence number. Two records with the same number may differ in whether their
+ * future-dated version is visible yet. In that case, the record with the visible version wins.
  */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b

@@ -6,14 +6,14 @@ export interface Grant {
 }
 
 /**
- * Thrown when a commit has used up the timestamps that it reserved in Redis. The request is retried
- * in the next commit.
+ * Thrown when a group commit runs out of the timestamps reserved for it in Redis. The affected write is retried in the
+ * next group commit.
  */
 export class StampsExhausted extends Error {}
 
 /**
- * Issues the timestamps of one commit. The first attempt uses this server's clock. If another server has issued a
- * higher timestamp, the commit is retried with timestamps reserved in Redis.
+ * The clock that issues the timestamps for one group commit. The first attempt to commit uses this server's own clock.
+ * If another server has issued a higher timestamp, the retry uses timestamps reserved in Redis.
  */
 export class GroupClock extends HybridClock {
   readonly #clock: HybridClock
@@ -29,8 +29,8 @@ export class GroupClock extends HybridClock {
   }
 
   /**
-   * The first timestamp that this clock issued, for Redis to check against other servers' timestamps. Undefined if the
-   * timestamps were reserved in Redis beforehand, and so need no check.
+   * The first timestamp issued by this clock. Redis checks it against the timestamps of other servers. Undefined if
+   * this clock uses timestamps reserved in Redis, since those need no check.
    */
   get first(): bigint | undefined {
     return this.#grant === undefined ? this.#first : undefined

@@ -16,8 +16,8 @@ export interface Commit {
   /** The records read; the commit fails if any of them has changed. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
   /**
-   * The store's latest sequence number as this server knew it when preparing the commit. Redis renumbers the commit's
-   * changes if another server has committed since.
+   * The latest sequence number known when this commit was prepared. The commit's changes are numbered from here. If
+   * another server commits first, Redis renumbers them.
    */
   readonly provisional: number
   /** The highest sequence number that this server has seen. If Redis's own is lower, Redis has lost data. */
@@ -25,14 +25,14 @@ export interface Commit {
   /** The lease term to check as a fencing token; empty if the commit needs no lease. */
   readonly term: string
   readonly server: string
-  /** The revision of the tombstone metadata that this commit read. If it has changed, Redis rejects the commit. */
+  /** The expected revision number of the purged-tombstone metadata. Redis rejects the commit on a mismatch. */
   readonly remains: number
   /**
-   * The commit's first timestamp. Redis checks that no other server has issued a higher timestamp. If this field is
-   * undefined, Redis skips the check.
+   * The first timestamp used by this commit. Redis rejects the commit if another server has issued a higher timestamp.
+   * Undefined disables that check.
    */
   readonly first: bigint | undefined
-  /** How many timestamps Redis should reserve for a retry if it rejects this commit's timestamps as too low. */
+  /** The number of timestamps to reserve in Redis for a retry. Used if this commit's timestamps are too low. */
   readonly stamps: number
   readonly mark: bigint
   readonly channel: string

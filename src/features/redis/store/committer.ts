@@ -70,7 +70,7 @@ export class Committer {
   #draining: Promise<void> | undefined
   #unfinished = 0
   #commits = 0
-  /** The commit in flight to Redis: its id, and its pub/sub notification if that arrived before Redis's reply. */
+  /** The id of the commit awaiting Redis's reply. `notified` is set if pub/sub announces the commit first. */
   #sent: { readonly commit: number; notified?: { from: Point; to: Point } } = { commit: 0 }
   #closed = false
   #finished: () => void = () => undefined
@@ -120,7 +120,7 @@ export class Committer {
     this.#cache = new ClockCache(CACHE_CHARACTERS)
   }
 
-  /** Records the pub/sub notification of a commit that this server sent. Returns false if it is not in flight. */
+  /** Records that Redis has announced this server's pending commit over pub/sub. False for any other commit. */
   notified(commit: number, at: { from: Point; to: Point }): boolean {
     if (commit !== this.#sent.commit) return false
     this.#sent.notified = at
@@ -276,9 +276,8 @@ export class Committer {
   }
 
   /**
-   * Refreshes this server's cached store metadata, after Redis refused a commit as outdated. Returns the write requests
-   * to retry.
-   * @param what `turned` reloads the change feed's epoch; `remains` reloads the tombstone GC metadata
+   * Reloads this server's cached metadata after Redis rejected a commit as stale. Returns the write requests to retry.
+   * @param what the metadata to reload: `turned` for the change feed's epoch, `remains` for the state of tombstone GC
    */
   async #reload(
     requests: readonly Request[],

@@ -73,8 +73,8 @@ export class RedisDigests {
   }
 
   /**
-   * Frees the list of scanned key ranges that was needed to build each hash tree. A list is freed once the change-feed
-   * position `point` has caught up with all of its scans.
+   * Frees the bookkeeping left from building the hash trees. A tree needs its list of scanned key ranges only until the
+   * change feed has caught up with those scans. `point` is the feed's current position.
    */
   reached(point: Point): void {
     for (const cached of this.#digests.values()) {
@@ -118,7 +118,7 @@ function follow(cached: CachedDigest, step: Step): void {
   else cached.waiting.push(step)
 }
 
-/** Applies a change to a hash tree. Skips the change if the scan that built the tree already included it. */
+/** Updates a hash tree with one change, unless the tree's initial scan of the store already saw that change. */
 function apply({ digest, scanned }: CachedDigest, { change, old }: Step): void {
   const key = heldKey(change.entry.path)
   const range = scanned.find(({ to }) => key < to)

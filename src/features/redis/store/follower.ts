@@ -37,11 +37,11 @@ export interface FollowerHost {
   seen(step: Step): void
   /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
-  /** Called when this server has skipped part of the change feed, so that `seen` was not called for every change. */
+  /** Called when this server has skipped some changes of the change feed, without passing them to `seen`. */
   missed(): void
   /**
-   * Called when Redis pub/sub announces one of this server's own commits. The announcement may arrive before Redis's
-   * reply to the commit. It may also arrive when that reply is lost.
+   * Called when this server receives the Redis pub/sub message about one of its own commits. The message may arrive
+   * before Redis's reply to the commit, or even though that reply was lost.
    */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** Called when Redis signals a new lease holder, or a new epoch of the change feed. */
@@ -55,8 +55,8 @@ export interface FollowerHost {
 }
 
 /**
- * Delivers the commits of all servers to local listeners, in order and without gaps. Pub/sub
- * messages carry the changes; after a lost message they are read from the feed.
+ * Delivers the commits of all servers to local listeners, in order and without gaps. Commits arrive by Redis pub/sub.
+ * If a message is lost, the missing changes are read from the stored change feed.
  */
 export class Follower {
   readonly #keyspace: Keyspace
@@ -112,7 +112,7 @@ export class Follower {
   }
 
   /**
-   * Delivers a commit to local listeners, or buffers it until all earlier commits are delivered.
+   * Passes a Redis commit to this server's listeners. A commit that arrives out of order is buffered until its turn.
    */
   take(reached: CommitNotice): void {
     const { from, to } = reached
@@ -270,8 +270,8 @@ export class Follower {
   }
 
   /**
-   * Reads the future-dated versions that have become visible since the given change-feed position. May return a version
-   * that was already read, which is harmless.
+   * Reads the versions that were hidden for their future timestamps and have become visible since the given change feed
+   * position. The result may repeat versions from an earlier read, which is harmless.
    */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)

@@ -12,9 +12,9 @@ import type { Keyspace } from './keyspace.ts'
 const MAX_READS = 64
 
 /**
- * Caches the metadata that keeps deleted entries from reappearing. It records up to which timestamps tombstones were
- * purged, and which old versions await an operator's decision. Redis refuses a commit based on a stale copy of this
- * metadata.
+ * Caches the metadata that keeps deleted entries from reappearing. This metadata has two parts: the progress of
+ * tombstone purging, and suspect old versions held for an operator's review. Redis rejects a commit if this cache was
+ * out of date.
  */
 export class GcMetadata {
   readonly #keyspace: Keyspace
@@ -73,7 +73,7 @@ export class GcMetadata {
     throw skerryError('STORE_BUSY')
   }
 
-  /** Applies this server's own commit to the cached tombstone metadata, if the cache is at revision `version`. */
+  /** Updates the cached tombstone metadata with a local commit. Does nothing unless the cache is at `version`. */
   apply(group: Group, version: number): void {
     const ops = atOnce(group.steps()).flatMap((step) => {
       return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []

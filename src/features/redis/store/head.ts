@@ -13,15 +13,15 @@ export interface Lease {
 export interface Point {
   readonly seq: number
   /**
-   * The number of store updates that do not advance `seq`. There are two kinds: a future-dated version becomes visible,
-   * or a tombstone is purged.
+   * Counts the updates that get no sequence number: purging a tombstone, and showing a future-dated version to readers
+   * once its time has come.
    */
   readonly released: number
 }
 
 /**
- * A record of a rollback after Redis lost writes. The change feed starts the new epoch `epoch`; `to` is the last
- * sequence number that survived.
+ * Describes a rollback of the change feed after Redis lost writes. `to` is the last surviving sequence number. `epoch`
+ * is the feed's new id.
  */
 export interface Rewind {
   readonly epoch: string
@@ -42,7 +42,7 @@ export interface Head extends Point {
   /** The recent resets of the change feed, oldest first. */
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
-  /** A revision number that grows whenever the metadata about purged tombstones changes. */
+  /** A counter that Redis increases whenever the store's records about purged tombstones change. */
   readonly remains: number
   /**
    * False if Redis has restarted or failed over since the last check, and so may have lost writes.

@@ -20,7 +20,10 @@ export class RedisHealth implements DiskHealth {
   #trouble: Trouble | undefined
   #refusedAtMs = -Infinity
 
-  /** Reports Redis as full for `holdMs` after each refused write, since small heartbeats may still succeed. */
+  /**
+   * Creates a tracker of Redis's memory state.
+   * @param holdMs how long Redis counts as full after refusing a write. Small heartbeat writes may succeed even then.
+   */
   constructor(env: Env, holdMs: number) {
     this.#env = env
     this.#holdMs = holdMs
@@ -58,8 +61,8 @@ export class RedisHealth implements DiskHealth {
 }
 
 /**
- * Reports writes that Redis has lost. Implements the interface for disk damage, but `list()` and `paths()` are always
- * empty: they list corrupt disk records, which don't apply to Redis.
+ * Reports writes that Redis has lost, through the same interface as disk corruption. `list()` and `paths()` are always
+ * empty, because a Redis store has no corrupt disk records.
  */
 class Loss implements DamageHealth {
   readonly count = 0

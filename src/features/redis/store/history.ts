@@ -23,8 +23,8 @@ interface Renewal {
   readonly mark?: bigint | undefined
   readonly next: Identity
   /**
-   * True to assume that peers have acknowledged every stored change. Used when Redis may have lost the saved
-   * acknowledgements.
+   * True to treat every stored change as acknowledged by peers. Set when Redis may have lost its record of which
+   * changes peers have acknowledged.
    */
   readonly all?: boolean
 }
@@ -36,8 +36,9 @@ export interface HistoryHost {
   /** Called on detecting data loss in Redis. All changes after the sequence number `to` are gone. */
   rewound(to: number): void
   /**
-   * Called when the change feed gets a new epoch id. `lost` lists the entries that Redis has lost. `own` is true if
-   * this server started the new epoch.
+   * Called when the change feed gets a new id (epoch).
+   * @param lost the entries that Redis has lost
+   * @param own true if this server assigned the new id
    */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
 }
@@ -101,8 +102,8 @@ export class History {
   }
 
   /**
-   * A random id for this server's current term as leader of the servers sharing a Redis store. Peers receive this id
-   * with each position in the change feed.
+   * The random id of this server's current leadership term. One leader is elected among the servers sharing a Redis
+   * store. Change-feed positions sent to peers include this id.
    */
   get run(): string {
     return this.#run
@@ -121,7 +122,7 @@ export class History {
     return remembersRun(this.#identity, position)
   }
 
-  /** True if `head`, the store's metadata in Redis, shows no Redis restart, no lost writes and the same epoch. */
+  /** Checks `head`, the store's metadata in Redis. False after a Redis restart, lost writes or an epoch change. */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
@@ -137,8 +138,8 @@ export class History {
   }
 
   /**
-   * Starts a new epoch of the change feed, which makes peers resynchronise.
-   * @param mark the store's new, lower highest timestamp; given after correcting a clock that ran ahead
+   * Gives the change feed a new id (epoch), which makes peers resynchronise.
+   * @param mark a lower value for the store's highest timestamp. Pass it after correcting a clock that ran ahead.
    * @throws SKERRY_LEASE_LOST
    */
   async renew(term: string, mark?: bigint): Promise<void> {
@@ -199,7 +200,7 @@ export class History {
     this.#host.renewed(head, lost, own)
   }
 
-  /** Lists the cached changes after sequence number `rewoundTo`, which Redis may have lost. One version per path. */
+  /** Lists the locally cached entries that Redis may have lost in a rollback to sequence number `rewoundTo`. */
   #lostSince(rewoundTo: number): Entry[] {
     const { follower } = this.#host
     const lost = new Map<string, Entry>()
@@ -216,7 +217,7 @@ export class History {
   }
 }
 
-/** Returns the highest sequence number of `epoch` that survived all rollbacks. Higher numbers may be reused. */
+/** Returns the last sequence number of `epoch` that no rollback has undone. Later numbers may have been reused. */
 function lastSurvivingSeq(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
   return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))

@@ -140,9 +140,9 @@ export class Keyspace {
   }
 
   /**
-   * Lists the paths that changed without a write. That happens when a tombstone is purged, or when a version with a
-   * future timestamp becomes visible. Redis numbers these changes, and keeps the latest 10,000.
-   * @param released the number of the last change to skip
+   * Lists the paths whose tombstone was purged, or whose future-dated version became visible. Redis logs these events
+   * with serial numbers, and keeps the latest 10,000.
+   * @param released only events after this serial number are listed
    */
   async releasedAfter(released: number): Promise<string[]> {
     const range = [`(${released}`, '+inf'] as const

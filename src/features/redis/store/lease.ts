@@ -10,16 +10,18 @@ export interface LeaseHost {
   beaten(head: Head | undefined): Promise<void>
   /** Called after this server has won the lease, to load the state that a lease holder needs. */
   won(run: string): Promise<void>
-  /** Called once this server holds the lease to run replication, and has loaded the state needed for that. */
+  /** Called when this server may start replicating: it has won the lease and loaded the replication state. */
   ready(): void
   lost(): void
   failed(error: unknown): void
 }
 
 /**
- * A lease in Redis that elects one server to run replication and tombstone collection. The holder renews it by
- * heartbeats, which increment a counter. A renewal counts from the time of sending. If the counter stalls for a whole
- * lease period, another server takes over. No wall clock is used. The election term is the fencing token.
+ * A lease in Redis that elects one server to run replication and tombstone collection.
+ *
+ * The holder's heartbeats increment a counter. Each heartbeat extends the lease, measured from when it was sent.
+ * Another server takes over if the counter stops for a whole lease period, so no wall clock is needed. The election
+ * term serves as the fencing token.
  */
 export class Lease {
   readonly #keyspace: Keyspace

@@ -4,8 +4,8 @@ import type { LeaderRelay, LeaderRequest } from '../../../store/store.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /**
- * The first line of a pub/sub message forwarded between servers. It starts with `lease` so that older releases mistake
- * the message for a harmless lease notification.
+ * The first line of a request or reply that servers exchange over Redis pub/sub. It starts with `lease` for
+ * compatibility: older releases treat such a message as a harmless lease notification.
  */
 export const RELAYED = 'lease relayed'
 

@@ -7,8 +7,8 @@
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
 /**
- * Number of recent updates that Redis keeps for servers that missed a pub/sub notification. Applies only to updates
- * without a sequence number, such as tombstone purges.
+ * How many recent updates outside the change feed, such as tombstone purges, Redis keeps. A server reads them to catch
+ * up after missing a pub/sub notification.
  */
 const RELEASED_KEPT = 10_000
 
@@ -35,14 +35,14 @@ end
 `
 
 /**
- * Longest gap between heartbeats, in seconds, for which a change of Redis's replication id can still be recognised as
- * harmless. After a longer gap, any change counts as a failover, since Redis may have forgotten its previous id.
+ * Longest gap between heartbeats, in seconds, over which Redis is trusted to remember its previous replication id.
+ * After a longer gap, every change of the replication id is treated as a failover.
  */
 const MAX_ABSENCE_S = 60
 
 /**
- * A Lua function that detects possible data loss from a Redis restart or failover. It checks whether Redis's
- * replication id has changed. Attaching the first replica also changes that id, but is ignored as harmless.
+ * A Lua function that detects a Redis restart or failover, either of which may lose data. It checks whether the Redis
+ * replication id has changed. It ignores the harmless change of id caused by attaching the first replica.
  */
 const SAME_REDIS = `
 local function sameRedis()
@@ -88,7 +88,8 @@ end
 `
 
 /**
- * Lua function that appends `id:firstSeq` to a space-separated list, and keeps the last 50 items.
+ * Lua function that appends a leadership term or change-feed epoch to a space-separated history. Each item has the form
+ * `id:firstSeq`. Only the last 50 items are kept.
  */
 const RUNS = `
 local function addRun(runs, id, firstSeq)
@@ -199,7 +200,7 @@ return { 'done', unpack(reached) }
 `
 
 const verbs = {
-  /** Creates the store if missing, and returns its metadata. Arguments: format, node id, epoch, sequence. */
+  /** Lua script: creates the store if missing, returns its metadata. Arguments: format, node id, epoch, sequence. */
   skerryFound: `
 if redis.call('EXISTS', head) == 0 then
   redis.call('HSET', head, 'format', ARGV[1], 'nodeId', ARGV[2], 'epoch', ARGV[3], 'runs', '',
@@ -249,8 +250,8 @@ return 1
 `,
 
   /**
-   * Lua script that acquires the lease by compare-and-set. Returns the new election term, or 0 on failure. Arguments:
-   * server id, expected holder, expected term, expected heartbeat count, id of the new holder's tenure.
+   * Lua script that acquires the leader lease by compare-and-set. Returns the new election term, or 0 on failure.
+   * Arguments: this server's id; the expected holder, term and heartbeat count; an id for the new period of leadership.
    */
   skerryCampaign: `
 local me, holder, term, beat, run = unpack(ARGV)
@@ -262,7 +263,7 @@ redis.call('HSET', head, 'holder', me, 'term', won, 'beat', '0',
 return won
 `,
 
-  /** Renews the caller's lease, if held. Returns store metadata and memory use. Arguments: server id, term. */
+  /** A heartbeat script: renews a server's lease, returns store metadata and memory use. Takes server id, term. */
   skerryBeat: `
 local probe = field('format') ~= '' and redis.pcall('HSETNX', head, 'format', '')
 local refusal = type(probe) == 'table' and probe.err
@@ -290,9 +291,9 @@ return 1
 
   /**
    * Lua script that reads one page of a key range.
-   * Returns: the change feed's position, 1 for the last page or else 0, the feed's epoch, then key-value pairs.
-   * Arguments: start key, end key (exclusive), key limit, byte limit, and two offsets. The offsets say where the path
-   * begins in an entry key and in a hash index key.
+   * Arguments: start key, end key (exclusive), maximum keys, maximum bytes, offset of the path within an entry key,
+   * offset of the path within a hash index key.
+   * Returns: the change feed's position, a last-page flag (1 or 0), the change feed's id (epoch), then key-value pairs.
    */
   skerryPage: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
@@ -343,9 +344,9 @@ return page
 `,
 
   /**
-   * Lua script that adds missing keys to the creation-time index. Skips records changed since the caller read them.
-   * Arguments: the change feed's epoch, the index's old and new positions in that feed, then for each record its path,
-   * sequence number and index key.
+   * Lua script that adds records to the index by creation time. Skips records that changed after the caller read them.
+   * Arguments: the change feed's epoch; the feed position indexed so far; the new indexed position; then the path,
+   * sequence number and index key of each record.
    */
   skerryIndex: `
 if field('epoch') ~= ARGV[1] or ARGV[1] == '' or number('indexedTo') ~= tonumber(ARGV[2]) then return 0 end
@@ -359,9 +360,9 @@ return 1
 `,
 
   /**
-   * Reads a page of the change feed. Returns the feed position, 1 if it is the last page, the epoch, then pairs of path
-   * and record.
-   * Arguments: from (exclusive), to, change limit, byte limit.
+   * A Lua script that reads a page of the change feed. Returns four header values, then pairs of path and record. The
+   * header has the feed position (two numbers), 1 if this is the last page, and the feed's epoch. Arguments: start
+   * sequence number (exclusive), end sequence number, change limit, byte limit.
    */
   skerryChanges: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])

@@ -57,8 +57,8 @@ export class NodeServer {
   /** True if Redis has lost writes, and listeners have not yet been told to reload. */
   #isRewound = false
   /**
-   * True if another server may have written future-dated versions, which need a timer to become
-   * visible.
+   * True if another server may have stored versions with future timestamps. Such versions stay hidden until a timer
+   * reveals them.
    */
   #mayHaveDeferred = false
   #closing: Promise<void> | undefined
@@ -143,8 +143,8 @@ export class NodeServer {
   }
 
   /**
-   * Gives the change feed a new epoch id, which makes peers resynchronise. This server must hold the leader lease.
-   * @param mark if given, the store's highest timestamp is lowered to this value, to correct for a fast clock
+   * Gives the change feed a new id (epoch), forcing peers to resynchronise. This server must hold the leader lease.
+   * @param mark a lower value for the store's highest timestamp; pass it after the clock has run ahead
    */
   async renewEpoch(mark?: bigint): Promise<void> {
     const { term } = this.lease

@@ -29,17 +29,17 @@ export interface Step {
   readonly old: Entry | undefined
   /** True if the new version is hidden from readers, because its timestamp is in the future. */
   readonly isDeferred: boolean
-  /** The timestamps of the versions that this change overwrote, if the change is a local write. */
+  /** For a local write, the timestamps of the versions that it overwrote; otherwise undefined. */
   readonly replaced: Replaced | undefined
-  /** True if this change only makes a stored future-dated version visible. The version keeps its sequence number. */
+  /** True if nothing new was written: a stored future-dated version became visible, keeping its sequence number. */
   readonly release: boolean
   readonly collected: boolean
 }
 
 /**
- * Returns a commit's changes, renumbered with the sequence numbers that Redis assigned.
- * @param provisional this server's guess of the last sequence number before the commit
- * @param seq the actual last sequence number before the commit
+ * Returns a commit's changes, with their provisional sequence numbers replaced by the final ones from Redis.
+ * @param provisional the last sequence number before the commit, as guessed by this server
+ * @param seq the last sequence number before the commit, as reported by Redis
  */
 export function stepsOf(group: Group, provisional: number, seq: number): Step[] {
   const newest = new Map<string, Entry | undefined>()

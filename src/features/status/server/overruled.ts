@@ -13,7 +13,7 @@ export interface OverruledVersion {
   /** The times of the losing and the winning write, in milliseconds since the epoch. */
   readonly writtenMs: number
   readonly overruledByMs: number
-  /** The principals that made the losing and the winning write, if known. */
+  /** The user or token that made the losing write, if known. `overruledBy` is the author of the winning write. */
   readonly by?: string | undefined
   readonly overruledBy?: string | undefined
   /** The JSON fields whose values lost the write conflict; absent if the whole version lost. */
@@ -43,7 +43,7 @@ export class Overruled {
   }
 }
 
-/** Returns the timestamp and author of the write that set a JSON field; without `member`, of the last write. */
+/** Returns when and by whom the JSON field `member` was last set. Without `member`, describes the whole entry. */
 export function writeOf(entry: Entry, member: string | undefined): Stamped {
   const version = versionIn(entry)
   if (member === undefined) return lastWrite(version)

@@ -14,7 +14,7 @@ export interface UnsharedEntries {
   readonly count: number
   /** The path of one entry in this group of unreplicated entries, as an example. */
   readonly path: string
-  /** A replicated path or glob that resembles these entries' paths, if any. It hints at a typo in those paths. */
+  /** A replicated path or glob similar to this group's unreplicated paths, if any. Helps to spot a typo. */
   readonly nearest?: string
 }
 

@@ -60,7 +60,7 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
   process.stderr.write(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
 }
 
-/** Returns the token file's text with `entry` added. Validates the old and the new text as a node would. */
+/** Returns the token file's text with `entry` added. Throws if the text is invalid before or after the change. */
 async function textWith(file: string, entry: { readonly name: string }): Promise<string> {
   const { readSecretFile } = await import('../../../server/access/secret-file.ts')
   const { Tokens } = await import('../server/tokens.ts')

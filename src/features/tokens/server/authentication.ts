@@ -27,8 +27,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   /**
-   * Maps each principal to the anonymous principal whose rights it inherited. Used to end the principal's sessions when
-   * a reload of the token file changes the anonymous rights.
+   * Maps each authenticated identity to the anonymous identity whose rights it inherited. If the anonymous rights
+   * change, this map shows whose sessions must end.
    */
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 

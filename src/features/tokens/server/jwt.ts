@@ -116,7 +116,7 @@ export class Jwt {
   }
 }
 
-/** The suffix of the JWT claim that lists node ids. It is appended to the name of the claim for access rights. */
+/** The suffix that turns the name of the JWT claim for access rights into the name of the claim for node ids. */
 const NODES = '_nodes'
 
 const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)

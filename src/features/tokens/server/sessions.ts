@@ -4,7 +4,7 @@ import type { Open, Principal } from '../../../server/access/access.ts'
 /** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Interval between checks for streaming HTTP responses whose caller's token has expired. */
+/** How often open streaming HTTP responses are checked for an expired token. */
 const LOOK_MS = 5_000
 
 /** A socket or link that a token has opened. */
@@ -54,7 +54,7 @@ export class Sessions {
     }
   }
 
-  /** Starts a periodic check of the HTTP responses in flight. The check ends a response if its token has expired. */
+  /** Starts periodically checking the open HTTP responses, and ends those whose access token has expired. */
   include(answers: () => Iterable<Open>): void {
     this.#answers = answers
     const look = (): void => {
@@ -71,7 +71,7 @@ export class Sessions {
     this.#cancel()
   }
 
-  /** Ends the sessions whose tokens were revoked or changed. `holds` tests whether a principal is still valid. */
+  /** Ends the sessions whose tokens were revoked or changed. `holds` returns true for a still valid identity. */
   withdraw(holds: (principal: Principal) => boolean): void {
     for (const { principal, end } of [...this.#open, ...this.#answers()]) {
       if (!holds(principal)) end('the token was withdrawn, or its rights have changed')

@@ -124,7 +124,7 @@ export class Tokens {
     this.#holders.add(this.anonymous)
   }
 
-  /** True if the principal comes from this file; that includes the anonymous one. */
+  /** True if the principal was loaded from this token file. The file's anonymous principal counts too. */
   has(principal: Principal): boolean {
     return this.#holders.has(principal)
   }

@@ -16,7 +16,7 @@ interface Outcome {
 interface Import {
   /** The outcomes of recent requests, by request number. */
   readonly outcomes: Map<number, Outcome>
-  /** The number of the last request of this import that was allowed to write its entries; -1 before the first. */
+  /** The highest request number in this import that has had its turn to write. Initially -1. */
   reached: number
 }
 
@@ -29,9 +29,10 @@ export class ImportOrder {
   readonly #imports = new Map<string, Import>()
 
   /**
-   * Runs one request of an import, in order with the others. `work` must await `turn` before it writes entries.
-   * @param place the name of the import and the number of the request, counted from 0
-   * @param response the HTTP response; if it closes, the wait for the previous request ends
+   * Runs one request of a bulk import, keeping the import's requests in order.
+   * @param place the import's name and the request's number, counted from 0
+   * @param response the HTTP response; closing it ends the wait for the previous request
+   * @param work handles the request; it must await `turn()` before writing
    * @throws SKERRY_IMPORT_UNORDERED if this server did not apply the previous request
    */
   async run<T>(
@@ -76,8 +77,9 @@ export class ImportOrder {
 }
 
 /**
- * Creates the state that keeps an import's requests in order. Throws if the request's `number` is not 0, because the
- * earlier requests must have gone to another node or preceded a restart.
+ * Creates the state that keeps a new import's requests in order.
+ * @throws SKERRY_IMPORT_UNORDERED unless `number` is 0. Earlier requests then went to another node, or came before a
+ * restart.
  */
 function newImport(number: number): Import {
   if (number > 0) throw skerryError('IMPORT_UNORDERED')

@@ -94,8 +94,8 @@ function* importedBy(
 }
 
 /**
- * Builds the access rule of an import or export route. The caller needs every permission in `verbs` on each requested
- * path or glob. The `read` permission alone is not enough, because these routes bypass read filters.
+ * Builds the access rule of an import or export route. The caller needs all permissions in `verbs` on each requested
+ * path or glob. These routes bypass read filters, so they must demand more than the `read` permission.
  */
 function onKeys(...verbs: readonly Verb[]): Access {
   return ({ query }: FastifyRequest) => {

@@ -8,7 +8,7 @@ import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_CONFLICTS = 500
 
-/** Limit on the length of a value in the conflict log. The path's history may have longer ones. */
+/** The longest value, in characters, that the dashboard's log of write conflicts stores. */
 export const MAX_VALUE_CHARACTERS = 8192
 
 const KEPT_MS = 30 * 86_400_000
@@ -27,11 +27,11 @@ export interface LoggedConflict {
   readonly path: string
   readonly winner: LoggedVersion
   readonly loser: LoggedVersion
-  /** The members whose values lost; absent if the whole version lost. */
+  /** The names of the JSON fields that lost the write conflict. Absent if the entire version lost. */
   readonly members?: readonly string[] | undefined
 }
 
-/** The latest conflicts with both values, also for paths without a history. */
+/** A log of recent write conflicts, with the winning and losing values. It works without version history. */
 export class ConflictLog extends NoteLog<LoggedConflict> {
   readonly #inspector: Inspector
 

@@ -20,9 +20,7 @@ export interface JournalOptions {
   readonly logger: Logger
   readonly inspector: Inspector
   readonly status: () => FleetStatus & {
-    /**
-     * True if this server runs replication. Of several servers that share a store, only that server writes the journal.
-     */
+    /** True if this server runs replication and writes the journal. Only one of the servers sharing a store does so. */
     readonly leads: boolean
     readonly events?: { readonly puts: { readonly acknowledged: number } }
   }

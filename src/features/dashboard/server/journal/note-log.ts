@@ -65,7 +65,7 @@ export class NoteLog<T> {
     else this.#unsaved.delete(key)
   }
 
-  /** Deletes the oldest records beyond `most`, and returns them. */
+  /** Deletes the oldest records that `mayGo` allows, until only `most` remain. Returns the deleted records. */
   trim(most: number, mayGo: (record: T) => boolean = () => true): T[] {
     const deleted: T[] = []
     for (const [key, record] of this.#records) {

@@ -28,7 +28,7 @@ export class Samples extends NoteLog<Sample> {
     }
   }
 
-  /** Adds each node's metrics to the current sample. `events` is the total of acknowledged events since startup. */
+  /** Adds node metrics to the current sampling period. `events` counts the acknowledged events since startup. */
   observe({ nodes, nowMs }: Survey, events: number): void {
     const fromMs = nowMs - (nowMs % SAMPLE_MS)
     const before = this.records.get(sortable(fromMs))

@@ -50,8 +50,8 @@ export async function deletedPage(
 }
 
 /**
- * Adds a delete to the latest burst under the path prefix `group`. A burst is a series of deletes in quick succession,
- * so a pause starts a new one. Pass the deletes newest first.
+ * Counts a delete in a burst: a series of deletes in quick succession under the path prefix `group`. A gap longer than
+ * `BURST_GAP_MS` starts a new burst. Pass the deletes newest first.
  */
 function joinBurst(latest: Map<string, Burst>, group: string, deletedMs: number): Burst {
   let burst = latest.get(group)

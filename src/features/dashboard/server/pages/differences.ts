@@ -106,7 +106,7 @@ async function versionsOf(
   return store.history === undefined ? [] : (await state.history(path)).versions
 }
 
-/** Finds the version that this node had when the peer disconnected, if the history still has that version. */
+/** Searches an entry's history for the local version at the time the peer disconnected; undefined if not found. */
 function versionAtEndOfLink(
   versions: readonly PathVersion[],
   { linked, endedMs }: PeerStatus,

@@ -73,7 +73,7 @@ export async function conflictsPage(
   return { conflicts, total }
 }
 
-/** Prepares a logged write conflict for display. Returns undefined if read filters hide any version involved. */
+/** Prepares a logged write conflict for display. Returns undefined if a read filter hides one of its versions. */
 async function shownConflict({ state, inspector }: PagesSource, logged: LoggedConflict) {
   const { atMs, path, members } = logged
   const winner = inspector.shown(entryOf(path, logged.winner))
@@ -108,7 +108,7 @@ async function shownConflict({ state, inspector }: PagesSource, logged: LoggedCo
   }
 }
 
-/** Reduces the JSON object `data` to the conflicting fields, `members`. Keeps all if `members` is undefined. */
+/** Returns the JSON object `data` with only the fields named in `members`, or whole if `members` is undefined. */
 function only(members: readonly string[] | undefined, data: string | null): string | null {
   if (members === undefined || data === null) return data
   const names = new Set(members)

@@ -69,8 +69,8 @@ function plainCell(cell: string): string {
 }
 
 /**
- * Picks the delimiter that gives most lines the same number of fields. One line may mislead: a
- * title has no delimiter, and a header may have commas in its names.
+ * Detects a CSV file's delimiter: the one that splits the most lines into the same number of fields. The first line
+ * alone is not reliable, since it may be a title or have commas in its column names.
  */
 function delimiterOf(text: string): string {
   const sample = text.slice(0, SAMPLE_CHARACTERS)
@@ -82,7 +82,7 @@ function delimiterOf(text: string): string {
   return best
 }
 
-/** Scores a CSV delimiter by how many lines have the most common field count. Ignores lines with one field. */
+/** Scores a CSV delimiter: returns the size of the largest group of lines with equally many fields (2 or more). */
 function agreeingLines(text: string, delimiter: string): number {
   const lines = new Map<number, number>()
   try {

@@ -3,7 +3,7 @@ import { elementsIn, jsonKind, membersIn } from '../../../../core/json.ts'
 import { lastSegment } from '../../../../core/path.ts'
 import { lineFault, type Row } from './row.ts'
 
-/** Members of an entry as `skerry list --json`, `get --json` and `export` print it. */
+/** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
 const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
 const ALLOWED_ENTRY_MEMBERS = new Set([...REQUIRED_ENTRY_MEMBERS, 'index', 'origin', 'by', 'via'])
 

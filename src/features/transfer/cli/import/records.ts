@@ -93,7 +93,7 @@ function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathReco
   if (batch.length > 0) yield batch
 }
 
-/** Adds to a failed import batch's error message which input lines were written, unwritten or uncertain. */
+/** Extends an import error's message to say which input lines were written, were not, or may have been. */
 function stoppedAt(
   error: unknown,
   { file, batch, done }: { file: string; batch: readonly PathRecord[]; done: number },

@@ -25,7 +25,7 @@ const RETRIED_ONE_BY_ONE = new Set(['SKERRY_IMPORT_UNORDERED', 'SKERRY_BODY_TOO_
 export class ImportRequests {
   readonly #remote: Remote
   readonly #target: string
-  /** The import's id for pipelining; undefined if requests are sent one by one. */
+  /** The id that lets the server order this import's pipelined requests. Undefined if pipelining is off. */
   #importId: string | undefined = randomUUID()
   #number = 0
   #maxPipelined = 1
@@ -39,7 +39,7 @@ export class ImportRequests {
     this.#target = target
   }
 
-  /** Sends batches in order, and yields each once merged. After a refused batch, no later one is merged. */
+  /** Uploads batches to the node in order, and yields each batch once stored. Stops at the first refused batch. */
   async *merge(batches: AsyncIterable<Batch>, file: string): AsyncGenerator<Batch & Merged> {
     try {
       // The next lines are read while the node merges.
