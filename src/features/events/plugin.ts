@@ -12,8 +12,8 @@ export const events: Plugin = {
   options: eventOptions,
   adjust(all) {
     if (all.events === undefined) return all
-    const outputs = [...all.outputs, all.events.exportDirectory]
-    return { ...all, cluster: all.cluster ?? {}, outputs }
+    const privatePaths = [...all.privatePaths, all.events.exportDirectory]
+    return { ...all, cluster: all.cluster ?? {}, privatePaths }
   },
   async open(context) {
     const given = context.options.events

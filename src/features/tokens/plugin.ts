@@ -5,7 +5,11 @@ export type { JwtOptions } from './server/table.ts'
 
 export const tokens: Plugin = {
   options: tokenOptions,
-  adjust: (options) => ({ ...options, authenticates: Boolean(options.tokenFile ?? options.jwt) }),
+  adjust: (options) => ({
+    ...options,
+    authenticates: Boolean(options.tokenFile ?? options.jwt),
+    privatePaths: [...options.privatePaths, options.tokenFile],
+  }),
   async authenticate(options, env) {
     // Loaded on demand: it pulls in the schema validator and the JWT library.
     const { Authentication } = await import('./server/authentication.ts')

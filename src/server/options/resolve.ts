@@ -37,8 +37,8 @@ export interface AllOptions extends Completed<OptionTable> {
   readonly advertised: readonly (string | undefined)[]
   /** True if callers are identified by tokens. */
   readonly authenticates: boolean
-  /** Directories outside of `data` to which features write data. They are never served. */
-  readonly outputs: readonly (string | undefined)[]
+  /** Files and directories of features that must never be served, such as a token file. */
+  readonly privatePaths: readonly (string | undefined)[]
 }
 
 /** The options in the form that the node's components read. */
@@ -64,7 +64,7 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
     ...all,
     keys: keysOf(all),
     advertised: [all.advertise],
-    outputs: [],
+    privatePaths: [],
     authenticates: false,
   }
 }

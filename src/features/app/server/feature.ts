@@ -72,8 +72,8 @@ function refusal(directory: string): (error: unknown) => never {
 }
 
 function secretsOf(options: NodeContext['options']): string[] {
-  const { data, tokenFile, secretFile, peerTokenFile, tls, outputs } = options
-  const paths = [data, tokenFile, secretFile, peerTokenFile, tls?.key, ...outputs]
+  const { data, secretFile, peerTokenFile, tls, privatePaths } = options
+  const paths = [data, secretFile, peerTokenFile, tls?.key, ...privatePaths]
   return paths.filter((path) => path !== undefined)
 }
 
