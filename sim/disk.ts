@@ -205,7 +205,7 @@ export class Disk {
     this.restore(new MemoryEngine())
   }
 
-  /** Copies the undamaged contents, like copying a data directory. */
+  /** Returns a copy of the data on this disk. Damaged records are left out of the copy. */
   copy(): MemoryEngine {
     const copy = this.#contents.copy()
     for (const [item, removal] of this.#damaged) {

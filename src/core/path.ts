@@ -12,7 +12,7 @@ export const MAX_SEGMENTS = 64
 /** The pattern that matches every path at any depth. */
 export const EVERYTHING = '**'
 
-/** The end of a pattern that matches every path below another one, at any depth. */
+/** The suffix that makes a path a subtree pattern. The pattern matches all descendants of that path, at any depth. */
 const SUBTREE = '/**'
 
 /** Top-level names that the server keeps for its own routes. */
@@ -32,7 +32,7 @@ export const STATUS_PATH = 'pivot/status'
 const PLAIN = /^[A-Za-z0-9][\w-]*(?:\/[\w-]+)*(?<![_-])$/
 const MAX_PLAIN_LENGTH = 2 * MAX_SEGMENTS
 
-/** Matches the paths that servers of the Go library pivot and nodes of release 0.1.0 accept. */
+/** Matches the paths that are valid both in Skerry 0.1.0 and in `pivot`, the Go library. */
 const NARROW = /^[A-Za-z0-9*](?:[A-Za-z0-9_.*/-]*[A-Za-z0-9*])?$/
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u

@@ -1,7 +1,7 @@
 /** A JSON Schema. */
 export type Schema = Readonly<Record<string, unknown>>
 
-/** A response body: a JSON Schema, or the content type of text or bytes. */
+/** Describes the format of a response body: a JSON Schema for JSON, or a content type for text or binary data. */
 export type Answer = Schema | string
 
 /** The description of one route, for `/openapi.json` and the manual. */

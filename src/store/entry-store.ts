@@ -183,9 +183,9 @@ export interface EntryStore {
    */
   visit(pattern: string, visitor: (entry: Entry) => unknown, turns?: Turns): Promise<number>
   /**
-   * Writes all or nothing.
+   * Applies the writes atomically. Each write has a `decide` callback, which determines what to store at its path.
    * @throws SKERRY_WRITE_FAILED if the disk failed; then nothing was written
-   * @throws whatever `decide` throws; then nothing was written
+   * @throws any error thrown by a write's callback; then nothing was written
    */
   write(writes: readonly Write[]): Promise<Written[]>
   /** Deletes all matches of a glob atomically, and resolves to their number. If `allow` throws, nothing is deleted. */

@@ -195,8 +195,8 @@ export interface ReplicationStore {
   /** Lists how far tombstones have been purged, for each replicated path or glob. */
   horizons(): readonly Horizon[]
   /**
-   * Adopts a peer's tombstone purge timestamps where they are higher than this store's. A horizon with `stamp` 0 only
-   * registers its `key`, a replicated path or glob.
+   * Records that a peer has purged the tombstones of `key`, a path or glob, up to the timestamp `stamp`. The stored
+   * timestamp never decreases. Pass a `stamp` of 0 to start tracking this store's own purges for `key`.
    */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**

@@ -18,7 +18,7 @@ export type StoreStep = EngineOp | HeldStep
 /**
  * The selection and order of a scan:
  *
- * - `path`: a superset of the pattern's matches, by depth and path, starting after `after`
+ * - `path`: all paths that match `pattern`, and possibly others. Sorted by depth, then by path. Starts after `after`.
  * - `change`: changes after the sequence number `after`, in feed order
  * - `creation`: visible entries of a glob `<parent>/*`, by creation time; both bounds are inclusive
  * - `hash`: by the hash of the path, `from` ≤ hash < `to`

@@ -44,8 +44,8 @@ export const EVERYONE: Principal = Object.freeze({
 })
 
 /**
- * The identity of all callers when a node has no access tokens but runs in deny-by-default mode (option `static`). It
- * has every right except `admin` and `monitor`.
+ * The identity of every caller on a node that has the option `static` and no access tokens. It has every right except
+ * `admin` and `monitor`. Filters are checked separately: each read, write or delete still needs one that allows it.
  */
 const VISITOR: Principal = Object.freeze({
   name: 'a visitor',

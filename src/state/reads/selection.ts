@@ -18,7 +18,10 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The selected entries, by sort position. Storing them in `#tree` would let its iterators keep them in memory. */
+  /**
+   * The selected entries, by sort position. They are stored outside the B-tree that sorts the positions, so that an
+   * open B-tree iterator does not keep entries in memory.
+   */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 

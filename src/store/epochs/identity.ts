@@ -4,8 +4,9 @@ import type { Position } from '../store.ts'
 
 const RUNS_KEPT = 50
 
-/** The number of former change-feed epochs to remember. `FORMER_RUNS_KEPT` limits the restarts kept per epoch. */
+/** How many previous ids (epochs) of the change feed the store remembers, so that older feed positions stay valid. */
 const FORMER_KEPT = 10
+/** How many runs of the store (from open to stop) are remembered for each previous epoch of the change feed. */
 const FORMER_RUNS_KEPT = 10
 
 /** One run of the store, from being opened until it stops. */

@@ -9,7 +9,10 @@ export const MAX_LAG_CHANGES = 10_000
 /** Maximum number of changes scanned to measure replication lag once, for all peers and paths together. */
 const MAX_SCANNED_CHANGES = 100_000
 
-/** Maximum characters read to measure replication lag once. Each pair of peer and glob gets an equal share. */
+/**
+ * Replication lag is measured by scanning the change feed. This limits the total size, in characters, of the entries
+ * scanned in one measurement. Each pair of peer and glob gets an equal share.
+ */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
 /** Maximum (peer, path pattern) pairs to measure replication lag for. Further pairs report an unknown lag. */

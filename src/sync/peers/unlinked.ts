@@ -2,7 +2,7 @@ import type { CollectionRule } from '../../store/replication.ts'
 
 /** Tracks peers that replicate over another protocol than Skerry's own. They never acknowledge changes. */
 export interface UnlinkedPeers {
-  /** Loads the stored records of the peers that use other protocols. Does nothing once a load has succeeded. */
+  /** Loads the stored records of the peers that use the pivot HTTP protocol. Does nothing once a load has succeeded. */
   load(): Promise<void>
   /** True if a peer ever replicated by another protocol. Even a removed one may still hold deleted entries. */
   readonly any: boolean

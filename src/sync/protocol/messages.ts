@@ -221,7 +221,10 @@ export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
-  /** The tombstone purge timestamp that the sender got from the receiver, sent back. Older releases omit it. */
+  /**
+   * Echoes the timestamp of the tombstone purge being confirmed. The receiver ignores the confirmation if it is waiting
+   * for that of a later purge. Older releases omit this field.
+   */
   readonly stamp?: bigint | undefined
 }
 

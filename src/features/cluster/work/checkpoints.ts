@@ -8,8 +8,8 @@ const CHECKPOINT_MAX = 65_536
 const RETRY_MS = 200
 
 /**
- * The saved progress of a job. It survives a move to another worker, and is deleted with the work
- * key.
+ * The saved progress of a job. It is kept when the job moves to another worker. It is deleted when the key that
+ * identifies the job is removed from the cluster.
  */
 export interface JobCheckpoint {
   /** Reads the last saved value; undefined if there is none. */

@@ -13,7 +13,7 @@ export interface Peer {
 
 /** The zone or region of a peer, as seen from this node. */
 export interface PeerLocation {
-  /** The peer's zone, if the peer is in this node's region but in another zone. Takes precedence over `region`. */
+  /** The peer's zone, if the peer is in this node's region but in another zone. If set, `region` is ignored. */
   readonly zone?: string | undefined
   /** The peer's region, if that differs from this node's. */
   readonly region?: string | undefined

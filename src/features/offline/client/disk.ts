@@ -205,8 +205,8 @@ interface SharedEngine {
 const sharedEngines = new Map<string, SharedEngine>()
 
 /**
- * Opens the named tables in a directory, and creates it if needed.
- * @throws if another process uses them, or the file can't be read or written
+ * Opens the on-disk database called `name` in `directory`. Creates the directory if it is missing.
+ * @throws if another process has the database open, or the database file can't be read or written
  */
 export async function diskEngine(directory: string, name: string): Promise<Engine> {
   const { join, resolve } = node('node:path')

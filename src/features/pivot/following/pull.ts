@@ -30,7 +30,7 @@ export type PullReason = 'read' | 'notified' | 'behind'
 
 interface ListFingerprint {
   readonly hash: string
-  /** The local store's sequence number after the leader's list was merged. */
+  /** The local store's sequence number after it merged the full list of entries pulled from the leader. */
   readonly seq: number
 }
 

@@ -18,8 +18,9 @@ import { SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
 
 const LOAD_BATCH = 1000
 
-/** Limits of one page. The last item may exceed the byte limit. */
+/** The maximum number of records or changes that one paginated read from Redis returns. */
 const PAGE_ITEMS = 1000
+/** The size limit of one paginated read from Redis, in bytes. The last item may take the total over this limit. */
 const PAGE_BYTES = 1024 * 1024
 
 /** The position at which the path begins within an entry's key, counted from 1 as in Lua. */
