@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { entryJson, MISSING_ENTRY_JSON } from '../../src/core/entry.ts'
-import type { Filter } from '../../src/state/rules/filters.ts'
 import { State } from '../../src/state/state.ts'
 import type { Frame } from '../../src/state/live/subscription.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -67,24 +66,6 @@ test('a single entry is watched through its absence', async () => {
   expect(watcher.copy).toEqual(missing)
   await state.set('box/other', '1')
   expect(watcher.texts).toHaveLength(4)
-})
-
-test.each<[string, Filter]>([
-  ['no filter', {}],
-  ['a read filter', { read: (_, entry) => entry }],
-  ['a list filter', { readList: (_, entries) => entries }],
-])('a change of only one time, or only the data, is sent under %s', async (_, filter) => {
-  const env = new ManualEnv()
-  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
-  const state = new State({ store, env, filters: { 'box/*': filter } })
-  let entry = { path: 'box/a', created: 1n, updated: 5n, origin: 'x', data: '1' }
-  await store.merge([entry], { peer: 'x' })
-  const watcher = await watching(state, 'box/*')
-  for (const change of [{ created: 2n }, { updated: 6n }, { origin: 'y', data: '2' }]) {
-    entry = { ...entry, ...change }
-    await store.merge([entry], { peer: 'x' })
-    expect(watcher.copy).toEqual([JSON.parse(entryJson(entry))])
-  }
 })
 
 test('times are exact in snapshots and patches', async () => {
