@@ -165,11 +165,11 @@ export class Server {
     const { name } = feature
     const refused = (why: string) => skerryError('OPTION_INVALID', 'feature', name, why)
     if (this.#phase !== 'starting') throw refused('use it before listen()')
-    // A built-in feature with a member of its name has a status once it is switched on.
-    const others = this.#features.filter(
-      (one, at) => at >= this.#builtIn.length || one.name in this,
-    )
-    if (!name || name in this.status() || others.some((other) => other.name === name)) {
+    const added = this.#features.slice(this.#builtIn.length)
+    // Reserve a built-in feature's name only if the server has a member of that name.
+    const reserved = this.#builtIn.filter((other) => other.name in this)
+    const isTaken = [...reserved, ...added].some((other) => other.name === name)
+    if (!name || name in this.status() || isTaken) {
       throw refused('give it a name that no other feature and no member of the status has')
     }
     this.#add(feature)

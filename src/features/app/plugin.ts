@@ -1,16 +1,8 @@
 import type { Plugin } from '../../server/feature.ts'
-import { directory } from '../../server/options/kinds.ts'
-import { group } from '../../server/options/option.ts'
-
-const options = group('Basics', {
-  app: {
-    kind: directory,
-    text: 'Folder with your page, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
-  },
-})
+import { appOptions } from './server/table.ts'
 
 export const app: Plugin = {
-  options,
+  options: appOptions,
   async checkConfigFile(file, { app }) {
     if (app !== undefined) await (await import('./server/feature.ts')).assertUnserved(app, file)
   },
@@ -33,5 +25,5 @@ declare module '../../server/health/health.ts' {
 }
 
 declare module '../../server/options/resolve.ts' {
-  interface OptionTable extends Readonly<typeof options> {}
+  interface OptionTable extends Readonly<typeof appOptions> {}
 }

@@ -1,25 +1,11 @@
 import type { Plugin } from '../../server/feature.ts'
-import { membersByGlob } from '../../server/options/kinds.ts'
-import { group } from '../../server/options/option.ts'
 import type { IndexStatus } from './index.ts'
+import { indexOptions } from './server/table.ts'
 
 export type { IndexStatus }
 
-const options = group('Data', {
-  index: {
-    kind: membersByGlob,
-    text: 'Member of the data to [index](data.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
-    default: {},
-  },
-  unique: {
-    kind: membersByGlob,
-    text: 'Member whose value must be [unique](reference/data.md#unique-members) among the entries of a glob, such as `users/*=email`.',
-    default: {},
-  },
-})
-
 export const indexes: Plugin = {
-  options,
+  options: indexOptions,
   open: async (context) => (await import('./server/feature.ts')).indexesFeature(context),
 }
 
@@ -31,5 +17,5 @@ declare module '../../server/health/health.ts' {
 }
 
 declare module '../../server/options/resolve.ts' {
-  interface OptionTable extends Readonly<typeof options> {}
+  interface OptionTable extends Readonly<typeof indexOptions> {}
 }

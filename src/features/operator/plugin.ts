@@ -35,6 +35,7 @@ export const operations: Record<string, Operation> = {
 export const operator: Plugin = {
   async open({ store }) {
     const { tombstoneRoutes } = await import('./server/tombstones.ts')
+    const { readBodiesAsJson } = await import('../../server/rest/body.ts')
     const { leaderRoute } = await import('./server/leader.ts')
     let links: Links
     return {
@@ -42,10 +43,7 @@ export const operator: Plugin = {
       operations,
       attach: (parts) => (links = parts.links),
       routes(app) {
-        app.removeAllContentTypeParsers()
-        app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) =>
-          done(null, body),
-        )
+        readBodiesAsJson(app)
         tombstoneRoutes(app, store, links)
         leaderRoute(app, links)
       },

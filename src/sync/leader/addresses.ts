@@ -3,7 +3,7 @@ import { pack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
 import { flag, list, record, stamp, text, texts } from '../protocol/fields.ts'
 import type { Relocation } from '../protocol/messages.ts'
-import { readNote } from '../protocol/records.ts'
+import { readDecodedNote } from '../protocol/records.ts'
 
 const NOTE = 'leader'
 
@@ -49,7 +49,7 @@ export class LeaderAddresses {
   }
 
   readonly load = untilDone(async () => {
-    const saved = await readNote(this.#store, NOTE, SAVED)
+    const saved = await readDecodedNote(this.#store, NOTE, SAVED)
     if (saved === undefined) return
     const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
     if (isSame) this.#saved = saved

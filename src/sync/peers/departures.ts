@@ -1,7 +1,7 @@
 import { pack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
 import { nullable, record, stamp, text } from '../protocol/fields.ts'
-import { DurableMap, readNote } from '../protocol/records.ts'
+import { DurableMap, readDecodedNote } from '../protocol/records.ts'
 
 /** Storage key for the last time that any peer was connected. After a crash, it serves as the disconnect time. */
 const LINKED_UNTIL = 'linked-until'
@@ -40,7 +40,7 @@ export class Departures extends DurableMap<Departure> {
 
   /** Records an end time for the peer connections that were still open when this node last stopped or crashed. */
   async endAll(peers: readonly { nodeId: string; since: bigint }[]): Promise<void> {
-    const note = await readNote(this.#store, LINKED_UNTIL, record({ until: stamp }))
+    const note = await readDecodedNote(this.#store, LINKED_UNTIL, record({ until: stamp }))
     if (note === undefined) return
     for (const { nodeId, since } of peers) {
       const ended = this.get(nodeId)?.ended

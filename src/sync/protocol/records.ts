@@ -1,4 +1,5 @@
 import { pack, unpack } from '../../core/codec.ts'
+import { readNote } from '../../store/reading.ts'
 import type { Store } from '../../store/store.ts'
 import { type Field, text } from './fields.ts'
 
@@ -44,13 +45,13 @@ export class DurableMap<T> extends Map<string, T> {
 }
 
 /** Reads and decodes one note (metadata record) of a store; undefined if there is none. */
-export async function readNote<T>(
+export async function readDecodedNote<T>(
   store: Store,
   name: string,
   field: Field<T>,
 ): Promise<T | undefined> {
-  const note = (await store.notes(name)).find((each) => each.name === name)
-  return note && field.read(unpack(note.value), name)
+  const note = await readNote(store, name)
+  return note && field.read(unpack(note), name)
 }
 
 /** Makes a codec that stores a value as JSON. It validates nothing, so use it only for locally written data. */

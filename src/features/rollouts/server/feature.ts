@@ -11,7 +11,7 @@ import type { BuiltInFeature, FeatureNode, NodeContext } from '../../../server/f
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import type { Links } from '../../../server/links/links.ts'
 import { JSON_BODY, ref } from '../../../server/operation.ts'
-import { bodyText } from '../../../server/rest/body.ts'
+import { bodyText, readBodiesAsJson } from '../../../server/rest/body.ts'
 import { readApplied } from '../receipt.ts'
 import { type Rollout, ROLLOUT_STATES } from '../rollout.ts'
 import { Rollouts } from '../rollouts.ts'
@@ -117,8 +117,7 @@ function rolloutRoutes(
   links: Links,
   rollouts: () => Rollouts,
 ): void {
-  app.removeAllContentTypeParsers()
-  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
+  readBodiesAsJson(app)
   const reading = (request: FastifyRequest): Demand[] => [['read', pathOf(request)]]
   const changing = (request: FastifyRequest): Demand[] => [...OPERATORS, ['write', pathOf(request)]]
   // A rollout shows a setting's path, its member `version`, and errors that may quote it.

@@ -1,0 +1,9 @@
+import { directory } from '../../../server/options/kinds.ts'
+import { group } from '../../../server/options/option.ts'
+
+export const appOptions = group('Basics', {
+  app: {
+    kind: directory,
+    text: 'Folder with your page, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
+  },
+})
