@@ -106,7 +106,7 @@ function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
   )
 }
 
-/** Shows announced address changes: that of this node's leader, and that of this node itself. */
+/** Shows the new address of this node or of its leader, once a move is announced. */
 function Relocation({ sync: { leader, relocation } }: { sync: SyncStatus }) {
   if (leader?.told === undefined && relocation === undefined) return null
   return (

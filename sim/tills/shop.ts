@@ -15,7 +15,7 @@ import type { Node } from '../node.ts'
  */
 export class Shop {
   readonly node: Node
-  /** A path prefix that tills may currently not write, to simulate misconfigured permissions. */
+  /** A path prefix closed to writes from the simulated checkout clients. Simulates misconfigured permissions. */
   forbidden: string | undefined
 
   constructor(node: Node) {

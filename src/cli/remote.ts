@@ -68,7 +68,10 @@ export class Remote {
   /** True if the server omits the `x-skerry-node` header. It is then older than 0.2.0, or not a full Skerry node. */
   #lacksNodeHeader = false
 
-  /** Creates a client for one node. @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate */
+  /**
+   * Creates a client for one node.
+   * @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate
+   */
   constructor(flags: RemoteFlags, feature?: RemoteFeature) {
     const url = HOST_AND_PORT.test(flags.url) ? `http://${flags.url}` : flags.url
     if (!URL.canParse('/', url) || !/^https?:/.test(url)) {

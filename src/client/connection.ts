@@ -14,7 +14,7 @@ import {
 
 const CONNECT_TIMEOUT_MS = 10_000
 
-/** How long the client waits for the app to supply an access token before it opens offline storage without one. */
+/** The timeout for the app to supply an access token. After it, the client opens offline storage without one. */
 const TOKEN_WAIT_MS = 2000
 
 /** The time without any message from the node after which the client sends a ping. */

@@ -26,7 +26,7 @@ export interface SyncState {
   /** False until the outbox is loaded; until then `pending` is 0 and `refused` empty. */
   readonly ready: boolean
   /**
-   * How long offline data survives on this device. `lasting`: indefinitely. `week`: Safari evicts it after seven days
+   * The lifetime of offline data on this device. `lasting`: indefinitely. `week`: Safari evicts it after seven days
    * without a visit. `memory`: until the page or process ends. Undefined without offline mode, and until the storage is
    * open.
    */
@@ -41,7 +41,7 @@ export interface SyncState {
   /** The token's principal and rights, as of the last connection. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
-  /** Whether the server has caught up with its leader. Undefined if it has no leader or runs an old release. */
+  /** The server's replication state relative to its leader. Undefined if it has no leader or runs an old release. */
   readonly leader: LeaderStanding | undefined
   /** The latest error, such as a failed connection, a full storage or a refused write; undefined after recovery. */
   readonly lastError: ClientError | undefined

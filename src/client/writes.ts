@@ -31,8 +31,8 @@ export interface Written {
 
 export interface WriteOptions {
   /**
-   * How many nodes must store the write durably: `ONE`, `QUORUM` (more than half) or `ALL`. Only known nodes that
-   * replicate the path count. Not available in offline mode. Default: only the connected node.
+   * The number of nodes that must store the write durably: `ONE`, `QUORUM` (more than half) or `ALL`. Only known nodes
+   * that replicate the path count. Not available in offline mode. Default: only the connected node.
    */
   readonly commit?: CommitLevel
   /** Timeout for `commit`, from 1 to 60,000 ms. Default 5,000. */

@@ -27,7 +27,10 @@ export function pack(value: Packable): Uint8Array {
   return Uint8Array.prototype.slice.call(packed)
 }
 
-/** Decodes MessagePack. @throws SKERRY_CODEC_INVALID unless the bytes encode exactly one value */
+/**
+ * Decodes MessagePack.
+ * @throws SKERRY_CODEC_INVALID unless the bytes encode exactly one value
+ */
 export function unpack(bytes: Uint8Array): unknown {
   try {
     return packr.unpack(bytes)

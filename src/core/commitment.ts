@@ -1,4 +1,4 @@
-/** How many of the nodes that replicate a path must store a write durably: one, a majority, or all. */
+/** The consistency level of a write: one, a majority or all of the path's replicas must store it durably. */
 export type CommitLevel = 'ONE' | 'QUORUM' | 'ALL'
 
 export const COMMIT_LEVELS: readonly CommitLevel[] = ['ONE', 'QUORUM', 'ALL']

@@ -3,7 +3,7 @@ import type { Entry } from '../core/entry.ts'
 /** A version in a path's history: overwritten, or the loser of a conflict. */
 export interface KeptVersion {
   readonly entry: Entry
-  /** Why the version is in the history: overwritten (`superseded`), or lost to a concurrent write (`overruled`). */
+  /** The reason for archiving: overwritten (`superseded`), or lost to a concurrent write (`overruled`). */
   readonly kind: 'superseded' | 'overruled'
   /** The time at which the version entered the history, in nanoseconds of this node's clock. */
   readonly keptAt: bigint

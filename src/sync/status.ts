@@ -81,7 +81,7 @@ export interface PeerStatus {
   readonly durable: boolean
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
-  /** When the peer last connected, or when an operator declared it permanently gone. In Unix milliseconds. */
+  /** The time of the peer's last connection, or of its removal by an operator. In Unix milliseconds. */
   readonly sinceMs: number
   /** The end of the last link, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined
@@ -92,7 +92,7 @@ export interface PeerStatus {
   readonly withheld: number
   /** Number of lost links with the peer in the last 15 minutes; at most 100. */
   readonly recentLosses: number
-  /** How long the connected peer has been more than 30 s behind in replication, in milliseconds. */
+  /** The time for which the peer's replication lag has exceeded 30 s, in milliseconds. */
   readonly lateMs: number
 }
 

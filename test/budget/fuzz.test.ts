@@ -107,7 +107,7 @@ test(
     }
     await node.socket('ranked/*')
     const requests = new Requests(SEED)
-    // Which entries are missing depends on races, so their data has a generator of its own.
+    // Use a separate random generator, since races decide which entries are missing.
     const refills = new Requests(-SEED)
     const answered = async (ask: Ask): Promise<number> => {
       const status = await statusOf(node, ask)

@@ -21,7 +21,7 @@ export interface Tally {
   readonly steps: readonly Step[]
 }
 
-/** How many of a writer's counter increments are stored individually while no peer lags. Older ones are summed. */
+/** The number of counter increments stored individually per writer while no peer lags. Older ones are summed. */
 export const STEPS_IN_TOUCH = 8
 
 /** The number of increments that a CRDT counter keeps per writer while peers lag. Older increments are summed. */

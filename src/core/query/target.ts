@@ -5,7 +5,10 @@ import type { CountOptions, ListOptions } from './options.ts'
 // watches and offline copies, and is sent as the path of a request. No valid path contains a line feed, so an older
 // node refuses the request instead of answering with the whole list.
 
-/** Encodes a pattern and its query options as one text. @throws TypeError if JSON can't express an option */
+/**
+ * Encodes a pattern and its query options as one text.
+ * @throws TypeError if JSON can't express an option
+ */
 export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {
   const given = Object.entries(withPlace(options)).filter(([, value]) => value !== undefined)
   return given.length === 0 ? pattern : `${pattern}\n${exactJson(Object.fromEntries(given))}`

@@ -253,7 +253,10 @@ export class Cluster extends EventStream<ClusterEvent> {
     return sorted(this.#replica.view)
   }
 
-  /** Returns the health of a cluster member. @throws SKERRY_MEMBER_UNKNOWN */
+  /**
+   * Returns the health of a cluster member.
+   * @throws SKERRY_MEMBER_UNKNOWN
+   */
   getNodeHealth(id: string): NodeHealth {
     this.#assertNotWaiting()
     return healthOf(this.#member(id))

@@ -35,7 +35,7 @@ export interface CoordinatorOptions {
   /** Maximum number of under-replicated events; at the limit, puts are refused. Default 1,000,000. */
   readonly maxUnderReplicated?: number | undefined
   /**
-   * How long a write is kept for hinted handoff, in milliseconds; after that it is left to repair.
+   * The retention of a write for hinted handoff, in milliseconds. After that, repair delivers it.
    * Default 3 hours.
    */
   readonly hintWindowMs?: number | undefined

@@ -3,7 +3,7 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import type { Row, Rows } from './rows.ts'
 
-/** How many index rows to keep beyond a query's limit. They replace rows that fail an unindexed condition. */
+/** The number of spare index rows beyond a query's limit. They replace rows that fail an unindexed condition. */
 const SPARE_PLACES = 64
 
 /** Looks up a query's possible matches in an index. With a limit, sorts them so that reading can stop early. */

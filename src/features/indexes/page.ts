@@ -9,7 +9,7 @@ export const FRESH = 1
 
 /** A page of index records in one typed array. A record that consists of its key only is a tombstone. */
 export class Page {
-  /** The page's memory. Records fill it from the front, and one 32-bit slot per record from the back. */
+  /** A slotted page. Records grow from the front. Their 32-bit descriptors grow from the back. */
   readonly words: Int32Array
   count: number
 

@@ -42,8 +42,8 @@ export interface PivotOptions
    */
   readonly sharedWith?: (peer: string) => readonly string[]
   /**
-   * How long a removed entry stays restorable, in milliseconds. Applies to entries that a follower deleted because its
-   * leader no longer listed them.
+   * The retention of a removed entry, in milliseconds. It can be restored until then. Applies to entries that a
+   * follower deleted because its leader no longer listed them.
    */
   readonly keepRemovedMs: number
   readonly changed?: () => void

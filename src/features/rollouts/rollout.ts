@@ -8,7 +8,7 @@ export type RolloutState = (typeof ROLLOUT_STATES)[number]
 /** One node in a rollout. Times are milliseconds since the epoch. */
 export interface RolloutNode {
   readonly node: string
-  /** How far the rollout of the configuration entry's current version has got on this node. */
+  /** The rollout progress of a configuration entry's current version on this node. */
   readonly state: RolloutState
   /** The version of the configuration entry that the node applied last, at the time `sinceMs` by its own clock. */
   readonly version?: string | undefined

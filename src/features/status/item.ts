@@ -32,7 +32,7 @@ export type ItemKind = (typeof ITEM_KINDS)[number]
 export interface Item {
   readonly kind: ItemKind
   readonly urgency: Urgency
-  /** The affected node; undefined for the whole fleet. */
+  /** The id of the node with the problem. Undefined if the problem affects the whole cluster. */
   readonly node: string | undefined
   /** The problem as a sentence. If `node` is set, the subject is left out, as in `has a disk that fails`. */
   readonly says: string

@@ -1,6 +1,6 @@
 import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
 
-/** How long an in-memory node may be unreachable before the status omits it. Its data is then presumed lost. */
+/** The timeout for an unreachable in-memory node. After it, the status omits the node and presumes its data lost. */
 const GONE_MS = 3_600_000
 
 /** Replication lag below this age is normal, so the node does not count as behind. */

@@ -63,7 +63,7 @@ export interface Authenticator {
   principalOf(asked: Asked): Principal | Promise<Principal>
 }
 
-/** An open WebSocket, replication link or HTTP response, with its authenticated caller and a way to end it. */
+/** An open WebSocket, replication link or HTTP response. Holds the authenticated caller and a function to end it. */
 export interface Open {
   principal: Principal
   readonly end: (reason: string) => void
@@ -71,7 +71,10 @@ export interface Open {
 
 /** A client's WebSocket or a peer's replication connection, authenticated by a token. */
 export interface Session {
-  /** Replaces the session's token. @throws SKERRY_UNAUTHENTICATED if the new one has another user or fewer rights */
+  /**
+   * Replaces the session's token.
+   * @throws SKERRY_UNAUTHENTICATED if the new one has another user or fewer rights
+   */
   renew(token: string): Promise<void>
   close(): void
 }

@@ -55,7 +55,10 @@ export function enforceAccess(app: FastifyInstance): void {
   })
 }
 
-/** Checks that the principal has every demanded right. @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED */
+/**
+ * Checks that the principal has every demanded right.
+ * @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED
+ */
 function assertAll(principal: Principal, demands: readonly Demand[]): void {
   for (const [verb, pattern] of demands) assertMay(principal, verb, pattern)
 }

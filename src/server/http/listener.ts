@@ -36,7 +36,7 @@ const MAX_HEADERS_MS = 60_000
 /** The longest interval between Node's checks for timed-out requests. */
 const MAX_CHECK_MS = 10_000
 
-/** How many times per request timeout the server looks for expired requests. More checks detect them sooner. */
+/** The number of checks for expired requests per request timeout. More checks detect them sooner. */
 const CHECKS = 10
 
 /**

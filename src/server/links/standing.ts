@@ -6,7 +6,7 @@ export interface LeaderStanding {
   readonly id: string
   /** True while this node is connected to its leader and has finished the initial sync of all replicated paths. */
   readonly inStep: boolean
-  /** When this node last lost its connection to the leader, in Unix ms. Absent if in sync or never connected. */
+  /** The time of the last disconnect from the leader, in Unix ms. Absent if in sync or never connected. */
   readonly sinceMs?: number
 }
 

@@ -20,7 +20,7 @@ let waiting: Outbox[] = []
 export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex
-  /** Joins the responses of one event-loop turn into one message, if the client accepts joined responses. */
+  /** Batches the responses of one event-loop turn into one message. Used only if the client supports batches. */
   readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
   readonly #deflates: boolean
   #corked = false

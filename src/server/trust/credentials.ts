@@ -22,7 +22,7 @@ export interface CredentialOptions {
   readonly secrets: ClusterSecrets | undefined
 }
 
-/** How long the token for requests to other nodes is cached before the token file is read again. */
+/** The cache lifetime of the token for requests to other nodes. After it, the token file is read again. */
 const KEPT_MS = 5_000
 
 /** Signs requests to other nodes with the cluster secret, or else sends the token, if there is one. */

@@ -29,7 +29,10 @@ export class OwnNames {
     this.#port = port
   }
 
-  /** True if the address names this node. @param address the destination of a request, with its port */
+  /**
+   * True if the address names this node.
+   * @param address the destination of a request, with its port
+   */
   has(address: string): boolean {
     const { advertised, allowedHosts } = this.#options
     const at = splitAddress(address)

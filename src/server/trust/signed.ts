@@ -14,7 +14,7 @@ export class ClusterPrincipal implements Principal {
   /** The signed digest of the request's body. */
   readonly bodyDigest: string
 
-  /** Why this node can't confirm that it is the signed request's intended recipient; undefined if confirmed. */
+  /** The reason why this node can't confirm that the signed request is meant for it; undefined if confirmed. */
   readonly #destinationFault: string | undefined
 
   constructor(bodyDigest: string, destinationFault?: string) {

@@ -346,7 +346,10 @@ function note(touched: Touched, view: View, path: string, after: Entry | undefin
   touched.set(view, (touched.get(view) ?? new Map<string, Entry | undefined>()).set(path, after))
 }
 
-/** Validates a watch query. @throws SKERRY_RANGE_INVALID if `pattern` is not a glob, or the limit is too high */
+/**
+ * Validates a watch query.
+ * @throws SKERRY_RANGE_INVALID if `pattern` is not a glob, or the limit is too high
+ */
 export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {
   if (!isGlob(pattern)) invalidRange('glob', pattern, 'a path takes no options')
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)

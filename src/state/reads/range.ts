@@ -14,7 +14,10 @@ export interface Range extends Omit<ListOptions, 'after'> {
 /** The list options that work for any type of data: all except `where` and `orderBy`. */
 export type PlainRange = Omit<Range, 'where' | 'orderBy'>
 
-/** Validates list options, and builds the query and its paging cursor. @throws SKERRY_RANGE_INVALID */
+/**
+ * Validates list options, and builds the query and its paging cursor.
+ * @throws SKERRY_RANGE_INVALID
+ */
 export function queryOf(range: Range): Query {
   const query = new Query(range, invalidRange)
   const { after, orderBy } = range

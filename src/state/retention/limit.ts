@@ -6,7 +6,7 @@ export interface Limit {
   readonly countOf?: () => number
   /** The maximum time since an entry's creation, in milliseconds. Default: no limit. */
   readonly maxAgeMs?: number
-  /** Whether to keep the newest or the oldest entries, by creation time. The path breaks ties. Default `newest`. */
+  /** The entries to keep: the newest or the oldest, by creation time. The path breaks ties. Default `newest`. */
   readonly keep?: 'newest' | 'oldest'
   /** @deprecated Use `keep`, which takes precedence. `desc` means `keep: 'newest'`, `asc` means `keep: 'oldest'`. */
   readonly order?: 'asc' | 'desc'

@@ -95,7 +95,10 @@ export class Rules {
     return this.#rules.some((rule) => opens(rule, verb) && covers(rule.pattern, pattern))
   }
 
-  /** Checks that an action is allowed on a path or glob. @throws SKERRY_ROUTE_CLOSED, SKERRY_READ_ONLY */
+  /**
+   * Checks that an action is allowed on a path or glob.
+   * @throws SKERRY_ROUTE_CLOSED, SKERRY_READ_ONLY
+   */
   assertOpen(pattern: string, verb: StateVerb): void {
     if (!this.isOpen(pattern, verb)) throw skerryError('ROUTE_CLOSED', pattern, verb)
     if (verb !== 'read') assertLedHere(this.#readOnly, pattern)

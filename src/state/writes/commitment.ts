@@ -20,11 +20,11 @@ const MAX_COMMIT_TIMEOUT_MS = 60_000
 /** The commit level that a write waits for, and the timeout. */
 export interface CommitOptions {
   /**
-   * How many nodes must durably store the write or a newer version: one, a majority, or all. Only known nodes with a
-   * disk that replicate the path are counted. Default: only this node.
+   * The consistency level: one, a majority or all of the nodes must durably store the write or a newer version. Only
+   * known nodes with a disk that replicate the path are counted. Default: only this node.
    */
   readonly commit?: CommitLevel | undefined
-  /** How long a write waits for the consistency level in `commit`, in ms, from 1 to 60,000. Default 5,000. */
+  /** The timeout for reaching the consistency level in `commit`, in ms, from 1 to 60,000. Default 5,000. */
   readonly commitTimeoutMs?: number | undefined
   /** The client's connection. Closing it ends the wait for replication. Undefined for in-process writes. */
   readonly from?: Connection | undefined

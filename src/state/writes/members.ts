@@ -105,7 +105,10 @@ export function checkEdit(held: Entry, patched: string, edit: Edit): number {
   return members + CHANGED_MEMBER_COST * changed
 }
 
-/** Counts the top-level members of JSON data. @throws SKERRY_DATA_TOO_COMPLEX if too many, or the data too long */
+/**
+ * Counts the top-level members of JSON data.
+ * @throws SKERRY_DATA_TOO_COMPLEX if too many, or the data too long
+ */
 function topMembers(data: string): number {
   if (data.length > MAX_CHARACTERS) {
     throw skerryError('DATA_TOO_COMPLEX', 'characters to merge or add to', MAX_CHARACTERS)

@@ -4,9 +4,9 @@ import type { Position } from '../store.ts'
 
 const RUNS_KEPT = 50
 
-/** How many previous ids (epochs) of the change feed the store remembers, so that older feed positions stay valid. */
+/** The number of previous change-feed ids (epochs) to remember. Feed positions from those epochs stay valid. */
 const FORMER_KEPT = 10
-/** How many runs of the store (from open to stop) are remembered for each previous epoch of the change feed. */
+/** The number of store runs (from open to stop) to remember for each previous epoch of the change feed. */
 const FORMER_RUNS_KEPT = 10
 
 /** One run of the store, from being opened until it stops. */

@@ -91,7 +91,10 @@ export class RecoveringEngine {
     }))
   }
 
-  /** Handles a failed read, and starts recovery if the database is corrupt. @returns the error to throw */
+  /**
+   * Handles a failed read, and starts recovery if the database is corrupt.
+   * @returns the error to throw
+   */
   protected readFailed(error: unknown): Error {
     const { session, trouble } = this
     if (this.#closed !== undefined) return skerryError('STORE_CLOSED')

@@ -9,7 +9,7 @@ import type { Hello } from '../protocol/messages.ts'
 const PROBE_MS = 2_000
 
 /**
- * How long the status lists a process that was refused for using a duplicate node id. While such a process runs, it
+ * The time for which the status lists a process with a duplicate node id. While such a process runs, it
  * reconnects at least every 30 s.
  */
 const REFUSED_FOR_MS = 120_000

@@ -10,7 +10,7 @@ import type { Link } from '../link/link.ts'
 export class ReplicationPositions {
   readonly survey: LagSurvey
   readonly #context: SyncContext
-  /** How far each disconnected peer had acknowledged this node's changes, per path pattern, and the peer's epoch. */
+  /** The acknowledged feed positions of each disconnected peer, per path pattern, and the peer's epoch. */
   readonly #ofEndedLinks = new Map<string, { epoch: string; positions: Map<string, number> }>()
 
   constructor(context: SyncContext) {

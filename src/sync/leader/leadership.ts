@@ -81,7 +81,10 @@ export class Leadership {
     dialer.readdress(addresses.urls)
   }
 
-  /** Checks that the node reached at the leader's URL has the expected id. @throws SKERRY_LEADER_UNEXPECTED */
+  /**
+   * Checks that the node reached at the leader's URL has the expected id.
+   * @throws SKERRY_LEADER_UNEXPECTED
+   */
   assertExpected({ url, leads }: Dialer, nodeId: string): void {
     const expected = leads ? this.leader?.addresses.nodeAt(url) : undefined
     if (expected === undefined || expected === nodeId) return

@@ -428,7 +428,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (supports(this.peer, 'withheld')) this.wire.send({ kind: 'withheld', count, named })
   }
 
-  /** Looks up a replicated key by its index in a message. @throws SKERRY_LINK_PROTOCOL if out of range */
+  /**
+   * Looks up a replicated key by its index in a message.
+   * @throws SKERRY_LINK_PROTOCOL if out of range
+   */
   #keyOf({ key }: { key: number }): string {
     const name = this.keys[key]
     if (name === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')

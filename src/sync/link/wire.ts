@@ -20,7 +20,7 @@ const MIN_TICK_DELAY_MS = 100
 /** Silence after which a link is closed. */
 export const SILENCE_LIMIT_MS = 30_000
 
-/** When this node's status is requested, it pings each peer that has been silent for this long. */
+/** The idle time after which a status request makes this node ping a peer. */
 export const QUIET_BEFORE_PING_MS = 2000
 
 /** Worst-case time to close a silent peer connection: the silence timeout plus one interval between checks. */
@@ -32,7 +32,7 @@ const METERED_PING_MS = 240_000
 /** The longest time until a silent metered link is closed. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
-/** How often checkpoint updates are sent on a metered connection, counted in ping intervals. Equals 12 minutes. */
+/** The interval between checkpoint updates on a metered connection, in ping intervals. Equals 12 minutes. */
 const METERED_PROGRESS_TICKS = 72
 
 /** A peer counts as busy sending if more than this many bytes arrive from it in one ping interval. */
@@ -314,7 +314,7 @@ export class Wire {
   }
 
   /**
-   * How long the peer has been silent, as counted towards the connection timeout. Metered connections ping rarely, so
+   * The peer's idle time, for the connection timeout. Metered connections ping rarely, so
    * their normal gap between pings is not counted.
    */
   get #overdueMs(): number {

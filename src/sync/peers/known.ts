@@ -29,7 +29,7 @@ export interface KnownPeer {
   readonly anyPath: boolean
   /** True if the peer has this node as its leader; undefined if the peer's Skerry release is too old to tell. */
   readonly follows?: boolean | undefined
-  /** When the peer last connected, or when an operator declared it permanently gone. In nanoseconds. */
+  /** The time of the peer's last connection, or of its removal by an operator. In nanoseconds. */
   readonly since: bigint
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean

@@ -39,7 +39,7 @@ export interface KeyLag {
   readonly more: boolean
 }
 
-/** How far a peer has acknowledged a store's change feed, for one replicated path or glob (`key`). */
+/** The position that a peer has acknowledged in a store's change feed, for one replicated path or glob (`key`). */
 export interface ReplicationPosition {
   readonly store: Store
   /** The peer's id as recorded in the change feed. Changes that came from the peer don't count towards its lag. */

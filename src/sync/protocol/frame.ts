@@ -192,7 +192,10 @@ export interface OpenedFrame {
   readonly message: (resolve: Resolve) => Message
 }
 
-/** Decodes a frame's header; the message is decoded on demand. @throws SKERRY_CODEC_INVALID if malformed */
+/**
+ * Decodes a frame's header; the message is decoded on demand.
+ * @throws SKERRY_CODEC_INVALID if malformed
+ */
 export function openFrame(bytes: Uint8Array): OpenedFrame {
   const [frame, number, ...fields] = readTuple(unpack(bytes), 'frame')
   if (frame === SEAL_OFFER) {

@@ -67,7 +67,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /** Whether to compare tombstones. Only a connection's first repair does, since nodes purge at different times. */
+  /** The digest scope. Only a connection's first repair compares tombstones, since nodes purge at different times. */
   readonly #scope: DigestScope
   #total = 0
 

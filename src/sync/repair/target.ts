@@ -25,7 +25,7 @@ export interface RepairTarget {
 
 /** Orders the path patterns shared with a peer for anti-entropy repair, with high-priority paths first. */
 export function repairOrder({ sharing: { keys }, first, peer }: Peering): RepairTarget[] {
-  // A release without `first` keys repairs whole keys only.
+  // Peers of older releases send no priority list (`first`), and can't repair a subset of a replicated glob.
   const takesParts = peer.first !== undefined
   const wholes = keys.map((key, index) => ({ key, paths: key, index }))
   const order = new Set<RepairTarget>()

@@ -9,7 +9,7 @@ import { judgeResumption, type Resumption } from './resumption.ts'
 /** The largest entry size that every Skerry release stores. An older peer may silently drop a larger entry. */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
-/** How far a newly connected peer has replicated one path or glob (`key`). */
+/** The replication progress of a newly connected peer for one path or glob (`key`). */
 export interface KeyArrival extends Resumption {
   readonly key: string
   /** The sequence number up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */

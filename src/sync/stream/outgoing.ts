@@ -43,7 +43,7 @@ interface SentFrame {
   /** The versions in this frame whose paths were held back earlier. They stay pending until the frame is acked. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** When the frame was sent, if it filled the flow-control window; otherwise undefined. Used to gauge bandwidth. */
+  /** The time of sending, to estimate bandwidth. Set only if the frame filled the flow-control window. */
   readonly filledMs: number | undefined
 }
 

@@ -71,7 +71,10 @@ export class AppFolder {
   }
 }
 
-/** Checks that a secret file or directory is outside an app's public folder. @throws Error otherwise */
+/**
+ * Checks that a secret file or directory is outside an app's public folder.
+ * @throws Error otherwise
+ */
 export async function assertOutside(directory: string, secret: string): Promise<void> {
   // A file that does not exist yet is checked by its unresolved path.
   const way = relative(await realpath(directory), await realpath(secret).catch(() => secret))

@@ -32,7 +32,7 @@ const POLLS_PER_LEASE = 15
  */
 const SILENT_SHARE = 0.5
 /**
- * How long the leader may send no heartbeat before another monitor takes over, as a fraction of the lease period.
+ * The leader's heartbeat timeout, as a fraction of the lease period. After it, another monitor takes over.
  * Taking over before the lease ends is safe, since writes with the old leader's term are rejected.
  */
 const TAKEOVER_SHARE = 0.5

@@ -6,7 +6,7 @@ import { ForwardingRegistry } from '../registry/proxy.ts'
 import type { Registry } from '../registry/registry.ts'
 
 const SEARCH_MS = 4_000
-/** How long the client waits for a reply from the Raft leader before it searches for a new leader. */
+/** The timeout for a reply from the Raft leader. After it, the client searches for a new leader. */
 const SILENCE_MS = 500
 const PAUSE_MS = 200
 

@@ -16,7 +16,10 @@ import type { SlotMove } from '../ring/table.ts'
  * slots, and no slot is granted. The leader ends the recovery after one lease period.
  */
 export interface Registry extends Partial<Checkpoints> {
-  /** Connects, and stores or checks the number of slots. @throws SKERRY_CLUSTER_MISMATCH */
+  /**
+   * Connects, and stores or checks the number of slots.
+   * @throws SKERRY_CLUSTER_MISMATCH
+   */
   open(slots: number): Promise<void>
   /** Fails all pending calls, including `open`. Is idempotent. */
   close(): Promise<void>
@@ -36,9 +39,15 @@ export interface Registry extends Partial<Checkpoints> {
    */
   restore(snapshot: Snapshot): Promise<void>
 
-  /** Adds work keys, grouped by slot. @returns the number of new keys */
+  /**
+   * Adds work keys, grouped by slot.
+   * @returns the number of new keys
+   */
   addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
-  /** Removes work keys. @returns the number of keys removed */
+  /**
+   * Removes work keys.
+   * @returns the number of keys removed
+   */
   removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
   /** Lists the keys of these slots. Empty slots may be left out. */
   keysIn(slots: readonly number[]): Promise<Map<number, string[]>>
@@ -48,7 +57,10 @@ export interface Registry extends Partial<Checkpoints> {
    * to the new term, or undefined on failure.
    */
   campaign(monitor: string, seen: Leadership): Promise<number | undefined>
-  /** Records the leader's heartbeat. @returns false if the caller no longer leads */
+  /**
+   * Records the leader's heartbeat.
+   * @returns false if the caller no longer leads
+   */
   lead(term: number): Promise<boolean>
   resign(term: number): Promise<void>
   /**

@@ -64,7 +64,10 @@ export class HeldKeys {
     await sleep(this.#env, RENEW_TIMEOUT_MS, settled.signal)
   }
 
-  /** Reloads the job keys of the given hash slots from the registry, if outdated. @returns true if reloaded */
+  /**
+   * Reloads the job keys of the given hash slots from the registry, if outdated.
+   * @returns true if reloaded
+   */
   async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =

@@ -50,7 +50,7 @@ export interface WorkerParts {
 }
 
 const BEATS_PER_LEASE = 4
-/** How often a worker checks for an expired lease. Polling notices an expiry soon after the machine has slept. */
+/** The interval between checks for an expired lease. Polling notices an expiry soon after the machine has slept. */
 const EXPIRY_POLL_MS = 250
 const BATCH = 256
 

@@ -73,7 +73,10 @@ export class Dashboard {
     return reply.headers(HEADERS).type('text/html; charset=utf-8').send(page)
   }
 
-  /** Returns an asset of the built dashboard by file name. @throws SKERRY_NOT_FOUND */
+  /**
+   * Returns an asset of the built dashboard by file name.
+   * @throws SKERRY_NOT_FOUND
+   */
   part(file: string): Part {
     const found = this.#parts.get(file)
     if (found === undefined) throw skerryError('NOT_FOUND', file)

@@ -13,7 +13,7 @@ import type { SortedPaths } from './sorted-paths.ts'
 /** Limit on the deletions listed; the newest are kept. */
 const MAX_DELETIONS = 100_000
 
-/** How many recent changes are searched for deletes, if the store can't list its deletions directly. */
+/** The number of recent changes to search for deletes, if the store can't list its deletions directly. */
 const MAX_CHANGES = 20_000
 const CHANGES_AT_ONCE = 1000
 

@@ -37,7 +37,10 @@ export class Attempt {
   isFilled = false
   readonly #host: AttemptHost
 
-  /** Starts tracking a replica write to `node`. @param original the failed attempt that this one replaces, if any */
+  /**
+   * Starts tracking a replica write to `node`.
+   * @param original the failed attempt that this one replaces, if any
+   */
   constructor(host: AttemptHost, node: WriteNode, startedMs: number, original?: Attempt) {
     this.#host = host
     this.node = node

@@ -108,7 +108,7 @@ function inOtherRegion(peer: PlacedPeer): boolean {
 
 type Kind = 'own zone' | 'other zone' | 'other region'
 
-/** Where to seek a substitute for a failed replica node, best place first, by the failed node's location. */
+/** The search order for a substitute replica node, by the location of the failed node. */
 const SUBSTITUTE_ORDER: Readonly<Record<Kind, readonly Kind[]>> = {
   'own zone': ['own zone', 'other zone', 'other region'],
   'other zone': ['other zone', 'other region', 'own zone'],

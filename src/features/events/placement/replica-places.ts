@@ -27,8 +27,8 @@ interface Share {
 }
 
 /**
- * How many replicas an event needs in its own zone, in other zones and in other regions. Its own zone is that of the
- * node that accepted it.
+ * The number of replicas that an event needs in its own zone, in other zones and in other regions. Its own zone is that
+ * of the node that accepted it.
  */
 interface RequiredReplicas {
   readonly otherZones: Share

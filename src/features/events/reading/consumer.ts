@@ -52,7 +52,10 @@ export class Consumer {
   #lateScanAt = -Infinity
   readonly #closing = new AbortController()
 
-  /** Starts consuming events. @throws SKERRY_OPTION_INVALID if `name` is empty or not a string */
+  /**
+   * Starts consuming events.
+   * @throws SKERRY_OPTION_INVALID if `name` is empty or not a string
+   */
   constructor(host: ConsumerHost, name: string, handler: EventHandler, options: ConsumeOptions) {
     if (typeof name !== 'string' || name === '') {
       throw skerryError('OPTION_INVALID', 'name', name, 'it tells consumers apart')

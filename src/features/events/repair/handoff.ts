@@ -34,7 +34,10 @@ export class Handoff {
     this.#host = host
   }
 
-  /** Delivers the hints for `target`, stopping after a failure. @returns the number of hints delivered */
+  /**
+   * Delivers the hints for `target`, stopping after a failure.
+   * @returns the number of hints delivered
+   */
   run(target: string): Promise<number> {
     const running = this.#running.get(target)
     if (running) return running

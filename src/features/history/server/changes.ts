@@ -82,7 +82,10 @@ async function written(
   }
 }
 
-/** Parses a query parameter as a non-negative integer; default 0. @throws SKERRY_RANGE_INVALID */
+/**
+ * Parses a query parameter as a non-negative integer; default 0.
+ * @throws SKERRY_RANGE_INVALID
+ */
 function wholeIn(query: ChangesRoute['Querystring'], name: 'since' | 'after'): bigint {
   const text = query[name] ?? '0'
   if (/^\d{1,19}$/.test(text)) return BigInt(text)

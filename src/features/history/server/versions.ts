@@ -83,7 +83,10 @@ function pathOf({ raw }: FastifyRequest): string {
   return targetPath(raw.url!).slice(HISTORY_PATH.length)
 }
 
-/** Parses the body `{"restore":"<version>"}`. @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID */
+/**
+ * Parses the body `{"restore":"<version>"}`.
+ * @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID
+ */
 function versionIn(body: string): string {
   scanRequest(body)
   const members = splitMembers(body)
@@ -92,7 +95,10 @@ function versionIn(body: string): string {
   throw skerryError('REQUEST_INVALID', 'send {"restore":"<version>"}, nothing else')
 }
 
-/** Parses the paging parameters `limit` and `before`. @throws SKERRY_RANGE_INVALID if one is repeated */
+/**
+ * Parses the paging parameters `limit` and `before`.
+ * @throws SKERRY_RANGE_INVALID if one is repeated
+ */
 function rangeOf(query: URLSearchParams): HistoryOptions {
   const limit = whole(query, 'limit')
   const before = whole(query, 'before')

@@ -7,7 +7,7 @@
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
 /**
- * How many recent updates outside the change feed, such as tombstone purges, Redis keeps. A server reads them to catch
+ * The length of the log of updates outside the change feed, such as tombstone purges. A server reads it to catch
  * up after missing a pub/sub notification.
  */
 const RELEASED_KEPT = 10_000

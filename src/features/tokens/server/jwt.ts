@@ -24,7 +24,7 @@ const DEFAULT_RIGHTS_CLAIM = 'skerry'
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-/** How long a verified token is cached. A token may stay valid this long after its signing key is withdrawn. */
+/** The cache lifetime of a verified token. A token may stay valid this long after its signing key is withdrawn. */
 const CACHE_MS = 60_000
 
 const MAX_CACHED_TOKENS = 10_000

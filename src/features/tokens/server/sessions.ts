@@ -4,7 +4,7 @@ import type { Open, Principal } from '../../../server/access/access.ts'
 /** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** How often open streaming HTTP responses are checked for an expired token. */
+/** The interval between checks for expired tokens of streaming HTTP responses. */
 const LOOK_MS = 5_000
 
 /** A socket or link that a token has opened. */

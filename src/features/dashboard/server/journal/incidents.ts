@@ -8,8 +8,8 @@ export const MAX_INCIDENTS = 5000
 export const RELINK_MS = 60_000
 
 /**
- * How long before the previous status poll an outage may be recorded as starting. A lost connection is always detected
- * within this time, so any earlier start must come from a wrong clock.
+ * The limit for backdating the start of an outage, counted from the previous status poll. A lost connection is always
+ * detected within this time, so any earlier start must come from a wrong clock.
  */
 const NOTICE_MS = 60_000
 

@@ -77,7 +77,10 @@ export class NoteLog<T> {
     return deleted
   }
 
-  /** Writes the unsaved records to the store. @throws the store's error; the next save retries them */
+  /**
+   * Writes the unsaved records to the store.
+   * @throws the store's error; the next save retries them
+   */
   async save(): Promise<void> {
     const unsaved = [...this.#unsaved]
     while (unsaved.length > 0) {

@@ -25,7 +25,10 @@ export class Matcher {
   readonly #group: string
   readonly #clauses: readonly Clause[]
 
-  /** Parses a search. @throws SKERRY_REQUEST_INVALID if too long, SKERRY_RANGE_INVALID for a bad condition */
+  /**
+   * Parses a search.
+   * @throws SKERRY_REQUEST_INVALID if too long, SKERRY_RANGE_INVALID for a bad condition
+   */
   constructor({ filter, group }: Search) {
     this.#terms = termsOf(filter.slice(0, MAX_FILTER_CHARACTERS))
     this.#group = group

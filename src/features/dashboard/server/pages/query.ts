@@ -6,7 +6,10 @@ const DEFAULT_PAGE_ROWS = 50
 /** Limit on the rows of a page that shows values, since each row costs a read. */
 const MAX_PAGE_ROWS = 100
 
-/** Parses the URL's search parameters `filter`, `group`, `page` and `limit`. @throws SKERRY_RANGE_INVALID */
+/**
+ * Parses the URL's search parameters `filter`, `group`, `page` and `limit`.
+ * @throws SKERRY_RANGE_INVALID
+ */
 export function searchIn(query: URLSearchParams, maxRows = MAX_PAGE_ROWS): Search {
   return {
     filter: query.get('filter') ?? '',
@@ -16,7 +19,10 @@ export function searchIn(query: URLSearchParams, maxRows = MAX_PAGE_ROWS): Searc
   }
 }
 
-/** Reads a time in milliseconds since the epoch. @throws SKERRY_RANGE_INVALID */
+/**
+ * Reads a time in milliseconds since the epoch.
+ * @throws SKERRY_RANGE_INVALID
+ */
 export function timeIn(query: URLSearchParams, name: string, fallback: number): number {
   const text = query.get(name)
   if (text === null || text === '') return fallback

@@ -68,7 +68,10 @@ function textIn(bytes: Buffer, file: string, encoding: string | undefined): Deco
   throw lineFault(file, 1, 'it is no text; save it as CSV, JSON or .xlsx')
 }
 
-/** True if the bytes look like an .xlsx file. @throws SKERRY_FILE_INVALID for .xls or password-protected files */
+/**
+ * True if the bytes look like an .xlsx file.
+ * @throws SKERRY_FILE_INVALID for .xls or password-protected files
+ */
 function isWorkbook(bytes: Buffer, file: string): boolean {
   if (bytes.subarray(0, 4).equals(Buffer.from('d0cf11e0', 'hex'))) {
     throw lineFault(
