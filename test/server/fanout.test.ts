@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import type { Server } from '../../src/index.ts'
 import { Client } from './client.ts'
-import { runningNode } from './running.ts'
+import { runningNode, unslicedNode } from './running.ts'
 
 /** What may wait for one subscriber, and the largest frame of these tests beyond it. */
 const MAX_BUFFERED_BYTES = 1024 * 1024
@@ -45,7 +45,7 @@ test('the frame of a change is built and encoded once for 1,000 subscribers', as
 })
 
 test('all frames of one turn go to a socket in one write', async () => {
-  const server = await runningNode()
+  const server = await unslicedNode()
   const streams = streamsOf(server)
   const [client] = await opened(server, 1, 'box/*')
   const [stream] = streams

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { separated } from '../../src/core/joined.ts'
 import { connected, untilOnline } from '../client/connected.ts'
-import { runningNode } from './running.ts'
+import { runningNode, unslicedNode } from './running.ts'
 
 const WRITES = 64
 
@@ -24,7 +24,7 @@ class Counting extends WebSocket {
 }
 
 test('what a client asks in one turn goes out in one message, and what is answered in one comes in one', async () => {
-  const server = await runningNode()
+  const server = await unslicedNode()
   const client = connected(server.url, { WebSocket: Counting })
   await untilOnline(client)
   Counting.sent = 0

@@ -1,6 +1,7 @@
 import { onTestFinished } from 'vitest'
 import type { Env } from '../../src/core/env.ts'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 
 /** A node in memory on a free port, closed when the test ends. */
 export async function runningNode(options: ServerOptions = {}, env?: Env): Promise<Server> {
@@ -8,6 +9,11 @@ export async function runningNode(options: ServerOptions = {}, env?: Env): Promi
   onTestFinished(() => server.close())
   await server.listen()
   return server
+}
+
+/** Starts a node whose time slices never run out, so that a slow machine can't spread writes over several turns. */
+export function unslicedNode(): Promise<Server> {
+  return runningNode({}, { ...machineEnv, monotonicMs: () => 0 })
 }
 
 /** The code of a JSON error, and the status it came with. */

@@ -4,7 +4,7 @@ import { EVERYONE } from '../../src/server/access/access.ts'
 import { Capacity } from '../../src/server/access/capacity.ts'
 import { parseRequest, perform } from '../../src/server/sockets/operations.ts'
 import { WriteOrder } from '../../src/server/http/order.ts'
-import { runningNode } from './running.ts'
+import { unslicedNode } from './running.ts'
 
 const CALLER = {
   ...{ principal: EVERYONE, connection: { caller: 'one', ended: new Set<() => void>() } },
@@ -13,7 +13,7 @@ const CALLER = {
 }
 
 test('writes that arrive in one turn of the event loop share a group of the store', async () => {
-  const { app, store } = await runningNode()
+  const { app, store } = await unslicedNode()
   const groups: number[] = []
   store.watch(({ changes }) => groups.push(changes.length))
   const answers = await Promise.all([
@@ -48,7 +48,7 @@ test('reads that arrive in one turn of the event loop are answered together, at 
 })
 
 test('writes of several live sockets and batches in one turn share a group too', async () => {
-  const { app, state, store } = await runningNode()
+  const { app, state, store } = await unslicedNode()
   const groups: number[] = []
   store.watch(({ changes }) => groups.push(changes.length))
   const live = async (n: number): Promise<string> => {
@@ -69,7 +69,7 @@ test('writes of several live sockets and batches in one turn share a group too',
 })
 
 test('writes of one client to one path, or to one glob, share a group and take effect in their order', async () => {
-  const { state, store } = await runningNode()
+  const { state, store } = await unslicedNode()
   const groups: string[][] = []
   store.watch(({ changes }) => groups.push(changes.map(({ entry }) => entry.data!)))
   const order = new WriteOrder(store.keepsOrder)
