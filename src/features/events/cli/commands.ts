@@ -7,7 +7,7 @@ import { Progress } from '../../../cli/progress.ts'
 import { fileFailure } from '../../../cli/file.ts'
 import { count, print } from '../../../cli/output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
-import { answerLines, follow, liveLines } from '../../cluster/cli/lines.ts'
+import { answerLines, follow, liveLines } from '../../../cli/lines.ts'
 import { table } from '../../../cli/table.ts'
 import { stdinText } from '../../../cli/text.ts'
 

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto'
-import { type Answer, cutOff, MAX_LINE } from '../../../cli/answer.ts'
-import { print } from '../../../cli/output.ts'
-import type { Remote } from '../../../cli/remote.ts'
-import { stopRequest } from '../../../cli/stop.ts'
-import { skerryError } from '../../../core/errors.ts'
-import { END_HEADER } from '../../../core/headers.ts'
+import { type Answer, cutOff, MAX_LINE } from './answer.ts'
+import { print } from './output.ts'
+import type { Remote } from './remote.ts'
+import { stopRequest } from './stop.ts'
+import { skerryError } from '../core/errors.ts'
+import { END_HEADER } from '../core/headers.ts'
 
 /**
  * Streams an NDJSON response, without a timeout.
