@@ -24,7 +24,7 @@ export const COSTLY = [
   'test/sim/mesh.test.ts',
   'test/sync/bytes.test.ts',
   // Rare events in the life of a fleet.
-  'test/cli/move.test.ts',
+  'test/operator/move.test.ts',
   'test/cluster/together.test.ts',
   'test/faults/{disk,io-errors}.test.ts',
   'test/operation/troubles.test.ts',
@@ -34,7 +34,7 @@ export const COSTLY = [
   'test/interop/pivot.test.ts',
   'test/sim/pivot-defects.test.ts',
   // Showcases that start many processes.
-  'test/browser/starter.test.ts',
+  'test/starters/till.test.ts',
   'test/cli/{bench,demo-endings}.test.ts',
   'test/cluster/example.test.ts',
   'test/dashboard/tasks.test.ts',

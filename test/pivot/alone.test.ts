@@ -6,7 +6,7 @@ import { machineEnv } from '../../src/server/machine/env.ts'
 import { scratchDir } from '../cli/command.ts'
 import { Client } from '../server/client.ts'
 import { runningNode } from '../server/running.ts'
-import { becomes, shows } from './shown.ts'
+import { becomes, shows } from '../server/shown.ts'
 
 const KEYS = ['users/*', 'settings']
 

@@ -4,7 +4,7 @@ import { peerClient } from '../../src/features/pivot/server/client.ts'
 import { MAX_DELTA_CHANGES } from '../../src/features/pivot/protocol/delta.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
-import { becomes, shows } from './shown.ts'
+import { becomes, shows } from '../server/shown.ts'
 
 // By /_pivot alone between Skerry nodes: what a node that was cut off costs, once it is back.
 

@@ -6,7 +6,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { Gate } from '../interop/gate.ts'
 import { runningNode } from '../server/running.ts'
-import { becomes, shows } from './shown.ts'
+import { becomes, shows } from '../server/shown.ts'
 
 // What docs/coming-from/pivot.md names in pivot's words and ours, each by what it does. Nobody polls here: what
 // comes into step does so by what is configured.

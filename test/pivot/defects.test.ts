@@ -4,7 +4,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Server } from '../../src/index.ts'
 import { GatedEngine } from '../store/gate.ts'
 import { Fleet, type Member, SkewedClock, type TransportChoice, TRANSPORTS } from './fleet.ts'
-import { becomes, shows } from './shown.ts'
+import { becomes, shows } from '../server/shown.ts'
 
 // The defects of pivot that lose or hide data, between Skerry nodes over real sockets, by each
 // transport. The others are in operation.test.ts, and sim/pivot-defects.ts scripts them over

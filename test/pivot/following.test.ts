@@ -3,7 +3,7 @@ import { createServer, type Server, type ServerOptions } from '../../src/index.t
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
 import { GoPeer, type GoPeerOptions } from './go-peer.ts'
-import { becomes, holds, shows } from './shown.ts'
+import { becomes, holds, shows } from '../server/shown.ts'
 
 const KEYS = ['users/*', 'settings']
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
 import { GoPeer } from './go-peer.ts'
 import { goEntry, type Script, ScriptedPeer } from './scripted-peer.ts'
-import { becomes, holds, shows } from './shown.ts'
+import { becomes, holds, shows } from '../server/shown.ts'
 
 // What was seen with real pivot leaders, each played by a peer that answers as they did.
 

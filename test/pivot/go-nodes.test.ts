@@ -3,7 +3,7 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { runningNode } from '../server/running.ts'
 import { GoPeer } from './go-peer.ts'
 import { goEntry, type Script, ScriptedPeer } from './scripted-peer.ts'
-import { becomes, shows } from './shown.ts'
+import { becomes, shows } from '../server/shown.ts'
 
 // What was seen with real pivot nodes under a Skerry leader, each played by a peer that answers as they did.
 

@@ -3,7 +3,7 @@ import type { ServerOptions } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
 import { GoPeer } from './go-peer.ts'
-import { becomes, holds, shows } from './shown.ts'
+import { becomes, holds, shows } from '../server/shown.ts'
 
 const KEYS = ['users/*', 'settings']
 const OPTIONS = { keys: KEYS, nodesKey: 'things/*', nodeCheckIntervalMs: 50 }

@@ -7,7 +7,7 @@ import { createServer, type Server } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
 import { Fleet, KEYS, type Member, type TransportChoice, TRANSPORTS } from './fleet.ts'
-import { becomes, shows } from './shown.ts'
+import { becomes, shows } from '../server/shown.ts'
 
 // The defects of pivot in operation, between Skerry nodes over real sockets, by each transport.
 // Those that lose or hide data are in defects.test.ts.

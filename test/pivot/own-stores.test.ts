@@ -3,7 +3,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { runningNode } from '../server/running.ts'
-import { becomes } from './shown.ts'
+import { becomes } from '../server/shown.ts'
 
 /** A node whose users lie in a store of their own. */
 async function nodeWithStore(id: string, leader?: string) {

@@ -3,7 +3,7 @@ import type { Server } from '../../src/index.ts'
 import { runningNode } from '../server/running.ts'
 import { Fleet, type Member, type MemberOptions, SkewedClock } from './fleet.ts'
 import { GoPeer } from './go-peer.ts'
-import { becomes, holds, shows } from './shown.ts'
+import { becomes, holds, shows } from '../server/shown.ts'
 
 const KEYS = ['users/*', 'settings']
 const OPTIONS = { keys: KEYS, nodesKey: 'things/*', nodeCheckIntervalMs: 50 }

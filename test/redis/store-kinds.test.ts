@@ -6,7 +6,7 @@ import {
   resolveRedisOptions,
 } from '../../src/features/redis/store/options.ts'
 import { seen, set } from '../../tools/testing/store/scene.ts'
-import { type RedisKind, startRedisCluster, startSentinel } from '../cluster/redis-kinds.ts'
+import { type RedisKind, startRedisCluster, startSentinel } from './kinds.ts'
 import { type RedisServer, until, whyNoRedis } from '../redis-server.ts'
 
 // The store where Redis is several servers: Sentinel with a real failover, and Redis Cluster.

@@ -8,7 +8,7 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { run, scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
 import { Gate } from '../interop/gate.ts'
-import { becomes } from '../pivot/shown.ts'
+import { becomes } from '../server/shown.ts'
 import { failure, runningNode } from '../server/running.ts'
 
 const PATH = 'settings/till'

@@ -7,7 +7,7 @@ import { run, scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
 import { builtNode } from '../dashboard/node.ts'
 import { Gate } from '../interop/gate.ts'
-import { becomes } from '../pivot/shown.ts'
+import { becomes } from './shown.ts'
 import { releasedBuild, RELEASES } from '../released/builds.ts'
 import { runningNode } from './running.ts'
 
