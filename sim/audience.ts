@@ -63,7 +63,10 @@ export class Audience {
     this.#next()
   }
 
-  /** Stops subscribers from joining and leaving at random, and reconnects all disconnected ones. */
+  /**
+   * Ends the random joining and leaving. Then reconnects all subscribers, adds one at each node, and lets slow ones
+   * catch up.
+   */
   async gather(): Promise<void> {
     const { world, nodes } = this.#cluster
     this.#running = false
@@ -144,7 +147,7 @@ export class Audience {
     this.#members.push({ pattern, query, node, state, watcher, subscription })
   }
 
-  /** Registers a check after each commit on the node: every subscriber's data must match the node's stored data. */
+  /** Compares the subscribers' copies of the data with the node's disk, after each of the node's later commits. */
   #follow(node: Node, state: State): void {
     if (this.#followed.has(state)) return
     this.#followed.add(state)
@@ -223,7 +226,7 @@ function isUpToDate({ watcher }: Member): boolean {
   return watcher.texts.length > 0 && watcher.bufferedBytes === 0
 }
 
-/** Empties a subscriber's send buffer. */
+/** Lets a stalled subscriber catch up, by emptying its send buffer. */
 function drain({ watcher, subscription }: Member): void {
   watcher.bufferedBytes = 0
   subscription.drained()

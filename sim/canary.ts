@@ -6,7 +6,7 @@ import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 
-/** The time that a deliberately broken store waits between saving a checkpoint and saving the matching data. */
+/** Delay between saving a replication checkpoint and saving its data, in a store that is broken on purpose. */
 const AHEAD_MS = 100
 
 /** The storage key prefix of pending range deletes. */
@@ -14,7 +14,7 @@ const RANGE_DELETES = 'r'
 
 /** Stores that are broken on purpose, to show that the checkers detect each defect. */
 export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> = {
-  /** Defect: conflicts are decided by the writer's id first, and only then by time. */
+  /** Defect: the node with the higher id wins a conflict, even if its write is older. */
   'origin decides before time': broken(async (store, entries, source) => {
     const winners: Entry[] = []
     for (const entry of entries) {
@@ -43,12 +43,14 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   'tombstones are collected too early': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, waitFor: [] }),
   }),
-  /** Defect: the store keeps no record of how far it has purged tombstones. */
+  /**
+   * Defect: the store does not record the age of the tombstones that it has purged, so it can't recognise stale data.
+   */
   'no horizon is kept': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, linked: false }),
   }),
   'tombstones never go': replaced({ collect: () => Promise.resolve(0) }),
-  /** Injected defect: the store keeps no record of a large range delete, so a crash leaves the delete half done. */
+  /** Defect: the store keeps no record of a large range delete, so a crash leaves the delete half done. */
   'a delete by glob is not recorded': (engine, env, options) => {
     const write: typeof engine.write = (steps, shown) =>
       engine.write(

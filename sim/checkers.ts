@@ -34,8 +34,8 @@ async function statesOf(nodes: readonly Node[]): Promise<State[]> {
 }
 
 /**
- * Checks that replication checkpoints and acknowledgements are true: the receiver has every change
- * up to that sequence number, or a newer version.
+ * Checks every stored replication checkpoint and acknowledgement. The receiver must really have each change up to that
+ * sequence number, or a newer version.
  */
 export async function checkProgress(cluster: Cluster): Promise<void> {
   const states = await statesOf(cluster.nodes)
@@ -67,10 +67,7 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
   }
 }
 
-/**
- * Checks that one node (`by`) has merged all changes of another node (`of`), up to `position` in the latter's change
- * feed.
- */
+/** Checks that the node `by` has merged the changes of the node `of`, up to `position` in the change feed of `of`. */
 function checkMerged(
   cluster: Cluster,
   { by, of, shared }: { by: State; of: State; shared: string },
@@ -91,7 +88,7 @@ function checkMerged(
     // After a tombstone is collected, an older one may arrive from another peer.
     if (held?.data === null && isPurged(by, entry)) continue
     if (held === undefined && isPurged(by, entry)) continue
-    // A late, unreplicated write is accepted over a collected tombstone, until a peer resends that.
+    // A node accepts a long-delayed write if it has purged the newer tombstone. A peer may resend that tombstone later.
     const late = held !== undefined && cluster.history.cameLate(by.node, held)
     if (late && entry.data === null && isPurged(by, entry)) continue
     // An expired tombstone is collected even if an absent node still has the entry.
@@ -105,7 +102,10 @@ function checkMerged(
   }
 }
 
-/** True if the node has a valid reason to lack `entry`: it purged that tombstone, or quarantined that version. */
+/**
+ * True if the node may lack `entry`. Either it has purged that tombstone, or it holds that version back for an operator
+ * to review.
+ */
 function isPurged({ node, horizons }: State, entry: Entry): boolean {
   const stamp = stampOf(entry)
   if (entry.data === null) return stamp <= horizons.at(entry.path)
@@ -114,14 +114,14 @@ function isPurged({ node, horizons }: State, entry: Entry): boolean {
 }
 
 /**
- * True if two nodes agree on a path. They may also differ by a purged tombstone, or by a version that one node
- * withholds for an operator's decision.
+ * True if two nodes have the same version of a path. Two differences are tolerated: a tombstone that one node has
+ * purged, and a version that one node holds back for an operator to review.
  */
 function alike(a: State, b: State, path: string): boolean {
   const [left, right] = [a.records.get(path)?.entry, b.records.get(path)?.entry]
   if (left === undefined && right !== undefined) return isPurged(a, right)
   if (right === undefined && left !== undefined) return isPurged(b, left)
-  // An older tombstone may sit beside a withheld version, which still awaits an operator.
+  // A node may hold an older tombstone, and keep the other node's version back for an operator to review.
   if (isWithheld(a, right) || isWithheld(b, left)) return true
   return fingerprintOf(left) === fingerprintOf(right)
 }
@@ -186,7 +186,7 @@ export async function checkConfined(cluster: Cluster): Promise<void> {
   await cluster.world.run(0)
 }
 
-/** Checks that each node's change feed has exactly one change per stored path. */
+/** Checks that each node's change feed is compacted: it lists exactly one change for each stored path. */
 export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> {
   for (const { node, contents, records } of await statesOf(nodes)) {
     let changes = 0

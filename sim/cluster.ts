@@ -17,7 +17,7 @@ import type { World } from './world.ts'
 
 /** A variant of Skerry for a simulated node to run, such as an earlier release. */
 export interface Build {
-  /** Opens a simulated node's store. Set it to test another store implementation. Default: the current release. */
+  /** Opens the node's store with this variant's implementation. Default: the current code. */
   readonly open?: NonNullable<NodePlan['open']>
   readonly links: (options: SyncOptions) => Links
 }
@@ -33,7 +33,7 @@ export interface ClusterPlan {
    * that it replicates.
    */
   readonly takes?: (node: string, path: string) => boolean
-  /** Each node's clock offset. */
+  /** Returns the error of a node's wall clock at the start; positive if the clock is ahead. */
   readonly clockOffsetMs?: (node: number) => number
   readonly clockDriftPpm?: (node: number) => number
   readonly disk?: DiskOptions
@@ -41,12 +41,13 @@ export interface ClusterPlan {
   readonly repairIntervalMs?: number
   readonly collectIntervalMs?: number
   readonly tombstoneTtlMs?: number
-  /** Globs on which the leader's data wins automatically when a follower returns after missing deletes. */
+  /** Globs for which the leader rejects a long-absent follower's stale entries, without asking an operator. */
   readonly leaderWins?: readonly string[]
   /** Values of at least this many characters are replicated in several messages. */
   readonly partsFrom?: number
   /**
-   * Extra time allowed for convergence if some links run in their slower, bandwidth-saving mode.
+   * Extra time allowed for convergence if some links save bandwidth. Such links ping rarely, so they notice faults
+   * later.
    */
   readonly meteredMs?: number
   /** Returns the secrets that encrypt a node's links. Default: no encryption. */
@@ -178,7 +179,7 @@ export class Cluster {
     return new Node(plan, { world, network, history })
   }
 
-  /** A node's sync options: leader, peers, secrets and intervals. */
+  /** Builds the replication options of node `i`: its leader, peers, secrets and intervals. */
   #syncOptions(topology: Topology, i: number): Partial<SyncOptions> {
     const { repairIntervalMs, collectIntervalMs, tombstoneTtlMs, leaderWins, partsFrom } = this.plan
     const ways = upwards(topology, i, this.plan.size)

@@ -1,7 +1,7 @@
 import type { Scenario } from './scenario.ts'
 import { Script } from './script.ts'
 
-/** Limit on a node's connection attempts in an hour: ten quick ones, then one every 15 s. */
+/** Limit on a node's connection attempts in one hour. It allows ten quick retries, and then one every 15 seconds. */
 const MAX_DIALS = 10 + 3600 / 15
 
 export const flapping: Scenario = {

@@ -22,16 +22,16 @@ const LINKED_MS = 60_000
 const LONGEST_WAIT_MS = 2000
 const ON_DISK_MS = 1000
 
-/** The kinds of faults to inject at random. Disk loss is left out, since the scenario decides on that itself. */
+/**
+ * The kinds of faults to inject at random. Disk loss is left out, since the scenario wipes a minority of the disks at
+ * its end.
+ */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause', 'part', 'isolate'] as const),
   ...(['deafen', 'reset', 'tarPit', 'disk', 'clock'] as const),
 ]
 
-/**
- * Clock skews to choose from. The last exceeds the allowed drift, which forces timestamps to be
- * corrected.
- */
+/** Clock skews to choose from. One hour is more than nodes tolerate, so it makes them correct their timestamps. */
 const SKEWS_MS = [0, 50, 5000, 20_000, HOUR_MS]
 
 /** Checks that writes acknowledged at a consistency level are really stored on that many nodes. */
@@ -42,8 +42,8 @@ class CommitChecker {
   reached = 0
   short = 0
   /**
-   * True once the simulation is about to wipe disks. This turns off the check that acknowledged writes are on disk,
-   * since a wipe may have erased them.
+   * True once the simulation begins to wipe disks. Later acknowledgements are not checked, since a wipe may have erased
+   * their writes.
    */
   closed = false
 
@@ -65,7 +65,7 @@ class CommitChecker {
     for (const { entry, changed } of written) {
       if (!changed) continue
       for (const name of committed) {
-        // `History` checks the writer's own disk, allowing for restamping.
+        // `History` checks the writer's own disk, and allows for corrected timestamps.
         if (name === entry!.origin) continue
         const held = nodes.find((node) => node.name === name)!.disk.record(entry!.path)?.entry
         if (held !== undefined && follows(held, entry!)) continue
@@ -100,8 +100,8 @@ class CommitChecker {
 }
 
 /**
- * True if the stored version `held` is at least as new as `entry`. Two writes of the same node are also compared by the
- * serial number in their data, since a clock correction may have changed their timestamps.
+ * True if the stored version `held` is at least as new as `entry`. A clock correction may have lowered a timestamp, so
+ * two writes of one node are also compared by the serial number in their data.
  */
 function follows(held: Entry, entry: Entry): boolean {
   if (compareVersions(held, entry, sha256) >= 0) return true
@@ -112,7 +112,7 @@ function numberOf({ data }: Entry): number {
   return (JSON.parse(data!) as { n: number }).n
 }
 
-/** Clients that write at random commit levels, with random pauses. */
+/** Simulated clients that write at random consistency levels (ONE, QUORUM or ALL), with random pauses. */
 class CommittedWork {
   readonly #cluster: Cluster
   readonly #checker: CommitChecker

@@ -3,10 +3,12 @@ import type { Process } from './process.ts'
 import type { Random } from './random.ts'
 import type { World } from './world.ts'
 
-/** Limit of a connection's send buffer. Exceeding it means that the sender ignores flow control. */
+/**
+ * Limit on a simulated connection's send buffer. A node that exceeds it ignores flow control, and fails the simulation.
+ */
 export const MAX_BUFFERED_BYTES = 8 * 1024 * 1024
 
-/** Network behaviour; all rates are probabilities. */
+/** The latency, bandwidth and fault probabilities of the simulated network. */
 export interface NetworkOptions {
   /** Range of the one-way delay, drawn for each frame. */
   readonly delayMs: readonly [low: number, high: number]
@@ -42,7 +44,7 @@ export class Connection {
   readonly acceptor: End
   readonly #network: Medium
 
-  /** @param readyMs the simulated connect latency. The connecting side receives nothing until it has passed. */
+  /** @param readyMs the time until the connecting side sees the connection open; it receives nothing before */
   constructor(network: Medium, from: Process, to: Process, readyMs: number) {
     this.#network = network
     this.dialler = new End(network, from)
@@ -96,7 +98,7 @@ class End implements Channel {
   #isPoweredOff = false
   /** Frames received before a listener was set. */
   #unread: Uint8Array[] = []
-  /** Frames still in the send buffer. */
+  /** Frames that wait for their turn on the wire, because its bandwidth is limited. */
   #sendBuffer: Parcel[] = []
   /** Messages held back by a network partition, in order. */
   #held: Parcel[] = []

@@ -22,7 +22,7 @@ export class Contacts {
     else known.add(other)
   }
 
-  /** Forgets a node's peers when it loses its disk. */
+  /** Forgets a node's peers, because the node has lost its disk. */
   lost(node: string): void {
     this.#known.delete(node)
   }
@@ -40,7 +40,7 @@ export class Contacts {
     return this.#collected.has(`${node} ${path}`)
   }
 
-  /** True if `node` already knew of `other` at the time when `node` purged its tombstone of `path`. */
+  /** True if `other` was a known peer of `node` when `node` purged its tombstone of `path`. */
   knewOf(node: string, other: string, path: string): boolean {
     return this.#collected.get(`${node} ${path}`)?.known.has(other) === true
   }

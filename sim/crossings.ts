@@ -8,12 +8,14 @@ export class Crossings {
   /** For each link, the number of times that each version was sent over it. */
   readonly #links = new Map<string, Map<string, number>>()
 
-  /** Starts counting the versions sent over the network. Frames must not be encrypted. */
+  /**
+   * Starts counting the entry versions sent over the network. It decodes each frame, so links must not be encrypted.
+   */
   constructor(network: Network) {
     network.tap = (from, to, frame) => this.#count([from, to].sort().join('–'), frame)
   }
 
-  /** The link over which a single version was sent most often, and that count. */
+  /** The highest number of times that one entry version was sent over one link, and that link's name. */
   get most(): { readonly link: string; readonly times: number } {
     let most = { link: '', times: 0 }
     for (const [link, versions] of this.#links) {

@@ -12,21 +12,21 @@ import type { Random } from './random.ts'
 import { effectiveRecord, heldBy, rangeDeletes } from './records.ts'
 
 export interface DiskOptions {
-  /** Duration of a synced write. */
+  /** Range of the duration of a write, including its fsync. */
   readonly writeMs: readonly [low: number, high: number]
-  /** Duration of reading one chunk of a scan. */
+  /** Range of the time needed to read one chunk of a scan. */
   readonly scanMs: readonly [low: number, high: number]
   /** The maximum number of records that a scan of the simulated disk returns in one chunk. */
   readonly chunk: number
   /**
-   * Maximum number of recent writes that a simulated power cut can lose; each costs a copy of the
-   * disk. Default 8.
+   * Maximum number of recent writes that a simulated power cut can lose. A copy of the disk is kept for each of them,
+   * so a lower number is faster. Default 8.
    */
   readonly tailWrites?: number
 }
 
 export interface SimulatedEngine extends StoreEngine {
-  /** Reads a path without verifying its checksum. */
+  /** Reads the entry at a path even if it is corrupt, as a store without checksums would. */
   unchecked(path: string): Held | undefined
 }
 
@@ -78,7 +78,8 @@ export class Disk {
    */
   #snapshots: MemoryEngine[] = []
   /**
-   * Set after the disk lost recent writes in a detectable way, until the store has handled that.
+   * A notice that the disk has lost recent writes. It is given to the store at each start, until the store has
+   * recovered.
    */
   #loss: Loss | undefined
   #health: Health = newHealth()
@@ -105,7 +106,9 @@ export class Disk {
     return this.#reopened
   }
 
-  /** The change feed's epoch in the last backup restored to this disk. */
+  /**
+   * The id (epoch) of the node's change feed on this disk, just after the last restore from a backup or loss of writes.
+   */
   get copiedEpoch(): string | undefined {
     return this.#copiedEpoch
   }
@@ -116,7 +119,7 @@ export class Disk {
     this.#faults = faults
   }
 
-  /** Opens the disk for one process. */
+  /** Returns a storage engine on this disk, for one run of a node's process. */
   open(process: Process): SimulatedEngine {
     this.#hasSyncFailed = false
     let watcher: DamageListener = () => undefined
@@ -176,7 +179,10 @@ export class Disk {
     this.#noteCopy()
   }
 
-  /** Flips a bit in a digit of the value at a path, if it has any. */
+  /**
+   * Corrupts the entry at a path, by flipping a bit of the last digit in its JSON. Does nothing if the JSON has no
+   * digit.
+   */
   flip(path: string): void {
     const held = this.#contents.held(path)!
     const { data } = held.entry
@@ -224,19 +230,22 @@ export class Disk {
     this.#noteCopy()
   }
 
-  /** The durable record of a path. */
+  /**
+   * Reads the newest version of a path from the disk, which may be a tombstone. Returns undefined if it is missing or
+   * corrupt.
+   */
   record(path: string): Held | undefined {
     const held = this.#contents.held(path)
     if (held === undefined || this.#damaged.has(held)) return undefined
     return effectiveRecord(held, this.#contents)
   }
 
-  /** The entry that readers see at the path. */
+  /** Reads the entry that clients see at the path; undefined if it is missing or deleted. */
   shown(path: string): Entry | undefined {
     return visible(this.record(path))
   }
 
-  /** The paths with a visible entry. */
+  /** The paths on this disk at which clients can read an entry. */
   get visiblePaths(): string[] {
     return this.#contents.all.flatMap(({ entry }) => this.shown(entry.path)?.path ?? [])
   }
@@ -249,7 +258,7 @@ export class Disk {
     return due.map(({ entry }) => entry.path)
   }
 
-  /** Reads the version of a path that awaits an operator's decision, if any. */
+  /** Reads the version of a path that the node holds back for an operator to review, since it may undo a delete. */
   withheld(path: string): Entry | undefined {
     const bytes = this.#contents.get(withheldKey(path))
     return bytes === undefined ? undefined : readEntry(readTuple(unpack(bytes), 'withheld')[0])

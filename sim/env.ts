@@ -70,7 +70,7 @@ export function simulatedEnv(
 const HASHES_KEPT = 20_000
 const hashes = new Map<string, string>()
 
-/** Hashes a text, with a cache: all nodes hash the same few texts. */
+/** Hashes a text. Results are cached, since all simulated nodes hash the same few texts. */
 export function sha256(text: string): string {
   let known = hashes.get(text)
   if (known === undefined) {

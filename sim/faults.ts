@@ -165,7 +165,7 @@ export class Faults {
     this.#later(() => node.start())
   }
 
-  /** Backs the disk up on the first call, and restores that backup on the next. */
+  /** Alternates between two actions for a node: one call backs up its disk, and the next restores that backup. */
   #rewind(node: Node): void {
     const copy = this.#copies.get(node)
     this.#copies.delete(node)
@@ -173,7 +173,7 @@ export class Faults {
     else this.#lose(node, () => node.disk.restore(copy))
   }
 
-  /** Stops the node and corrupts a random entry, sometimes also another record. */
+  /** Crashes the node, and corrupts a random entry on its disk. Sometimes corrupts a metadata record too. */
   #flip(node: Node): void {
     node.crash(false)
     const contents = node.disk.copy()

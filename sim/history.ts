@@ -16,7 +16,9 @@ import { say } from './say.ts'
 import { isSame, newestOn, type HistoryOptions, type Published, type Witness } from './witness.ts'
 import type { World } from './world.ts'
 
-/** A version whose timestamp was corrected, and the time of the correction. */
+/**
+ * A record that a node lowered a version's timestamp after its clock was corrected: the original version, and the time.
+ */
 interface Restamp {
   readonly from: Entry
   readonly atMs: number
@@ -42,14 +44,17 @@ export class History {
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Fingerprints of the versions that have reached a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /** Fingerprints of writes first replicated after their path was deleted. The tombstone may be purged by then. */
+  /**
+   * Fingerprints of the writes that first reached a peer after a newer delete of their path. Such a write may undo the
+   * delete, if the tombstone is purged by then.
+   */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new RequestedDeletes()
   readonly #contacts = new Contacts()
   /** Fingerprints of the old versions that came back with a restored disk. */
   readonly #restored = new Set<string>()
-  /** The path patterns that each node has ever replicated, by node name. Set only during a tombstone purge. */
+  /** For each node that is purging tombstones right now, all path patterns that it has ever replicated. */
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
@@ -170,7 +175,9 @@ export class History {
     }
   }
 
-  /** Records a wiped or rolled-back disk, and accepts the loss of writes that only it had. */
+  /**
+   * Records that a node's disk was wiped or rolled back. Writes that were only on that disk no longer have to survive.
+   */
   lost(witness: Witness): void {
     this.#expectDueTombstones(witness)
     this.#contacts.lost(witness.name)
@@ -199,7 +206,7 @@ export class History {
     }
   }
 
-  /** Resets a node's recorded version of a path to the one on its disk, after data loss. */
+  /** Makes the checker expect the version of `path` that is left on a node's disk after data loss. */
   #resetToDisk(witness: Witness, path: string): void {
     const published = this.#published.get(witness.name)!
     const newest = published.get(path)?.newest
@@ -258,14 +265,20 @@ export class History {
     }
   }
 
-  /** Exempts a path's earlier versions from the checks, because an operator has overridden the path's data. */
+  /**
+   * Records that an operator has accepted or discarded a version of the path. Earlier writes of it no longer have to
+   * survive.
+   */
   decided(path: string): void {
     for (const published of this.#published.values()) published.delete(path)
     this.#floors.delete(path)
     this.#requested.decided(path)
   }
 
-  /** True if a legitimate tombstone purge explains why `path` no longer has version `floor` or a newer one. */
+  /**
+   * True if the acknowledged version `floor` is missing for a valid reason: the path was deleted, and its tombstone was
+   * purged.
+   */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
@@ -301,8 +314,8 @@ export class History {
   }
 
   /**
-   * True if the node stores a live, replicated entry at `path`. Its peers must then keep their tombstones for that
-   * path. Returns false for an entry restored from a backup.
+   * True if the node stores a replicated entry at `path`, so that peers must keep their tombstones of that path. An
+   * entry restored from a backup does not count, since peers can't know of it.
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry
@@ -338,7 +351,7 @@ export class History {
    * the path's tombstone was purged. Skerry keeps such a write, even though that undoes the delete.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
-    // A late delete resurrects nothing, so it needs no allowance.
+    // A late delete brings nothing back, so it needs no exemption.
     if (isTombstone(entry)) return
     const print = fingerprint(entry, sha256)
     const fresh = !this.#replicated.has(print) || this.#isWriterUnaware(entry)
@@ -350,12 +363,15 @@ export class History {
     published.delete(entry.path)
     const floor = this.#floors.get(entry.path)
     if (floor === undefined) return
-    // The deleted version is no longer owed, even if the delete was never acknowledged.
+    // The deleted version no longer has to survive, even if the delete was never acknowledged.
     const deleted = isTombstone(floor) || compareVersions(newest, floor, sha256) > 0
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /** True if `entry` is allowed to reappear: it is a delayed write, and the node has purged the path's tombstone. */
+  /**
+   * True if `entry` may reappear on a node after a delete. That is so for a long-delayed write, once the node has
+   * purged the path's tombstone.
+   */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -400,7 +416,7 @@ export class History {
       published.set(entry.path, { newest: entry, shown: published.get(entry.path)?.shown })
       return
     }
-    // The same data with a lower stamp is a restamp after a clock correction.
+    // The same data with a lower timestamp means that the node has corrected its clock.
     if (entry.data !== before.data || before.origin !== entry.origin) return
     if (this.#restored.has(fingerprint(before, sha256)))
       this.#restored.add(fingerprint(entry, sha256))
@@ -413,7 +429,10 @@ export class History {
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
-  /** Makes `entry` the oldest acceptable version of its path, if a clock correction has lowered its timestamp. */
+  /**
+   * Handles a write whose timestamp was lowered by a clock correction. From now on `entry` must survive, in place of
+   * the original.
+   */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
     if (floor === undefined || compareVersions(entry, floor, sha256) >= 0) return

@@ -12,7 +12,7 @@ const LINKED_MS = 60_000
 /** Time limit for a restarted node to begin serving requests, and for a write to complete. */
 const ANSWER_MS = 5000
 
-/** The number of writes per simulation. Writes are spaced further apart than the allowed clock drift. */
+/** The number of writes during the simulated network partition. */
 const WRITES = 6
 
 /**

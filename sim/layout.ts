@@ -1,20 +1,23 @@
 export const TOPOLOGIES = ['star', 'chain', 'mesh', 'tree', 'mixed'] as const
 export type Topology = (typeof TOPOLOGIES)[number]
 
-/** A link that a node opens: the number of its target, and the paths to replicate. */
+/**
+ * A replication link that a simulated node opens: the index of the node that it connects to, and the paths to
+ * replicate.
+ */
 export interface Upward {
   readonly to: number
   /** The path patterns replicated over this link. Default: all that both nodes offer. */
   readonly keys?: readonly string[]
 }
 
-/** The path patterns led by each of the two leaders, in the topology `mixed`. */
+/** The path patterns that each of two leaders replicates, in the simulated topology with several leaders (`mixed`). */
 export const LED_KEYS: readonly (readonly string[])[] = [
   ['users/*', 'users/*/posts/*'],
   ['settings', 'log/*'],
 ]
 
-/** Lists the nodes that node `i` connects to, its leader first. In a mesh, both ends connect. */
+/** Lists the nodes that node `i` connects to, its leader first. In a mesh, every node connects to all others. */
 export function upwards(topology: Topology, i: number, size: number): readonly Upward[] {
   const others = Array.from({ length: size }, (_, to) => ({ to })).filter(({ to }) => to !== i)
   if (topology === 'mesh') return others

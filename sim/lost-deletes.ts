@@ -13,7 +13,10 @@ export class LostDeletes {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /** Records that a node lost a tombstone with its disk, if it had one. `newest` is the path's last version. */
+  /**
+   * Records that a node's disk failure lost its tombstone of a path, if it had one.
+   * @param newest the node's last version of the path before the failure
+   */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)

@@ -59,7 +59,7 @@ export class Network implements Medium {
     }
   }
 
-  /** Blocks one direction between two machines. */
+  /** Holds back all traffic from one machine to another. The opposite direction stays open. */
   block(from: string, to: string): void {
     this.#blocked.add(`${from}>${to}`)
   }

@@ -33,8 +33,8 @@ export function stopwatch(world: World, process: Process, disk: Disk, what: 'rea
 }
 
 /**
- * Checks that a committed delete of a glob is fully durable. The disk must show no matching entry from before the
- * delete.
+ * Checks that a committed delete of a glob is durable. The disk may show a matching entry only if the same commit wrote
+ * it.
  */
 export function checkDeleted(
   world: World,

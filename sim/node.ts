@@ -64,7 +64,7 @@ export interface Surroundings {
 /** Delay before a failed start is retried, as by a supervisor. */
 const RESTART_MS = 500
 
-/** The longest time that a replication message can spend in the network before the connection times out. */
+/** The longest time that a replication message can be in flight. After that, its connection has timed out. */
 const IN_FLIGHT_MS = LONGEST_SILENCE_MS
 
 /** Tombstones written per commit when a glob is deleted. Kept small, so that the delete spans several commits. */
@@ -85,7 +85,10 @@ export class Node {
   #state: State | undefined
   /** The number of range deletes in progress since the node last started. */
   #pendingDeletes = 0
-  /** For each path: the sequence number of the last version that no peer had acknowledged, and when that was. */
+  /**
+   * The last time at which the store reported each path's version as unacknowledged by peers, with that version's
+   * sequence number.
+   */
   readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
@@ -103,12 +106,12 @@ export class Node {
     return this.plan.id ?? this.plan.name
   }
 
-  /** Replication status, while the node serves. */
+  /** The node's replication status; undefined while the node is down. */
   get status(): SyncStatus | undefined {
     return this.#links?.status()
   }
 
-  /** The node's replication interface; undefined unless the node is running and serving requests. */
+  /** The node's replication component; undefined while the node is down. */
   get links(): Links | undefined {
     return this.#links
   }
@@ -385,7 +388,10 @@ export class Node {
     links.start()
   }
 
-  /** Opens the simulated disk as a storage engine. Writes made during startup are reported to the checker. */
+  /**
+   * Opens the simulated disk as a storage engine, and tracks its open scans. Also reports writes made during startup to
+   * the checker, since no listener sees them.
+   */
   #recordingEngine(process: Process, isOpening: () => boolean): StoreEngine {
     const engine = this.disk.open(process)
     const plain = { ...engine }
@@ -427,7 +433,7 @@ export class Node {
   #refused(process: Process, what: string, error: unknown): void {
     const { world } = this.#shared
     if (!process.alive) return
-    // Another version has error classes of its own.
+    // An earlier release has its own error classes, so `instanceof` would not work.
     const code = (error as Partial<SkerryError>).code ?? String(error)
     world.note(`${this.name} refuses a ${what}: ${code}`)
     if (!DISK_ERRORS.has(code)) world.fail('errors', `a ${what} on ${this.name} ended in ${code}`)

@@ -18,7 +18,7 @@ const SERVING_MS = 5000
 /** Interval between convergence checks; long enough for pending writes to reach the disks. */
 const POLL_MS = 500
 
-/** The time to wait while checking that anti-entropy repairs and reconnects do not resurrect deleted entries. */
+/** Time given to repairs and reconnects after the last delete. A deleted entry must not come back within it. */
 const OFFERED_MS = 60_000
 
 const PATHS = 4
@@ -73,7 +73,10 @@ class Chain {
     this.shops = shops
   }
 
-  /** Makes one random client request at a node that may write the path. */
+  /**
+   * Writes or deletes a random entry at a random node. The office changes prices and sales, and a shop only its own
+   * sales.
+   */
   request(): void {
     const { random } = this.cluster.world
     const node = random.pick(this.cluster.nodes)
@@ -170,7 +173,9 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   await stopAll(cluster)
 }
 
-/** Writes prices at the office and then newer ones at each shop, before the shops first connect to the office. */
+/**
+ * Creates conflicts before the nodes first connect: writes prices at the head office, and then newer ones at each shop.
+ */
 async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
   const { world, nodes, history } = cluster
   for (const shop of shops) cluster.isolate(shop)
@@ -180,7 +185,7 @@ async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
     const paths = Array.from({ length: PATHS }, (_, n) => `prices/${n}`)
     node.write(paths.map((path) => ({ path, decide: () => `"${node.name}"` })))
     await world.run(100)
-    // Making the key one-way counts as the operator's decision to give these up.
+    // Configuring one-way replication counts as the operator's decision to give up the shops' prices.
     for (const path of paths) history.decided(path)
   }
   for (const shop of shops) cluster.isolate(shop, false)

@@ -7,13 +7,15 @@ import type { Fault, FaultOptions } from './faults.ts'
 import type { Topology } from './layout.ts'
 import type { Random } from './random.ts'
 
-/** One hour: the largest clock offset in a simulation. */
+/** One hour, which is also the largest initial clock error in a random cluster configuration. */
 export const HOUR_MS = 3_600_000
 
 /** An anti-entropy interval so long that normal replication has to do all the work. */
 export const RARE_REPAIRS_MS = 600_000
 
-/** Long intervals between tombstone collections. Shorter intervals would slow down long simulations. */
+/**
+ * Intervals between tombstone purges, for simulations that span hours. Frequent purges would make those slow to run.
+ */
 export const RARE_COLLECTIONS_MS = [5000, 60_000]
 
 /** Chooses random clocks, disks, network behaviour and replicated paths for a simulated cluster. */
@@ -25,7 +27,7 @@ export function randomPlan(random: Random, topology: Topology): ClusterPlan {
   return {
     topology,
     size: randomSize(random, topology),
-    // Beyond the sixth node clocks are right.
+    // Only the first six nodes have wrong clocks.
     clockOffsetMs: (i) => offsets[i] ?? 0,
     clockDriftPpm: (i) => drifts[i] ?? 0,
     disk: randomDisk(random),
@@ -34,7 +36,7 @@ export function randomPlan(random: Random, topology: Topology): ClusterPlan {
     repairIntervalMs:
       skewMs === HOUR_MS ? RARE_REPAIRS_MS : random.pick([2000, RARE_REPAIRS_MS, RARE_REPAIRS_MS]),
     collectIntervalMs: random.pick(skewMs === HOUR_MS ? RARE_COLLECTIONS_MS : [200, 5000, 60_000]),
-    // Some seeds have most data, or some of it, travel in parts.
+    // Some seeds send most values, or some of them, in several messages.
     partsFrom: random.pick([DEFAULT_PARTS_FROM, DEFAULT_PARTS_FROM, 8, 14]),
     // Some seeds have nodes that share less than the others.
     ...(narrow ? { keys: (i: number) => (i % 2 === 1 ? ['users/*', 'settings'] : ['**']) } : {}),

@@ -39,7 +39,7 @@ export class Random {
     return items[this.below(items.length)]!
   }
 
-  /** Makes an independent generator, whose draws don't affect this one. */
+  /** Makes an independent generator, seeded from this one. Its later draws don't change this one's sequence. */
   fork(): Random {
     return new Random(this.#word())
   }

@@ -6,8 +6,8 @@ export class RequestedDeletes {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
   /**
-   * The paths where an operator has ruled on a suspect old version. Such a ruling may delete the entry, so deletes of
-   * these paths need no client request.
+   * The paths at which an operator has accepted or discarded a suspect version. That may delete the entry, so deletes
+   * of these paths need no client request.
    */
   readonly #decided = new Set<string>()
 
@@ -18,7 +18,10 @@ export class RequestedDeletes {
     deletes.set(path, (deletes.get(path) ?? 0) + 1)
   }
 
-  /** Records that an operator has reviewed a quarantined entry. Deletes of its path then count as requested. */
+  /**
+   * Records that an operator has accepted or discarded a suspect version of the path. Its deletes then count as
+   * requested.
+   */
   decided(path: string): void {
     this.#decided.add(path)
   }

@@ -14,18 +14,15 @@ import type { World } from './world.ts'
 const PATH = 'settings/till'
 const SHOPS = 43
 
-/**
- * The longest delay allowed between an event in the simulation and its appearance in the rollout status. Events are new
- * settings versions, and shop nodes reporting, leaving or returning.
- */
+/** The longest time that the rollout status may take to show a change, such as new settings or a shop going offline. */
 const LIMIT_MS = 30_000
 
 const STEP_MS = 1000
 const STORM_MS = 120_000
 
 /**
- * The longest outage of a simulated shop node. The outage is long enough for the shop's connection to time out, and for
- * its reconnect backoff to reach the maximum.
+ * The longest outage of a simulated shop. It is long enough for the connection to time out and the reconnect backoff to
+ * reach its maximum.
  */
 const LONGEST_ABSENCE_MS = 150_000
 const LONGEST_OFFICE_CRASH_MS = 40_000
@@ -101,7 +98,7 @@ class RolloutRun {
         zlib: nodeZlib,
         metered: /[13579]$/.test(options.store.nodeId),
         store: override(options.store, {
-          // Beginning a trial also asks for its entries to be deleted in the end.
+          // The entries of a trial are deleted when it ends, so the checker must expect those deletes.
           write: (store, writes: readonly Write[]) => {
             const ofTrials = writes.map(({ path }) => String(path)).filter((path) => path !== PATH)
             for (const path of ofTrials) this.#cluster.history.deleting(this.#office, path)
@@ -232,8 +229,8 @@ class RolloutRun {
   }
 
   /**
-   * Checks that the rollout status shows a simulated shop's events, such as a disconnect, within a time limit. Returns
-   * a description of an overdue event, or undefined if there is none.
+   * Describes a change at a shop, such as a disconnect, that the rollout status has failed to show in time. Returns
+   * undefined if there is none.
    */
   #missedEvent({ node, state, linked }: RolloutNode, version: string): string | undefined {
     const { nowMs } = this.#world

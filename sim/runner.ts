@@ -7,7 +7,7 @@ import { scenarios } from './scenarios.ts'
 const BATCH = 8
 
 export interface RunnerOptions {
-  /** Names of scenarios; each seed runs one of them, in turn. */
+  /** The names of the scenarios to run. Consecutive seeds take turns among them. */
   readonly scenarios: readonly string[]
   readonly firstSeed: number
   readonly runs: number

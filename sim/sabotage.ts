@@ -34,7 +34,7 @@ interface Sabotage {
   readonly rule: string
 }
 
-/** Injected bug: the change feed omits which peer sent a change, so the change is echoed back to that peer. */
+/** Defect: the change feed omits which peer sent a change, so the change is echoed back to that peer. */
 const feedWithoutSender = replaced({
   changesAfter: async (store, seq: number, limit: number): Promise<FeedPage> => {
     const { changes, upTo } = await store.changesAfter(seq, limit)
@@ -42,7 +42,10 @@ const feedWithoutSender = replaced({
   },
 })
 
-/** Defect: the store reports the same run id after every start, so clones can't be told apart. */
+/**
+ * Defect: the store keeps one id for all its starts. Peers then can't tell a node from a second one on a copy of its
+ * disk.
+ */
 const constantRunId: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   new Proxy(await LocalStore.open(engine, env, options), {
     get(store, name) {
@@ -67,7 +70,7 @@ const acksRefusedWrites: NonNullable<NodePlan['open']> = async (engine, env, opt
       ),
   })
 
-/** A deliberate defect: the store delays each write by an extra 500 ms. */
+/** Defect: the store delays each write by an extra 500 ms. */
 const delayedWrites: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open(engine, env, options), {
     write: async (store, writes: readonly Write[]) => {
@@ -80,7 +83,10 @@ const delayedWrites: NonNullable<NodePlan['open']> = async (engine, env, options
 const deadTimers: NonNullable<NodePlan['open']> = (engine, env, options) =>
   LocalStore.open(engine, { ...env, setTimer: () => () => undefined }, options)
 
-/** Injected bug: when a version is hidden for its future timestamp, watchers get the path's oldest version. */
+/**
+ * Defect: while a future-dated version is hidden, listeners get the path's first version instead of its latest visible
+ * one.
+ */
 const showsOldestVersion = replaced({
   watch: (store, listener: (commit: Commit) => void) => {
     const first = new Map<string, Entry>()
@@ -169,7 +175,7 @@ const neverRedials: Partial<ClusterPlan> = {
  * Returns a cluster configuration in which subscriptions use a store with some methods replaced.
  */
 function withStateStore(methods: Overrides): Partial<ClusterPlan> {
-  // Simulated nodes have their state on a whole store.
+  // In the simulator, the data API always gets a complete `Store`.
   return {
     state: (options) => ({ ...options, store: override(options.store as Store, methods) }),
   }
@@ -217,7 +223,10 @@ const leaksBackupScan = replaced({
   },
 })
 
-/** Defect: a peer with only a token is trusted to report the status of other nodes. */
+/**
+ * Defect: a node believes what any client with a token reports about other nodes. It should believe only cluster
+ * members.
+ */
 const trustsHearsay = withTokens(({ fleet: { gossip } }) => {
   const receive = gossip.receive.bind(gossip)
   gossip.receive = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
@@ -225,7 +234,10 @@ const trustsHearsay = withTokens(({ fleet: { gossip } }) => {
 
 const star = topologyScene('star')
 
-/** The defects, each named after the invariant that it breaks. */
+/**
+ * Deliberate defects that the simulator must detect. Each name begins with the ids of the invariants that it breaks,
+ * from `docs/internals/invariants.md`.
+ */
 export const sabotages: Readonly<Record<string, Sabotage>> = {
   'I1 I8: a link that was lost is not dialed again': {
     scene: star,
@@ -248,7 +260,7 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     rule: 'durability',
   },
   'I3 I12: what a fenced node has is merged like anything else': {
-    // Other faults would hide it for many seeds.
+    // With other faults, many seeds would miss this defect.
     scene: { ...fencing, faults: [] },
     plan: { open: neverWithholds },
     rule: 'order',

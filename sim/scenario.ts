@@ -16,7 +16,7 @@ export interface Outcome {
   readonly scenario: string
   readonly seed: number
   readonly events: number
-  /** Hash of the trace: equal for equal seeds. */
+  /** A hash of the run's event log. Two runs with the same seed must have the same hash. */
   readonly trace: string
   readonly violation?: string
 }

@@ -34,9 +34,9 @@ export interface Scene {
 
 /** The hooks that a randomised scenario runs in each phase of a simulation. */
 export interface Act {
-  /** A hook for the simulation's first phase, before any fault is injected. */
+  /** Runs after the nodes have started, before the random workload and faults begin. */
   readonly calm?: () => Promise<void>
-  /** Runs while the simulation applies its workload and injects random faults. */
+  /** Runs during the random workload and faults. They go on until this hook has finished. */
   readonly storm?: () => Promise<void>
   /** Runs after the random faults have ended, to undo the scenario's own faults. */
   readonly mend?: () => Promise<void>

@@ -13,7 +13,9 @@ import type { World } from './world.ts'
 
 const SHOP_DISK: DiskOptions = { writeMs: [0.1, 4], scanMs: [0, 1], chunk: 100, tailWrites: 0 }
 
-/** The office's disk. It is slow, so that the sales of many shops share one commit. */
+/**
+ * Settings of the head office's simulated disk. It is slow, so that the sales of many shops gather in one group commit.
+ */
 const OFFICE_DISK: DiskOptions = { ...SHOP_DISK, writeMs: [30, 90] }
 
 interface Surroundings {
@@ -67,7 +69,7 @@ export class SeasonMachine {
     return (this.#hasLinked ||= this.#run!.sync.status().links.some(({ open }) => open))
   }
 
-  /** True from the node's start until it is next suspended. */
+  /** True if the node has started since the last jump of simulated time to the next week. */
   get isJustStarted(): boolean {
     return this.#isJustStarted
   }
@@ -90,7 +92,7 @@ export class SeasonMachine {
     this.#isJustStarted = true
   }
 
-  /** Cuts the power. */
+  /** Kills the node's process. A disk write in progress may be lost or kept. */
   stop(): void {
     const { process } = this.#run!
     process.kill()

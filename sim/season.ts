@@ -16,13 +16,16 @@ const HOUR_MS = 3_600_000
 const WEEK_MS = 7 * 24 * HOUR_MS
 const CLOCK_ERRORS_MS = [0, 30_000, HOUR_MS, 2 * WEEK_MS, 52 * WEEK_MS]
 
-/** The time over which one simulated day's writes and outages are spread. */
+/** The simulated time into which one day's writes and outages are packed. */
 const TRADE_MS = 25
 
 /** A pause long enough for nodes to measure each other's clocks and save their acknowledgements. */
 const LULL_MS = 12_000
 
-/** The number of sales that a simulated shop makes in a burst: enough to make its CRDT stock counter compact. */
+/**
+ * The number of sales in a burst at one shop. It is large enough to trigger a compaction of the replicated stock
+ * counter.
+ */
 const RUSH = 10
 
 /** Time limit for linked nodes to converge. */
@@ -88,7 +91,7 @@ class Season {
     for (const shop of this.#cutOff) shop.reconnect()
     await this.#converge()
     const { data } = this.#office.disk.shown(PATH)!
-    // Wrong clocks can outvote the office's. A price from that time beats later ones set after a restore.
+    // After a restore, the office may have lost a price that has a future timestamp. That price beats the later ones.
     const { price } = JSON.parse(data!) as { price: number }
     if (officeRestoreWeek < WEEKS && this.#prices.has(price)) this.#expected.price = price
     const expected = JSON.stringify(this.#expected)
@@ -124,8 +127,8 @@ class Season {
   }
 
   /**
-   * Crashes and restarts some simulated machines. A machine may be restored from a backup, but only if another machine
-   * also has its data.
+   * Crashes and restarts some machines, and restores a few from a backup. Only connected machines are restored, so
+   * their peers still have their writes.
    */
   async #restart(isOfficeRestored: boolean): Promise<void> {
     const { random } = this.#world

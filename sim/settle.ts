@@ -32,7 +32,7 @@ const POLL_MS = 500
 const DEFERRED_LIMIT_MS = 6 * HOUR_MS
 const DEFERRED_POLL_MS = 120_000
 
-/** Time for nodes to notice that their clocks were corrected, which takes a few pings. */
+/** Time for nodes to notice that their clocks were corrected. They compare clocks with each ping, and need a few. */
 const MEASURED_MS = 40_000
 
 /** Time limit for all tombstones to be purged once the nodes have converged. */
@@ -80,8 +80,8 @@ export async function converge(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Acts as an operator: randomly accepts or discards the replicated writes that nodes have quarantined. Then waits for
- * the nodes to converge.
+ * Acts as an operator: randomly accepts or discards the suspect versions that nodes hold back for review. Then waits
+ * for the nodes to converge.
  */
 async function decide(cluster: Cluster): Promise<void> {
   const { world, history } = cluster
@@ -101,7 +101,7 @@ async function decide(cluster: Cluster): Promise<void> {
   world.fail('withheld', 'what operators decide on is withheld again and again')
 }
 
-/** Checks that fully replicated tombstones are collected, and never return. */
+/** Checks that all tombstones are purged once every node has them, and that none comes back. */
 async function checkCollected(cluster: Cluster): Promise<void> {
   const { world } = cluster
   const intervalMs = cluster.plan.collectIntervalMs ?? 60_000

@@ -14,8 +14,8 @@ import { World } from './world.ts'
 const LINE = { ...CALM, bytesPerMs: 8, delayMs: [50, 60] } as const
 
 /**
- * The protocol overhead of a short frame: encryption, WebSocket, TLS, TCP/IPv4, and a TCP
- * acknowledgement.
+ * The bytes added to each short message by encryption, WebSocket, TLS, TCP/IPv4 and the TCP acknowledgement, in that
+ * order.
  */
 const HEADER_BYTES = 24 + 6 + 22 + 52 + 52
 
@@ -111,8 +111,8 @@ export class ThinLine {
   }
 
   /**
-   * Estimates the bytes that an idle replication connection sends in 30 days, headers included. During the measurement,
-   * the simulated node `office` only writes to unreplicated paths and polls its own status.
+   * Estimates the bytes that an idle replication link carries in 30 days, headers included. It simulates
+   * `measuredHours` and scales the result. Meanwhile the office writes only data that is not replicated.
    * @param watch called every 30 s of simulated time
    */
   async monthAtRest(measuredHours: number, watch?: () => void): Promise<number> {

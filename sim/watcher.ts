@@ -33,7 +33,7 @@ export class Watcher implements Subscriber {
 
   frame({ text }: Frame): void {
     const message = JSON.parse(text) as Message
-    // A patch says what it applies to, so a client sees a gap (O10).
+    // A patch names the version that it applies to, so a client can detect a gap (invariant O10).
     if (!message.snapshot && message.previous !== this.version) {
       throw new Error(`a patch for ${message.previous} came to who has ${this.version}`)
     }

@@ -16,10 +16,10 @@ export interface WorkloadOptions {
 /** The maximum number of paths deleted in one request. */
 const MAX_DELETED = 50
 
-/** The globs that the workload deletes. */
+/** The globs for which the random workload deletes all matching entries at once. */
 export const GLOBS = ['users/*', 'users/*/posts/*', 'log/*'] as const
 
-/** Random requests to all nodes: writes, edits, deletes, pushes, deletes by glob and reads. */
+/** Sends random requests to all nodes: writes, edits, appends to a list, deletes, deletes by glob and reads. */
 export class Workload {
   readonly #cluster: Cluster
   readonly #options: WorkloadOptions

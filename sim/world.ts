@@ -56,8 +56,8 @@ export class World {
   }
 
   /**
-   * Schedules `action`. Simulated time stops until a returned promise settles, so the action must not wait for a
-   * timer.
+   * Schedules `action`. If it returns a promise, simulated time stands still until that settles. So the action must not
+   * wait for a simulated timer.
    */
   at(delayMs: number, label: string, action: Event['action']): CancelTimer {
     const timeMs = Math.round((this.#nowMs + Math.max(delayMs, 0)) * 1000) / 1000

@@ -3,14 +3,14 @@ import { INTERVAL_MS, MAX_FAILURES } from './fleet.ts'
 import type { World } from './world.ts'
 import type { Snapshot } from '../../src/features/cluster/registry/registry.ts'
 
-/** A member may still be declared dead this long after it was last unreachable. */
+/** Time after a cluster member's outage during which the failure detector may still declare it dead. */
 const DEATH_WINDOW_MS = INTERVAL_MS * MAX_FAILURES * 4
 
 export class Checker {
   readonly violations: string[] = []
   readonly #world: World
   readonly #fleet: Fleet<RegistryPlace>
-  /** The highest fencing token granted for each slot so far. */
+  /** The highest fencing token granted so far for each slot, which is one partition of the cluster's work. */
   readonly #epochs = new Map<number, number>()
 
   constructor(world: World, fleet: Fleet<RegistryPlace>) {
@@ -19,8 +19,8 @@ export class Checker {
   }
 
   /**
-   * Checks each slot that a worker is granted: no other worker holds it, and its fencing token is
-   * higher than before.
+   * Checks each partition of work (slot) that a worker is granted. No other worker may hold it, and its fencing token
+   * must be higher than before.
    */
   watch(process: Process): void {
     process.worker?.on('assigned', ({ slots }) => {
@@ -71,8 +71,8 @@ export class Checker {
   }
 
   /**
-   * Checks the cluster after all faults have ended. All processes must see the same members, and each slot's owner must
-   * hold that slot. Each work key must belong to one member. Only `lostMember` may be marked dead.
+   * Checks the cluster after all faults have ended. All processes must see the same members, and only `lostMember` may
+   * be dead. Each partition of work must be held by its assigned member, and each job's key must have one owner.
    */
   async checkQuiet(keys: ReadonlySet<string>, lostMember: string | undefined): Promise<void> {
     const live = this.#fleet.processes.filter(({ host }) => !host.crashed)
@@ -92,7 +92,10 @@ export class Checker {
     }
   }
 
-  /** Checks that the registry, after losing its data, again has the same members and slot owners as in `before`. */
+  /**
+   * Checks that the cluster's registry has recovered from losing its data. It must list the same members and assign the
+   * same work as in the snapshot `before`.
+   */
   checkReturned(before: Snapshot): void {
     const found = this.#fleet.server.state.read()
     const ids = ({ members }: Snapshot): string => members.map(({ id }) => id).join(', ')
@@ -101,7 +104,7 @@ export class Checker {
     if (lost.length > 0) this.#violate(`C15 ${lost.length} slots have another owner`)
   }
 
-  /** Checks that every slot is held by a worker. */
+  /** Checks that every partition of work (slot) is held by a running worker. */
   checkOwned(slots: number): void {
     const held = new Set<number>()
     for (const { host, worker } of this.#fleet.processes) {

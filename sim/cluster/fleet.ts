@@ -22,7 +22,7 @@ const TIMING: ClusterOptions = {
   handoverTimeoutMs: LEASE_MS,
 }
 
-/** The simulated registry of a cluster: one server, or several replicated by Raft. */
+/** The simulated store of a cluster's membership and leases: one server, or several replicated by Raft. */
 export interface RegistryPlace {
   readonly faults: RegistryFaults
   /** Names of the processes that can't reach the registry. */
@@ -35,7 +35,7 @@ export interface RegistryPlace {
 export interface Process {
   readonly host: Host
   readonly cluster: Cluster
-  /** The process's worker; undefined if the process only runs health checks. */
+  /** The part of the process that runs jobs; undefined if the process only runs health checks. */
   worker: Worker | undefined
   readonly events: { at: number; event: ClusterEvent }[]
 }
@@ -50,14 +50,9 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly cut = new Set<string>()
   /** Members whose health check accepts connections but never responds. */
   readonly hung = new Set<string>()
-  /**
-   * Fraction of health checks to a crashed process that are refused at once; the others time out.
-   */
+  /** Probability that a health check of a crashed process is refused at once. Otherwise it times out. */
   refused = 0.5
-  /**
-   * For each member, the last time at which it was unreachable, and so could rightly be declared
-   * dead.
-   */
+  /** The last time at which each member was unreachable. Only shortly after that time may it be declared dead. */
   readonly impairedAt = new Map<string, number>()
   readonly failures: string[] = []
 
@@ -142,7 +137,7 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
     })
   }
 
-  /** Simulates the time that a job needs to finish. */
+  /** Waits for a random time, as a job does that finishes before it is handed to another worker. */
   async #finishWork(host: Host): Promise<void> {
     await new Promise<void>((resolve) => host.after(this.world.between(0, 200), resolve))
   }

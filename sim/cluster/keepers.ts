@@ -123,7 +123,10 @@ export class Keepers {
     return world.chance(faults.slow) ? world.between(5, 1_000) : world.between(0.2, 3)
   }
 
-  /** Records an error, except the expected ones from losing leadership. */
+  /**
+   * Records an error as a failure of the simulation. Ignores errors about an unavailable registry, which faults cause
+   * on purpose.
+   */
   #failed(name: string, error: unknown): void {
     const text = error instanceof Error ? error.message : String(error)
     if (!text.includes('registry')) this.failures.push(`${name}: ${text}`)

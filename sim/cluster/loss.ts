@@ -6,7 +6,7 @@ import { Keepers } from './keepers.ts'
 import type { Outcome } from './scenario.ts'
 import { World } from './world.ts'
 
-/** The default lease and health check settings, for which the manual promises a failover time. */
+/** The product's default lease and health check intervals. The manual's promise of a failover time holds for these. */
 const TIMING: ClusterOptions = { leaseMs: 10_000, heartbeatIntervalMs: 30_000, slots: 32 }
 const OWNED_WITHIN_MS = 15_000
 const START_MS = 20_000
@@ -15,9 +15,9 @@ const TROUBLE_MS = 60_000
 const QUIET_MS = 90_000
 
 /**
- * Simulates machines that each run a registry replica, a worker and a monitor, under random
- * partitions, pauses, restarts and full disks. Then destroys one machine, and checks that its work
- * is taken over in time.
+ * Simulates a cluster under random partitions, pauses, restarts and full disks. Each machine runs a worker, a health
+ * monitor and a replica of the cluster's registry. At the end, one machine is destroyed, and others must take over its
+ * work in time.
  */
 export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outcome> {
   return new Scenario(seed, broken).run()
@@ -47,7 +47,7 @@ class Scenario {
     const { slots, leaseMs } = TIMING as Required<ClusterOptions>
     const names = this.#machines.map((machine) => `k${machine}`)
     this.#keepers = new Keepers(world, { names, slots, leaseMs, ...broken })
-    // Some clusters notice deaths long before the leases of the dead end.
+    // With the short timeout, a member is declared dead long before its lease ends.
     const heartbeatTimeoutMs = world.pick([300, 5_000])
     this.#fleet = new Fleet(world, this.#keepers, slots, { ...TIMING, heartbeatTimeoutMs })
     this.#checker = new Checker(world, this.#fleet)
@@ -59,7 +59,7 @@ class Scenario {
       this.#start(`m${machine}`, 'monitor')
       this.#start(`w${machine}`, 'worker')
     }
-    // Holders are also checked whenever a worker gets a slot.
+    // The same check also runs whenever a worker is granted a slot.
     this.#every(250, () => this.#checker.checkHolders())
     await world.run(START_MS)
     this.#distribute()

@@ -154,7 +154,7 @@ class RegistryClient extends RegistryProxy {
   }
 }
 
-/** Copies the registry's data for its replica. Immutable parts are shared, for speed. */
+/** Copies the cluster registry's data, to simulate a replica. Immutable parts are shared, for speed. */
 function copyOf(data: RegistryData): RegistryData {
   const keys = Array.from(data.keys, ([slot, held]) => [slot, new Set(held)] as const)
   return { ...data, members: new Map(data.members), keys: new Map(keys) }

@@ -7,8 +7,8 @@ import { World } from './world.ts'
 
 const TROUBLE_MS = 50_000
 /**
- * Time allowed for the cluster to recover after faults: a leader change, a registry recovery, a
- * failure detection and a handover.
+ * Time allowed for the cluster to recover after faults end. It covers electing a leader, restoring the registry,
+ * detecting a dead member and handing over its work.
  */
 const QUIET_MS = LEASE_MS * 5 + INTERVAL_MS * (MAX_FAILURES + 2) * 2
 const HOUR_MS = 3_600_000
@@ -26,10 +26,10 @@ export interface Outcome {
 }
 
 /**
- * Simulates monitors and workers under faults chosen by the seed: crashes, pauses, partitions,
- * clock jumps, and failovers of the registry to a lagging replica. Then heals all faults.
- *
- * @param StateClass a deliberately broken class, to test the checkers
+ * Simulates a cluster of workers and health monitors under faults chosen by the seed. Faults are crashes, pauses,
+ * partitions, clock jumps, and failovers of the registry to a lagging replica. Then heals all faults, and checks the
+ * cluster's state.
+ * @param StateClass a deliberately broken registry, to test the checkers
  */
 export async function runClusterScenario(
   seed: number,
@@ -133,8 +133,8 @@ class Scenario {
     },
     stepClock: () => {
       const byMs = this.#world.between(-HOUR_MS, HOUR_MS)
-      // The registry's clock only jumps forward if it can lose data: both together could repeat
-      // epochs.
+      // If the registry can lose data, its clock only jumps forward. Data loss together with a backward jump could
+      // repeat fencing tokens.
       const forgets = this.#faults.some(
         (fault) => fault === 'failOver' || fault === 'emptyRegistry',
       )
@@ -145,8 +145,7 @@ class Scenario {
     failOver: () => {
       this.#failovers++
       this.#server.failOver(this.#world.between(100, 4_000))
-      // Distributes the keys again, as an application must: those within the replica's lag are
-      // lost.
+      // Distributes the keys again, as an application must, since the lagging replica may have missed some.
       this.#world.after(5_000, () => this.#distribute())
     },
     emptyRegistry: () => {

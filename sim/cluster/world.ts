@@ -57,7 +57,7 @@ export class World {
     queue[at] = item
   }
 
-  /** Runs all callbacks that are due by `until`. */
+  /** Advances simulated time to `until`, and runs each scheduled callback on the way. */
   async run(until: number): Promise<void> {
     while (this.#queue.length > 0 && this.#queue[0]!.at <= until) {
       const next = this.#pop()

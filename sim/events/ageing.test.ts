@@ -2,7 +2,7 @@ import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import { AgeingScenario } from './ageing.ts'
 
-/** The number of seeds to run: a quarter of `EVENTS_SEEDS`. */
+/** The number of simulation runs: a quarter of the environment variable `EVENTS_SEEDS`, or 4 by default. */
 const seeds = Math.ceil(Number(env['EVENTS_SEEDS'] ?? 16) / 4)
 const first = Number(env['EVENTS_FIRST_SEED'] ?? 1)
 

@@ -31,7 +31,7 @@ export class AgeingScenario {
   /** Keys of the events acknowledged at level QUORUM. Retention must export these events before deleting them. */
   readonly #onMajority = new Set<string>()
   readonly #exported = new Set<string>()
-  /** The highest retention cutoff seen on each node. */
+  /** The highest retention cutoff seen on each node. A node has deleted all events with keys below its cutoff. */
   readonly #starts = new Map<string, string>()
   #faults = 0
 
@@ -130,7 +130,7 @@ export class AgeingScenario {
     }
   }
 
-  /** Sets one node's clock wrong by up to ten days, or corrects it. */
+  /** Makes the last node's clock wrong by up to ten days. If that clock is already wrong, corrects it. */
   #toggleClockError(): void {
     const node = this.#all.at(-1) as SimNode
     const wrongMs = Math.round((this.#env.random() - 0.5) * 20 * 24 * 60 * MINUTE_MS)

@@ -38,7 +38,7 @@ export class VirtualEnv implements Env {
     return () => this.#timers.delete(timer)
   }
 
-  /** Returns the next number of the mulberry32 generator. */
+  /** Returns a seeded random number from 0 to below 1, by the algorithm mulberry32. */
   random(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1)
@@ -71,7 +71,10 @@ export class VirtualEnv implements Env {
     this.#nowMs = untilMs
   }
 
-  /** Advances time until `work` settles. @throws if that takes more than an hour */
+  /**
+   * Advances simulated time until `work` settles.
+   * @throws if that takes more than a simulated hour
+   */
   async pass<T>(work: Promise<T>): Promise<T> {
     let isDone = false
     const end = () => (isDone = true)

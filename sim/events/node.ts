@@ -93,7 +93,10 @@ export interface Place {
   readonly region: string
 }
 
-/** Describes a node's zone and region relative to those of another node. */
+/**
+ * Describes a peer's zone and region as seen from a node at `own`. Returns an empty object if both are in the same
+ * zone.
+ */
 export function locationFrom(own: Place, { zone, region }: Place): PeerLocation {
   if (region !== own.region) return { region, zoneInRegion: zone }
   return zone === own.zone ? {} : { zone }
@@ -120,13 +123,13 @@ export class SimNode {
   readonly disk: Disk
   readonly #hintDisk: Disk
   readonly #env: VirtualEnv
-  /** Clock offset; negative if behind. */
+  /** The error of the node's wall clock; negative if the clock is behind. */
   skewMs: number
   readonly #process: number
   #life: Life | undefined
   running: Running | undefined
   conflicts = 0
-  /** The zone and region of each peer added to this node's event coordinator since the node started, by id. */
+  /** The zone and region of each peer that this node has met since it started, by the peer's id. */
   readonly peers = new Map<string, PeerLocation>()
 
   constructor(env: VirtualEnv, index: number, place: Place) {
@@ -176,7 +179,9 @@ export class SimNode {
     this.running = undefined
   }
 
-  /** The retention cutoff stored on the disk. */
+  /**
+   * The retention cutoff stored on the disk: events with lower keys have been deleted. Empty before the first deletion.
+   */
   get logStart(): string {
     const record = this.disk.engine.get('events/start/at')
     return record === undefined ? '' : readText(unpack(record), 'record')

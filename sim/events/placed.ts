@@ -60,15 +60,15 @@ export interface PromisedPut {
   readonly key: string
   readonly level: CommitLevel
   readonly region: string
-  /** The coordinator's peers, with their relative locations. */
+  /** The peers of the node that takes the write, each with its zone and region relative to that node. */
   readonly peers: ReadonlyMap<string, PeerLocation>
   readonly replicationFactor: number
   readonly replicationStrategy: ReplicationStrategy
 }
 
 /**
- * Computes how many replicas a put at LOCAL_QUORUM or EACH_QUORUM guarantees in each region. Empty
- * for other levels.
+ * Computes how many replicas an event write at LOCAL_QUORUM or EACH_QUORUM guarantees in each region. Returns an empty
+ * map for other consistency levels.
  */
 export function promisedCopies(put: PromisedPut): ReadonlyMap<string, number> {
   const { key, level, peers, replicationFactor, replicationStrategy } = put

@@ -13,7 +13,10 @@ export interface ScenarioReport {
   readonly acknowledged: number
   readonly faults: number
   readonly scans: number
-  /** The number of event writes whose commit level required two or more replicas within the same region. */
+  /**
+   * The number of acknowledged writes that needed two or more replicas within one region. It shows that this rule was
+   * exercised.
+   */
   readonly promises: number
   /** The number of events that nodes marked as under-replicated while other nodes were down or disks were full. */
   readonly listed: number
@@ -29,8 +32,8 @@ interface Put {
   /** The number of disks that had the event when it was acknowledged. */
   copies: number
   /**
-   * The number of replicas that this write must get, by region. Computed twice, when the write starts and just
-   * afterwards, since the set of peers may change in between.
+   * The number of replicas that this write must get in each region. It is computed just before and just after the write
+   * starts, since the set of peers may change in between. Meeting either result suffices.
    */
   readonly promised: ReadonlyMap<string, number>[]
 }
@@ -165,8 +168,8 @@ export class EventsScenario {
   }
 
   /**
-   * Permanently removes a node and its disks. Does so at most once, so an event with two replicas
-   * must survive.
+   * Permanently removes a node and its disks. This happens at most once per run, so every event with two replicas must
+   * survive.
    */
   #drop(): void {
     if (this.#dropped.length > 0 || this.#nodes.size <= this.replicationFactor) return
@@ -177,7 +180,7 @@ export class EventsScenario {
     for (const other of this.#nodes.values()) other.forget(node)
   }
 
-  /** Gives a coordinator a random, possibly wrong view of a node's availability. */
+  /** Tells one node at random that a peer is up or down, as an unreliable failure detector would. */
   #misreportAvailability(): void {
     const { coordinator } = this.#anyRunning() ?? {}
     coordinator?.setAvailable(this.#anyNode().id, this.#env.pick(2) === 0)
@@ -240,7 +243,10 @@ export class EventsScenario {
     if ([...(promised[0]?.values() ?? [])].some((needed) => needed > 1)) this.#promises++
   }
 
-  /** Checks that a scan is ordered, free of duplicates, and has every quorum write unless it reports a gap. */
+  /**
+   * Checks that a scan of all events is ordered, has no duplicates, and includes every quorum write. A scan may instead
+   * fail as incomplete.
+   */
   async #scan(running: Running | undefined): Promise<void> {
     if (!running) return
     this.#scans++
@@ -378,7 +384,7 @@ export class EventsScenario {
 
   readonly #problems: string[] = []
 
-  /** Records a violation, which the run throws later. */
+  /** Records a broken rule. The simulation throws it after the current step. */
   #fail(problem: unknown): void {
     const text = problem instanceof Error ? (problem.stack ?? problem.message) : String(problem)
     this.#problems.push(text)

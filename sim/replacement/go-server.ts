@@ -23,14 +23,13 @@ export interface GoServerOptions {
 export type PeerRequest = Omit<HttpRequest, 'timeoutMs' | 'maxBytes'>
 
 /**
- * Models a server built on the Go library pivot, including its flaws. It compares one timestamp per
- * key, fetches whole lists and deletes unlisted entries. It ignores failed pushes, pulls before
- * each read, and accepts any write or delete whatever its time. Subclasses supply a clock and a
- * network.
+ * Models a server built on the Go replication library pivot, including its flaws. It compares one timestamp for each
+ * collection, fetches the whole collection, and deletes local entries missing from it. It ignores failed pushes, pulls
+ * before each read, and accepts any write whatever its timestamp. Subclasses supply a clock and a network.
  */
 export abstract class GoServer {
   readonly entries = new Map<string, GoEntry>()
-  /** The time of each key's last delete. The next write to the key clears it. */
+  /** The time of the last delete in each replicated collection. The next write to the collection clears it. */
   readonly deletes = new Map<string, bigint>()
   readonly #options: GoServerOptions
   #last = 0n
@@ -78,7 +77,7 @@ export abstract class GoServer {
   }
 
   /**
-   * Fetches a key from the leader, if the leader reports a later change time than this server has.
+   * Fetches a replicated path or glob from the leader, if the leader reports a later change to it than this server has.
    */
   pull(key: string): Promise<void> {
     return this.#inTurn(async () => {
@@ -208,7 +207,10 @@ export abstract class GoServer {
     return entries
   }
 
-  /** Returns the body of a 200 response, and ignores every failure. */
+  /**
+   * Sends a request to the leader, and returns the body of a 200 response. Returns undefined on any failure, which
+   * pivot ignores too.
+   */
   async #call(
     method: PeerRequest['method'],
     route: string,

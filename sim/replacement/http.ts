@@ -15,7 +15,7 @@ export interface HttpServer {
 export class Http {
   readonly network: Network
   readonly #servers = new Map<string, HttpServer & { readonly run: string }>()
-  /** The requests in flight: for each, a function that fails it, and the process that serves it. */
+  /** The requests in flight. Maps the function that fails each request to the process that serves it. */
   readonly #unanswered = new Map<() => void, Process>()
   #runs = 0
 

@@ -5,8 +5,8 @@ import type { World } from '../world.ts'
 import type { Machine } from './machine.ts'
 
 /**
- * The checker treats two writes this close in time as concurrent, and accepts either as the winner. The reason is that
- * a write gets its timestamp only when it commits.
+ * Two writes this close in time count as concurrent, so either may win. A write gets its timestamp only when it
+ * commits, a little after the client's request.
  */
 const SAME_TIME_MS = 10
 
@@ -30,8 +30,7 @@ export interface ClientWrite {
   /** True if a Skerry node has acknowledged or stored the write. */
   isAtSkerry: boolean
   /**
-   * True if a Go server has acknowledged the write, and none of the known causes of data loss
-   * applies to it.
+   * True if a legacy Go server has acknowledged the write, and no known flaw of its protocol would excuse losing it.
    */
   mustSurvive: boolean
 }
@@ -76,7 +75,10 @@ export class Ledger {
     if (write !== undefined) write.mustSurvive = false
   }
 
-  /** Records that the leader, a Go server, has stopped. A write may now be lost unless one of `goNodes` has it. */
+  /**
+   * Records that the legacy Go leader has stopped. From now on, a write of a Go server must survive only if one of
+   * `goNodes` has it.
+   */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {
@@ -85,8 +87,8 @@ export class Ledger {
   }
 
   /**
-   * Records that the Go follower `host` has pulled from its leader. The follower is allowed to lose its own writes made
-   * during the pull.
+   * Records that the legacy Go follower `host` has fetched its leader's data. The fetch may overwrite the follower's
+   * own concurrent writes, so those no longer have to survive.
    */
   fetched(host: string, sinceMs: number): void {
     const isFromGo = sinceMs < this.#goLeaderEndedMs
@@ -96,7 +98,7 @@ export class Ledger {
     }
   }
 
-  /** Checks that no write that must survive is lost: the machine must have its value or a later one. */
+  /** Checks that the machine has each write that must survive, or a later write of the same path. */
   check(machine: Machine): void {
     for (const write of this.#writes) {
       const { host, path, data, atMs, isAtSkerry, mustSurvive } = write

@@ -1,4 +1,7 @@
-/** The host of the leader: first a Go server, then a Skerry node. */
+/**
+ * The leader's host name in the simulated migration. It first belongs to a legacy Go server, and later to a Skerry
+ * node.
+ */
 export const LEADER = 'leader'
 
 export const PORT = 8800

@@ -101,7 +101,10 @@ class Replacement {
     await this.#world.run(DRAIN_MS)
   }
 
-  /** Fails unless all machines converge without further reads or writes. */
+  /**
+   * Waits until all machines have the same data, without further client requests. Fails the simulation if that takes
+   * too long.
+   */
   async #settle(): Promise<void> {
     const machines = [...this.#machines.values()]
     const differs = (path: string) => new Set(machines.map((one) => one.data(path))).size > 1
@@ -141,8 +144,8 @@ class Replacement {
   }
 
   /**
-   * Makes a simulated Go follower read a path or run a full sync, at random. If the leader is a Go server too, the
-   * follower always reads, since a full sync would delete entries.
+   * Makes a legacy Go follower read a path or run a full sync, at random. While the leader is a Go server too, the
+   * follower only reads, since a full sync between Go servers would lose entries.
    */
   #readOrSynchronize(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine

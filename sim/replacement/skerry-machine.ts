@@ -103,8 +103,8 @@ export class SkerryMachine implements Machine {
   }
 
   /**
-   * Returns a transport that uses the pivot HTTP protocol until the leader offers WebSocket links,
-   * as a real node does.
+   * Returns the transport to the leader. Like a real node, it uses the legacy Go servers' HTTP protocol until the
+   * leader offers Skerry's own.
    */
   #transport(pivot: Pivot): Transport {
     const leader = new Remote(this.#http.client(this.#process), LEADER_URL, () => undefined)
@@ -129,7 +129,7 @@ async function answer(pivot: Pivot, request: PeerRequest, from: string): Promise
   }
 }
 
-/** Handles a request of the pivot protocol as the real server does, but without access control. */
+/** Handles an HTTP request of the legacy Go protocol (pivot) as a real node does, but without access control. */
 async function route(pivot: Pivot, request: PeerRequest, address: string): Promise<string> {
   const { method, headers = {}, body = '' } = request
   const { pathname, searchParams } = new URL(request.url)

@@ -8,7 +8,7 @@ import type { Scene } from '../scene.ts'
  */
 const FRAME_OF_DATA = JSON.stringify('x'.repeat(256 * 1024))
 
-/** The replicated paths. They leave out the large entries, which stay on their node. */
+/** The replicated path patterns. They leave out the scenario's large entries, so those are never sent between nodes. */
 const KEYS = ['users/**', 'log/*', 'settings', 'drafts/*']
 
 export const backups: Scene = {

@@ -73,7 +73,7 @@ async function work(cluster: Cluster): Promise<void> {
   workload.stop()
 }
 
-/** Makes a few writes at the cloned node, as clients unaware of the clone would. */
+/** Makes a few writes at the cloned node, as clients would that mistake it for the original. */
 async function write({ world }: Cluster, twin: Node): Promise<void> {
   for (let n = 0; n < 5 && twin.serving; n++) {
     const data = world.random.chance(0.3) ? null : `{"twin":${n}}`

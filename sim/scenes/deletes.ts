@@ -5,7 +5,7 @@ import { TOPOLOGIES } from '../layout.ts'
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** The shortest allowed tombstone lifetime, so that a simulated node can stay offline for longer than that. */
+/** The scenario's tombstone lifetime. It is the shortest allowed, so that a brief simulated outage can exceed it. */
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
 /**
@@ -35,7 +35,7 @@ export const fencing: Scene = {
     tombstoneTtlMs: TTL_MS,
   }),
   faults: FAULTS.filter((fault) => fault !== 'clock'),
-  // The scene lasts for minutes: as much happens as elsewhere in seconds.
+  // This scenario lasts minutes instead of seconds, so requests and faults are spaced further apart.
   pausesMs: [40, 200, 1000],
   faultPausesMs: [1000, 4000, 15_000],
   begin: (cluster) => ({ storm: () => stayAway(cluster) }),

@@ -14,16 +14,16 @@ const TTL_MS = MIN_TOMBSTONE_TTL_MS
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 
-/** The paths that the partitioned node writes, and that must survive its return. */
+/** The paths that a node writes while it is cut off from the others. Those writes must survive its return. */
 const OWN = ['led/own', 'asked/own']
 
-/** Time for a returning node's entries to be replicated or deleted. */
+/** Time allowed after a node's return for its new entries to replicate and its stale ones to be deleted. */
 const SETTLED_MS = 60_000
 
 /** Time for which a write is retried, since its node may be down. */
 const WRITE_LIMIT_MS = 60_000
 
-/** Deadline for an operator's decision to reach the disk. */
+/** Time limit for storing an operator's decision to discard a stale entry. */
 const DECISION_LIMIT_MS = 10_000
 
 /**
@@ -42,7 +42,7 @@ export const returning: Scene = {
     tombstoneTtlMs: TTL_MS,
     leaderWins: ['led/*'],
   }),
-  // No data loss: after one, an operator decides under either policy.
+  // Faults that lose data are left out, since an operator must then decide even where the leader would win.
   faults: FAULTS.filter((fault) => !['clock', 'disk', 'wipe', 'rewind'].includes(fault)),
   pausesMs: [200, 1000],
   faultPausesMs: [4000, 15_000],
@@ -91,7 +91,7 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
       node !== nodes[0] && withheld.get(node)?.includes(path) === true
     const lacks = OWN.find((path) => !shows(path) && !asks(path))
     if (lacks !== undefined) world.fail('arrival', `${node.name} lacks ${lacks} of ${away.name}`)
-    // The other path may show only while it is withheld somewhere, and only on a node that never saw its delete.
+    // `ASKED` may be visible only while some node withholds it, and only on a node that never saw its delete.
     const isAsked = [...withheld.values()].some((paths) => paths.includes(ASKED))
     const settled = cluster.history.knewDeleted(node, ASKED) || !isAsked
     const dead = [LED, ...(settled ? [ASKED] : [])].find(shows)
@@ -101,8 +101,8 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
 }
 
 /**
- * Acts as an operator who discards the quarantined versions of `path` on all nodes. Then checks that no node returns an
- * entry for that path.
+ * Acts as an operator: discards the stale versions of `path` that nodes hold back for review. Then checks that no node
+ * serves that path.
  */
 async function drop(cluster: Cluster, path: string): Promise<void> {
   const { world, history, nodes } = cluster

@@ -6,8 +6,8 @@ import type { Scene } from '../scene.ts'
 const HOLDER = { rights: { read: ['**'], write: ['**'] } }
 
 /**
- * Builds nodes that treat each incoming peer as authenticated by a token, not as a trusted member.
- * @param alter injects a defect
+ * Builds nodes that accept each incoming peer as a client with a token, instead of as a trusted cluster member.
+ * @param alter injects a defect into each node's replication
  */
 export function withTokens(alter?: (sync: Sync) => void): Build {
   return {

@@ -14,7 +14,7 @@ const SECRETS = {
   new: 'the secret that takes its place, two',
 }
 
-/** The secrets in a node's secret file, listed for each step of a secret rotation. */
+/** The steps of a secret rotation. Each step lists the secrets that a node accepts. */
 type Steps = readonly (readonly (keyof typeof SECRETS)[])[]
 
 /** The secrets that a node holds at each step of a rotation. Nodes one step apart can still connect. */

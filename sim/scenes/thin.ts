@@ -26,11 +26,14 @@ export const thin: Scene = {
   },
 }
 
-/** Returns longer simulation timeouts for links that save bandwidth by pinging less often. */
+/**
+ * Returns longer simulation timeouts, for clusters with bandwidth-saving links. Those ping rarely, and so notice faults
+ * late.
+ */
 export function meteredPlan({ collectIntervalMs }: ClusterPlan): Partial<ClusterPlan> {
   return {
     meteredMs: 2 * LONGEST_METERED_SILENCE_MS,
-    // Long waits would be full of collections.
+    // Frequent tombstone purges would make the long waits slow to simulate.
     collectIntervalMs: Math.max(collectIntervalMs!, 5000),
   }
 }

@@ -8,7 +8,7 @@ import type { Scene } from '../scene.ts'
 import { converge } from '../settle.ts'
 import { Workload } from '../workload.ts'
 
-/** Time for all links to come up and repair when all nodes dial at once. */
+/** Time for all nodes to connect and finish their initial sync, when they start at once. */
 const LINKED_MS = 60_000
 
 /** Duration of the workload during which replication traffic is counted. */
@@ -35,8 +35,8 @@ const SUMMARIES: Readonly<Record<Exclude<Topology, 'mixed'>, string>> = {
 }
 
 /**
- * Creates the test scenario for a network topology. The scenario checks that no change is sent twice, and then runs a
- * random workload with faults.
+ * Creates the scenario for a network topology. It first checks that no change is sent more often than needed, and then
+ * runs a random workload with faults.
  */
 export function topologyScene(topology: Exclude<Topology, 'mixed'>): Scene {
   return {

@@ -68,8 +68,8 @@ class Season {
   }
 
   /**
-   * Creates the stock counter with a very old timestamp, since increments dated before it would be
-   * ignored.
+   * Creates the stock counter. It gets a very old timestamp, since a till's increment is ignored if it is dated before
+   * the counter.
    */
   async #stockUp(): Promise<void> {
     const { node } = this.#shop

@@ -10,8 +10,8 @@ import {
 import type { Node } from '../node.ts'
 
 /**
- * A shop's node as its tills see it, with a simplified model of the WebSocket API and of
- * permissions.
+ * A shop's node as its point-of-sale clients (tills) see it. The WebSocket API and the permissions are simplified
+ * models.
  */
 export class Shop {
   readonly node: Node
@@ -34,8 +34,8 @@ export class Shop {
   }
 
   /**
-   * Applies a batch of a till's queued writes, and returns the response; undefined while the node
-   * is down.
+   * Applies a batch of writes that an offline client has queued, and returns the response. Returns undefined while the
+   * node is down.
    */
   async deliver(name: string, request: string): Promise<string | undefined> {
     const { node, forbidden } = this

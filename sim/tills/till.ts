@@ -12,11 +12,12 @@ import type { World } from '../world.ts'
 import type { Shop } from './shop.ts'
 
 /**
- * The user name of the till itself, under which it delivers the queued writes of signed-out users.
+ * The user name of the point-of-sale device itself. Under this name it delivers the writes left queued by signed-out
+ * users.
  */
 export const DEVICE = 'device'
 
-/** The maximum duration of one operation on the till's local storage. */
+/** The longest time that one operation on a simulated browser's local storage takes. */
 const STEP_MS = 10
 const MESSAGE_MS = 60
 
@@ -51,7 +52,10 @@ export class Till {
   }
 }
 
-/** One load of a till's web page, running the real client's offline write queue. */
+/**
+ * The web page of a point-of-sale device, from one load until it is killed. It runs the real client's offline write
+ * queue.
+ */
 class Page {
   readonly process: Process
   readonly status = new SyncStatus(() => Promise.resolve(), false)
@@ -79,7 +83,7 @@ class Page {
     void this.#connect()
   }
 
-  /** Writes a sale. Resolves once the node has accepted or rejected the sale, or the till has queued it. */
+  /** Writes a sale. Resolves once the node has accepted or rejected it, or the offline client has queued it. */
   async sell(drafts: readonly Draft[]): Promise<void> {
     const { outbox } = await this.#opening
     await outbox.write(drafts).catch((error: unknown) => {
