@@ -42,8 +42,7 @@ export interface ClusterOptions extends Options {
 }
 
 /**
- * Makes a cluster; `start()` begins it.
- *
+ * Creates this process's view of a cluster: its members, their health, and their work. Call `start()` to connect it.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  * @example
  * const cluster = createCluster()

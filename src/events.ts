@@ -91,7 +91,7 @@ export function createCoordinator(
   return new Coordinator(localStorage, { env: machineEnv, ...options })
 }
 
-/** Opens the event log in an engine, on the machine's clock. */
+/** Opens an event log in a storage engine. By default it uses the machine's clock. */
 export function openEventLog(
   engine: Engine,
   options: Omit<EventLogOptions, 'env'> & Partial<Pick<EventLogOptions, 'env'>> = {},
@@ -100,7 +100,7 @@ export function openEventLog(
 }
 
 /**
- * Makes an event key in alldata's form: sortable by time, unique on this node.
+ * Makes an event key that sorts by time and is unique on this node. The format is that of the library alldata.
  * @example
  * generateKey() // '20130927T005240652508858176'
  */

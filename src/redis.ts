@@ -11,9 +11,8 @@ export type { RedisStoreOptions } from './features/redis/store/options.ts'
 export type { StoreNode, StoreOpener } from './store/opener.ts'
 
 /**
- * A store on the Redis or Valkey at `url`, for {@link createServer} to open. Servers that share it are one node:
- * each of them reads, writes and has subscribers, and one of them at a time keeps the links with other nodes.
- *
+ * Describes a store on the Redis or Valkey at `url`, for {@link createServer} to open. Servers that share it act as one
+ * node. Each serves reads, writes and subscriptions, and one at a time replicates with other nodes.
  * @param url `redis://[user:password@]host:port[/database]`, `redis+sentinel://…` or `redis+cluster://…`; `rediss` for TLS
  * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
  * @throws when it is opened: SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_NOT_DURABLE

@@ -22,8 +22,7 @@ import { Server } from '../server/server.ts'
 import { warmUp } from '../server/machine/warmup.ts'
 
 /**
- * Makes a node; {@link Server.listen} starts it.
- *
+ * Creates a node and opens its store. The node serves requests only after {@link Server.listen}.
  * @param time clocks and randomness; by default the machine's
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE for bad options
  * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_NEWER if the data

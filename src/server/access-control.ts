@@ -30,7 +30,7 @@ import { SignatureCheck } from './trust/signature.ts'
 /** The access-control components that watch credential files for changes, and so must be closed. */
 type Watched = [TokenAuthenticator?, Certificates?, ClusterSecrets?]
 
-/** Guards a node's requests: TLS, host names, origins, tokens and limits. */
+/** Decides which requests a node accepts: it checks TLS, host names, origins, credentials and limits. */
 export class AccessControl {
   readonly certificates: Certificates | undefined
   /** The shared secrets with which nodes authenticate each other; undefined if none is required. */
@@ -43,7 +43,7 @@ export class AccessControl {
   readonly #hosts: HostPolicy
   readonly #origins: OriginPolicy
   readonly #authentication: TokenAuthenticator | undefined
-  /** Addresses from which nodes may link without a signature. */
+  /** The IP addresses from which peers may connect without proving that they know the cluster secret. */
   readonly #unsignedAddresses: AddressList
 
   /** Takes credentials that are already loaded. Callers should create instances with {@link open} instead. */
@@ -136,14 +136,16 @@ export class AccessControl {
     const { origin, host } = headers
     await this.limits.count(socket.remoteAddress)
     this.#hosts.assertPermitted(host)
-    // Only browsers name an origin.
+    // Only browsers send an origin, and a web page must never pose as a peer.
     const permitted = from === 'pages' ? this.#origins.permits(origin, host) : !origin
     if (!permitted) throw skerryError('ORIGIN_REFUSED', origin!)
     if (from === 'nodes' && this.#needsNoToken(request)) return EVERYONE
     return this.authenticator.principalOf(request)
   }
 
-  /** The errors from reloading tokens, keys, secrets and certificates. The previous contents stay in force. */
+  /**
+   * Lists the errors from reloading tokens, keys, secrets and certificates. After an error, the old ones stay in use.
+   */
   get faults(): string[] {
     const parts = [this.#authentication, this.certificates, this.secrets]
     return parts.flatMap((part) => part?.fault ?? [])
@@ -165,8 +167,8 @@ export class AccessControl {
   }
 
   /**
-   * True if a peer may connect without a token. Such a peer must sign its frames with the cluster secret instead. If
-   * authentication is off, a peer with an allow-listed IP address may also connect.
+   * True if a peer may open a replication link without a token. That is so if the cluster has a shared secret, since
+   * the link's handshake then verifies the peer. On a node without tokens, an allow-listed IP address is enough too.
    */
   #needsNoToken({ headers, socket }: IncomingMessage): boolean {
     if (this.#authentication === undefined) {

@@ -11,7 +11,7 @@ const PHASES = ['stopping', 'drained', 'stopped'] as const
  */
 export type ClosePhase = (typeof PHASES)[number]
 
-/** The time that a stop waits for one hook. */
+/** The longest time that a shutdown waits for one hook. */
 const HOOK_MS = 2000
 
 interface CloseHook {

@@ -23,10 +23,12 @@ import type { Table } from './options/option.ts'
 import type { AllOptions, ResolvedOptions, ServerConfig, ServerOptions } from './options/resolve.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
 
-/** The most peers that one metric names. */
+/** The maximum number of peers that get their own time series in one metric. */
 export const MAX_NAMED_PEERS = 100
 
-/** A node as its features see it. Built-in features add their members to this interface. */
+/**
+ * The API of a node that its features (plug-ins) may use. Built-in features add their own members to this interface.
+ */
 export interface FeatureNode {
   readonly id: string
   readonly url: string
@@ -37,7 +39,7 @@ export interface FeatureNode {
 }
 
 /**
- * A part that plugs into a node by `node.use(feature)`. Features start in the order of their use, and stop in reverse.
+ * A plug-in, added to a node by `node.use(feature)`. Features start in the order added, and stop in reverse order.
  * @example
  * node.use({ name: 'printer', status: () => ({ paper: printer.paper }), stop: () => printer.close() })
  */
@@ -60,7 +62,9 @@ export interface Feature {
   stop?(): unknown
 }
 
-/** A plugin that ships with Skerry. Unlike other plugins, it may keep its own files or talk to peers. */
+/**
+ * A feature (plug-in) that ships with Skerry. Unlike an application's feature, it has access to the node's internals.
+ */
 export interface BuiltInFeature extends Feature {
   /** The getters and methods that this feature adds to the node's public object. */
   readonly members?: Partial<FeatureNode>
@@ -84,13 +88,13 @@ export interface BuiltInFeature extends Feature {
   readonly site?: {
     /** Returns the URL by which to route a request. A request for one of the site's files gets a rewritten URL. */
     targetOf(request: IncomingMessage): string
-    /** Returns the version of the hosted web app's files. This node reports that version to other nodes. */
+    /** Returns a hash of the web app's files. Nodes report it to each other, so operators can see who serves what. */
     version(): string
     watch(listener: () => void): void
   }
 }
 
-/** The inner parts of a node, for built-in features. */
+/** The internals of a node that built-in features may use. */
 export interface NodeParts {
   readonly node: FeatureNode
   readonly app: FastifyInstance
@@ -109,7 +113,7 @@ export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 export interface PeerProtocol {
   /** A separate database that publishes the status of this protocol's peers to clients, at `STATUS_PATH`. */
   readonly board: State
-  /** Adjusts Skerry's replication options for this protocol. `linked` lists the peers on Skerry's own protocol. */
+  /** Adjusts the options of Skerry's own replication, so that both protocols can run. `linked` lists its peers. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
   /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void
@@ -121,7 +125,7 @@ export interface PeerProtocol {
   close(): Promise<void>
 }
 
-/** The parts of a node that exist before its features. */
+/** The parts of a node that are created first, and passed to each built-in feature as it opens. */
 export interface NodeContext {
   readonly store: Store
   readonly options: ResolvedOptions
@@ -141,7 +145,7 @@ export interface Plugin {
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
-  /** Creates the token authenticator before the store opens. Called only if the option `authenticates` is true. */
+  /** Creates the token authenticator, before the store opens. Called only if the node is configured to use tokens. */
   authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
   open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
   /** Called after a backup is restored, to prepare this feature's databases for the node's first start. */

@@ -44,7 +44,7 @@ import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
 import { VERSION } from './version.ts'
 
-/** The time that a stop waits for requests in flight. */
+/** The longest time that a shutdown waits for requests in flight. */
 const DRAIN_MS = 5000
 
 /** Timeout for each step of a server shutdown, such as the closing handshake of WebSockets. */
@@ -57,9 +57,7 @@ const STOP_WITH_STORE_MS = 10_000
 /* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- built-in features add these members */
 export interface Server extends FeatureNode {}
 
-/**
- * A node: its store, the state in it, and the HTTP server in front. Made by {@link createServer}.
- */
+/** A Skerry node: a store, its data API, and an HTTP and WebSocket server. Create one with {@link createServer}. */
 export class Server {
   /** The database API for this process, with parsed values. `state.text` is the API with exact JSON text. */
   readonly state: ValueState
@@ -158,7 +156,7 @@ export class Server {
   }
 
   /**
-   * Plugs a feature in: its routes, status, metrics, start and stop.
+   * Adds a feature (plug-in), with its routes, status, metrics, and hooks for start and stop.
    * @throws SKERRY_OPTION_INVALID after {@link listen}, or if the name is taken
    */
   use(feature: Feature): this {
@@ -189,7 +187,6 @@ export class Server {
     })
   }
 
-  /** The node's id. */
   get id(): string {
     return this.store.nodeId
   }
@@ -233,8 +230,8 @@ export class Server {
   }
 
   /**
-   * Begins to serve, and starts the features.
-   * @throws SKERRY_LISTEN_FAILED if the host or port can't be had
+   * Starts listening, then starts replication and the features.
+   * @throws SKERRY_LISTEN_FAILED if the address can't be bound
    * @throws SKERRY_NOT_READY if the node is stopping
    */
   async listen(): Promise<void> {
@@ -271,8 +268,8 @@ export class Server {
   }
 
   /**
-   * Stops within 10 s: takes no further requests, answers those in flight, closes sockets and lets go of
-   * the data directory. Calling it again waits for the same stop.
+   * Shuts the node down within 10 s. It refuses new requests, answers those in flight, closes sockets, and unlocks the
+   * data directory. A second call waits for the same shutdown.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close()

@@ -11,7 +11,7 @@ import { pulledKeys } from './options/keys.ts'
 /** The heap bytes to budget per character of a watched list. Covers parsed objects, JSON text and a margin. */
 const HEAP_PER_WATCHED_CHARACTER = 12
 
-/** Creates the state of a node. Errors of its hooks and listeners are logged. */
+/** Creates a node's data API on top of its store. Errors of the application's filters and listeners are logged. */
 export function stateOn(
   store: Store,
   env: Env,
@@ -38,7 +38,7 @@ export function stateOn(
   )
 }
 
-/** Warns that a size limit with `order: 'asc'` evicts the newest entries. The Go server evicted the oldest. */
+/** Warns of a retention limit with `order: 'asc'` and no `keep`. It evicts the newest entries, which may surprise. */
 function warnOfOrder({ filters, logger }: ResolvedOptions): void {
   for (const [pattern, filter] of Object.entries(filters)) {
     const { order, keep } = filter?.limit ?? {}

@@ -4,11 +4,11 @@ import type { CancelTimer, Env } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import { clientOf, ClientCounts } from './access/client.ts'
 
-/** The most concurrent streams of a node. */
+/** The maximum number of streaming HTTP responses that a node keeps open. */
 const STREAMS_MAX = 256
-/** The most streams per caller, to leave room for others. */
+/** The maximum number of streaming HTTP responses per caller, to leave room for others. */
 const STREAMS_OF_CALLER = 64
-/** The interval of the keep-alive, an empty line. */
+/** The interval at which a streaming response gets an empty line as a keep-alive. */
 const PULSE_MS = 5_000
 /** The buffered size at which a slow reader is disconnected. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024

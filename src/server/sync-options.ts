@@ -17,7 +17,7 @@ interface SyncParts {
   readonly accessControl: AccessControl
   readonly headers: PeerHeaders
   readonly log: LinkLog
-  /** Supplies this node's report on its own health, which is gossiped to all nodes. */
+  /** Returns the facts about this node, such as version and disk state, that are gossiped to all nodes. */
   readonly about: () => OwnFacts
   /** The node's clock. It is notified whenever the clock offsets to peers are measured. */
   readonly clock: SteadyClock
@@ -78,7 +78,7 @@ function leadersOf({ leader, allKeys }: ResolvedOptions): Partial<SyncOptions> {
   return { leader, leaderKeys: keysUnder(main), branches }
 }
 
-/** Wraps `onConflict` to run asynchronously, outside the merge. Its errors are only logged. */
+/** Wraps the application's `onConflict` hook so that it runs after the merge. Its errors are only logged. */
 function conflictHook({
   onConflict,
   logger = silent,

@@ -31,7 +31,7 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Adds admin routes to remove a node, accept or drop quarantined versions, and change the leader's address. */
+/** Adds admin routes to forget a peer, change the leader's address, and decide on versions that may undo a delete. */
 export const operator: Plugin = {
   async open({ store }) {
     const { tombstoneRoutes } = await import('./server/tombstones.ts')

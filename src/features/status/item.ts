@@ -36,7 +36,7 @@ export interface Item {
   readonly node: string | undefined
   /** The problem as a sentence. If `node` is set, the subject is left out, as in `has a disk that fails`. */
   readonly says: string
-  /** The label of the button that fixes the problem. It ends in `…` if the user will be asked to confirm. */
+  /** The label of the dashboard's button for this problem. It ends in `…` if the user will be asked to confirm. */
   readonly action: string
   readonly advice: string
   readonly command?: string

@@ -1,6 +1,6 @@
 import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
 
-/** The timeout for an unreachable in-memory node. After it, the status omits the node and presumes its data lost. */
+/** The time after which an unreachable node without a disk is left out of the status. Its data is presumed lost. */
 const GONE_MS = 3_600_000
 
 /** Replication lag below this age is normal, so the node does not count as behind. */
@@ -12,7 +12,7 @@ interface Lag {
   readonly more?: boolean
 }
 
-/** The fields of a node's status from which the fleet is judged. Fields that older nodes lack are optional. */
+/** The fields of a node's status that are used to find problems. Fields that older releases lack are optional. */
 export interface FleetStatus {
   readonly id: string
   readonly version: string
@@ -103,20 +103,23 @@ export interface FleetStatus {
   }
 }
 
-/** A node's state: connected (`linked`), down (`away`), or unknown because it lies behind a down node (`far`). */
+/**
+ * A node's reachability: connected (`linked`), disconnected (`away`), or unknown (`far`). It is unknown if the only
+ * route to the node leads through a disconnected one.
+ */
 export type NodeState = 'linked' | 'away' | 'far'
 
 /** A node's state, combined from the reports of all nodes. Unknown values are undefined. */
 export interface FleetNode {
   readonly id: string
   readonly state: NodeState
-  /** The start of the node's current state, in milliseconds since the epoch. */
+  /** The time at which the node connected or disconnected, in milliseconds since the epoch. */
   readonly sinceMs: number | undefined
   /** True if `sinceMs` is inexact: the node may have entered its current state before that time. */
   readonly atLeast: boolean
   /** The time at which the node's previous replication connection ended, in milliseconds since the epoch. */
   readonly endedMs: number | undefined
-  /** The id of this node's next hop on the route to the surveying node. Undefined for the surveying node itself. */
+  /** The id of the peer through which the queried node reaches this one. Undefined for the queried node itself. */
   readonly via: string | undefined
   readonly missing: number | undefined
   /** True if the node may lack more changes than the field `missing` counts. */
@@ -133,11 +136,13 @@ export interface FleetNode {
   readonly isLeader: boolean
   readonly replacedBy: string | undefined
   readonly lastError: string | undefined
-  /** True if the node was never reached; `id` is then its address. */
+  /** True if no connection to the node has ever succeeded. Its id is then unknown, so `id` holds its address. */
   readonly isStranger: boolean
 }
 
-/** All nodes and links that the queried node knows of. That node comes first, then the others by name. */
+/**
+ * All nodes and connections that the queried node knows of. The queried node is listed first, then the others by id.
+ */
 export interface Survey {
   readonly nodes: readonly FleetNode[]
   /** The pairs of nodes that are or were linked. */
@@ -333,7 +338,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** Blank replication lag and clock offset, shown for a node once the peer reporting on it is unreachable. */
+/** The values shown for a node whose only route leads through a disconnected node: its lag and clock are unknown. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {
@@ -370,7 +375,7 @@ function neverReached({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
     }))
 }
 
-/** Lists each linked pair once. */
+/** Lists each pair of nodes that is or was connected, once, with the state of its connection. */
 function linksOf(
   nodes: readonly FleetNode[],
   reports: ReadonlyMap<string, NodeReport>,

@@ -9,17 +9,17 @@ import { counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
 /** A link is reported as flapping after this many disconnects within `LOSS_WINDOW_MS` (15 minutes). */
 export const FLAPPING_LOSSES = 5
 
-/** A link is slow if its peer lags for this long. */
+/** A connected peer is reported as slow once it has lagged behind for this long. */
 export const SLOW_MS = 300_000
 
 /** Free disk space is reported as low if it is below both this fraction of the disk and {@link LOW_BYTES}. */
 const LOW_SHARE = 0.1
 const LOW_BYTES = 1e9
 
-/** Matches link errors that a retry can't fix. */
+/** Matches the connection errors by which a peer rejects this node's credentials. */
 const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
-/** Finds the problems of the queried node's storage, links and data. Other nodes' reports lack these details. */
+/** Finds the problems that only the queried node's own status shows, such as low disk space or poor connections. */
 export function troublesOf(status: FleetStatus): Item[] {
   return [
     ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),
@@ -179,7 +179,7 @@ function cloneItems({ id, sync: { clones = [], waiting } }: FleetStatus): Item[]
   return [...items, { ...item, node: id, says, advice: CLONE_ADVICE }]
 }
 
-/** Reports writes that are stuck on clients because this node refuses them. */
+/** Reports offline writes that clients can't deliver, because this node rejects them. */
 function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
   const { count = 0, named = [] } = refusedWrites ?? {}
   const [first] = named

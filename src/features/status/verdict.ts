@@ -3,16 +3,16 @@ import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } fro
 import { troublesOf } from './troubles.ts'
 import { counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
 
-/** A node that has been away for this long is reported as a problem; most nodes return earlier. */
+/** A node is reported as a problem once it has been disconnected for this long. Most nodes return sooner. */
 export const AWAY_MS = 300_000
 
-/** A node that has been away for longer than this is reported as urgent. */
+/** A disconnected node is reported as an urgent problem after this long. */
 export const LONG_AWAY_MS = 3_600_000
 
 /** A clock that is off by this much is reported as a problem. */
 export const CLOCK_OFF_MS = 60_000
 
-/** The used share from which a disk counts as nearly full. */
+/** The used fraction of a disk from which it counts as nearly full. */
 export const NEARLY_FULL = 0.85
 
 export interface Verdict {

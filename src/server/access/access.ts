@@ -4,8 +4,8 @@ import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
 
 /**
- * A right. `read`, `write` and `delete` go with a path or glob. `monitor` shows the state of the node: its
- * status and metrics. `admin` covers operating the node and includes `monitor`.
+ * A kind of permission. `read`, `write` and `delete` apply to a path or glob. `monitor` allows seeing the node's status
+ * and metrics. `admin` allows operating the node, and includes `monitor`.
  */
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
@@ -35,7 +35,7 @@ export interface Principal {
   paths?(verb: Verb): readonly string[]
 }
 
-/** The one principal of a node without authentication. */
+/** The identity of every caller on a node without authentication. It has all rights. */
 export const EVERYONE: Principal = Object.freeze({
   name: 'everyone',
   authenticated: false,
@@ -44,8 +44,8 @@ export const EVERYONE: Principal = Object.freeze({
 })
 
 /**
- * The identity of every caller on a node that has the option `static` and no access tokens. It has every right except
- * `admin` and `monitor`. Filters are checked separately: each read, write or delete still needs one that allows it.
+ * The identity of every caller on a node that has no tokens and serves only allow-listed paths (option `static`). It
+ * may not administer or monitor the node. Its reads and writes are limited by the allow-list, which is checked later.
  */
 const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
@@ -63,7 +63,7 @@ export interface Authenticator {
   principalOf(asked: Asked): Principal | Promise<Principal>
 }
 
-/** An open WebSocket, replication link or HTTP response. Holds the authenticated caller and a function to end it. */
+/** An open connection or HTTP response that must end when its caller's token becomes invalid. */
 export interface Open {
   principal: Principal
   readonly end: (reason: string) => void
@@ -146,7 +146,7 @@ export function principalOfRequest(request: IncomingMessage): Principal | undefi
   return asking.get(request)?.principal
 }
 
-/** Recognises routes that need no authentication. The first segment of the URL rules out most requests cheaply. */
+/** Recognises requests for routes that need no authentication. For speed, it checks the URL's first segment first. */
 class OpenRoutes {
   /** The first URL segment of each route that needs no token. */
   readonly #heads = new Set<string>()
@@ -162,7 +162,7 @@ class OpenRoutes {
     })
   }
 
-  /** True if the request needs no authentication. Percent-encoded spellings of a route's URL don't count. */
+  /** True if the request needs no authentication. A first URL segment that is percent-encoded does not match. */
   has(request: FastifyRequest): boolean {
     if (!this.#anyHead && !this.#heads.has(headOf(request.raw.url!))) return false
     return isOpen(request.routeOptions.config)
@@ -180,7 +180,7 @@ function headOf(target: string): string {
   return target.slice(1, end)
 }
 
-/** The principal on open routes. It has no rights. */
+/** The identity of every caller on a route that needs no token. It has no rights. */
 const ANYBODY: Principal = Object.freeze({
   name: 'anybody',
   authenticated: false,
@@ -188,7 +188,7 @@ const ANYBODY: Principal = Object.freeze({
   may: () => false,
 })
 
-/** The paths and globs granted to a principal, by verb. */
+/** Lists, for each kind of permission, the paths and globs on which the caller has it. */
 export function grantedTo(principal: Principal): Readonly<Record<Verb, readonly string[]>> {
   const pathsFor = (verb: Verb): readonly string[] =>
     principal.paths?.(verb) ?? (principal.may(verb, EVERYTHING) ? [EVERYTHING] : [])

@@ -9,7 +9,7 @@ export interface AddressList {
 
 /**
  * Parses CIDR blocks such as `10.0.0.0/8`, or single addresses.
- * @throws RangeError with the invalid one as its message
+ * @throws RangeError for an invalid block; the message is that block
  */
 export function addressList(networks: readonly string[]): AddressList {
   const list = new BlockList()
@@ -48,7 +48,7 @@ function assertAllowed(allowed: AddressList, hostname: string): void {
   if (isIP(host) !== 0 && !allowed.has(host)) throw new Error(REFUSED)
 }
 
-/** Makes a DNS lookup that returns only allowed addresses, so that a changed record can't bypass the check. */
+/** Makes a DNS lookup that drops addresses outside the allowed networks, so that a host name can't lead outside. */
 function confinedLookup(allowed: AddressList): LookupFunction {
   return (hostname, options, callback) => {
     resolve(hostname, { ...options, all: true }, (error, addresses) => {

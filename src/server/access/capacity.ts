@@ -15,28 +15,29 @@ export const SMALL_BYTES = 64 * 1024
 /** Size from which a write counts as large. Large writes run one at a time, to limit the delay for small ones. */
 const LARGE_BYTES = 1024 * 1024
 
-/** Size below which a write skips admission control. Even a burst of such writes can't block the event loop. */
+/** The size below which a write always runs at once. Even a burst of such writes can't block the event loop. */
 const TINY_BYTES = 1024
 
-/** The total bytes of small writes to process before yielding to the event loop. Patches count fourfold. */
+/** The total size of the small writes that may run without yielding to the event loop. Further writes run in slices. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
+/** The cost of a patch relative to a plain write of the same size. */
 const PATCH_COST = 4
 
-/** The size of a write or batch, in characters. */
+/** The estimated cost of a write or batch. `weight` is the amount of data that it processes, in characters. */
 export interface Load {
   readonly weight: number
   /** The path of the entry to patch, if the request is a single patch; undefined for other writes and batches. */
   readonly patched?: string | undefined
 }
 
-/** A function that performs a write. If `turns` is given, the write uses it to yield to the event loop. */
+/** Performs a write. A large write is given the scheduler `turns`, through which it yields to the event loop. */
 type Perform<T> = (turns?: Turns) => Promise<T>
 
 /** The fraction of the heap that all large requests may use together. Large responses have an equal budget. */
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
-/** The size limit of one WebSocket message, in characters per byte of heap size. */
+/** The fraction of the heap that one outgoing WebSocket message may take, at one byte per character. */
 const ONE_MESSAGE = 1 / 12
 
 /** The number of copies of a request body in memory: as bytes, as text, and encoded for the store. */
@@ -58,8 +59,8 @@ export class Capacity {
   /** The memory budget, in bytes, for the requests that are being received or executed. */
   readonly requests: Shares
   /**
-   * The memory budget for patches and responses, in characters. To avoid deadlock, never wait for the {@link requests}
-   * budget while holding a share of this one.
+   * The memory budget for large responses and running writes, in characters. Code that needs both budgets must reserve
+   * from {@link requests} first, or two callers could deadlock.
    */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
@@ -67,7 +68,9 @@ export class Capacity {
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** Maps a client to a promise that delays its next read by one event-loop turn, after it read a large entry. */
+  /**
+   * The clients that have just read a large entry. Each one's next read waits for its promise, so others get a turn.
+   */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
@@ -207,7 +210,10 @@ export class Capacity {
     return turns
   }
 
-  /** Waits until the event loop has polled for I/O. Uses `setImmediate` twice, as the first may fire too early. */
+  /**
+   * Waits for an event-loop turn that no other large task uses. A single `setImmediate` may fire before the loop has
+   * polled for I/O, so it is called twice.
+   */
   #ownTurn(): Promise<unknown> {
     this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(() => nextTurn())
     return this.#lastTurn

@@ -20,7 +20,7 @@ export function addressOf(remote: string | undefined): string {
   return `${groups.slice(0, IPV6_GROUPS).join(':')}::/64`
 }
 
-/** The key for per-client limits: the token's holder, or else the address. */
+/** Identifies a client for per-client limits: by the name in its token, or else by its IP address. */
 export function clientOf(principal: Principal, remote: string | undefined): string {
   return principal.authenticated ? `principal ${principal.name}` : addressOf(remote)
 }

@@ -16,8 +16,8 @@ export function isLoopback(host: string): boolean {
 const MAX_REMEMBERED = 64
 
 /**
- * Checks the Host header. Otherwise a page could resolve its own name to the node's address (DNS rebinding) and count
- * as the same origin.
+ * Checks the `Host` header, to prevent DNS rebinding. In that attack, a web page points its own host name at this
+ * node's address, so that the browser lets the page read and write here.
  */
 export class HostPolicy {
   readonly #allowed: ReadonlySet<string>

@@ -8,8 +8,8 @@ const PREFLIGHT_MAX_AGE_SECONDS = 600
 const EXPOSED_HEADERS = 'etag, link, retry-after, skerry-source, www-authenticate'
 
 /**
- * Decides which web origins may use this node. Otherwise any open page could write to a node on the user's machine:
- * loopback is no protection against a browser.
+ * Decides which web origins may use this node. Without this check, any web page could make the user's browser write to
+ * a node on the same machine, even if that node listens on loopback only.
  */
 export class OriginPolicy {
   readonly #allowed: ReadonlySet<string>
@@ -19,7 +19,7 @@ export class OriginPolicy {
     this.#allowed = new Set(allowed)
   }
 
-  /** True if a request with these headers may write and subscribe. Only browsers send an origin. */
+  /** True if a request with these headers may write and subscribe. One without an origin may: it is not from a page. */
   permits(origin: string | undefined, host: string | undefined): boolean {
     if (origin === undefined || this.#lists(origin)) return true
     return origin.slice(origin.indexOf('//') + 2) === host?.toLowerCase()

@@ -63,7 +63,7 @@ function assertAll(principal: Principal, demands: readonly Demand[]): void {
   for (const [verb, pattern] of demands) assertMay(principal, verb, pattern)
 }
 
-/** Replaces a node's id or address for callers without the right `monitor`. */
+/** The text shown in place of a node's id or address, to callers without the permission `monitor`. */
 const UNNAMED = 'a node'
 
 /** Anonymises the node names in a write's commit result, unless the caller has the `monitor` permission. */
@@ -78,14 +78,14 @@ export function redactedCommitment<T extends Pick<Commitment, 'committed' | 'mis
   return { ...commitment, committed, missing }
 }
 
-/** The principal of a write; undefined on a node without authentication. */
+/** Returns the caller to record as a write's author; undefined on a node without authentication. */
 export function writerIn({ principal }: Pick<FastifyRequest, 'principal'>): Principal | undefined {
   return principal === EVERYONE ? undefined : principal
 }
 
 /**
- * True for authenticated peer nodes, which exchange data as stored and bypass the filters. Always false without
- * authentication, since anybody could claim to be a node.
+ * True if the caller is a peer node with credentials. Such a peer exchanges data as stored, bypassing the filters. On a
+ * node without authentication this is always false, since anybody could claim to be a peer.
  */
 export function isNode(principal: Principal): boolean {
   return principal.authenticated && principal.may('admin', LINK_RIGHT)

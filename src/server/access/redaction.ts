@@ -4,13 +4,15 @@ import { type ErrorCode, SkerryError, skerryError } from '../../core/errors.ts'
 import { BatchError, ofItem } from '../../state/writes/batch.ts'
 import type { WriteRequest } from '../../state/writes/writing.ts'
 
-/** Replaces a path that the caller may not read. */
+/** The text shown in place of a path that the caller may not read. */
 const HIDDEN = '(hidden)'
 
 /** Names of the JSON fields in a node's status that hold arrays of paths. */
 const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 
-/** The fields to redact in a status item when the caller may not read the data path that the item describes. */
+/**
+ * Fields of the node status that give details about one entry. They are hidden if the caller may not read that entry.
+ */
 const DETAILS: ReadonlySet<string> = new Set(['path', 'below', 'members', 'reason', 'why'])
 
 /**

@@ -3,7 +3,9 @@ import { readFileSync, statSync } from 'node:fs'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../../core/text.ts'
 import { type Logger, silent } from '../log.ts'
 
-/** The error codes for a missing file. Passing a secret in place of a file name also causes one of them. */
+/**
+ * The error codes that mean that no such file exists. A secret mistakenly given as the file name causes one of them.
+ */
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**
@@ -36,7 +38,7 @@ function bytesOf(file: string): Buffer {
   }
 }
 
-/** The bits of a mode by which others than the owner may write. */
+/** The write permission bits for group and others. */
 const WRITABLE_BY_OTHERS = 0o022
 
 /** Warns if other users can write the file, and so grant themselves every right. */

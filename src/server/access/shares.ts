@@ -66,7 +66,7 @@ export class Shares {
     }
   }
 
-  /** Hands out free capacity to waiting requests, with callers taking turns. Stops when a request doesn't fit. */
+  /** Grants waiting requests, one caller after another, until the next request doesn't fit. */
   #share(): void {
     const { total, each } = this.#options
     while (this.#waiting > 0) {

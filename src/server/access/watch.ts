@@ -5,10 +5,13 @@ import type { Logger } from '../log.ts'
 
 const POLL_INTERVAL_MS = 1000
 
-/** Texts for reloading a file: log messages for success (`read`) and failure (`unread`), and an error prefix. */
+/** The texts with which the reload of a file is reported. */
 interface ReloadWords {
+  /** The log message for a successful reload. */
   readonly read: string
+  /** The name of the files' contents, such as `the certificate`, for the log message of a failed reload. */
   readonly unread: string
+  /** The prefix of a failed reload's error in the node's status. */
   readonly label: string
 }
 

@@ -31,24 +31,24 @@ export interface NodeStatus {
   readonly damaged: readonly string[]
   /** Describes acknowledged writes that the disk has lost, if any. Cleared by a restart. */
   readonly lostWrites?: string
-  /** The number of versions hidden because a wrong clock stamped them in the future. Capped at 1,000. */
+  /** The number of versions that are hidden for now because their timestamps lie in the future. Capped at 1,000. */
   readonly deferred: number
   /** The disk's error message, while writes are refused. */
   readonly diskError?: string
-  /** Errors from reloading tokens, keys, secrets or certificates. The previous contents stay in force. */
+  /** Errors from reloading tokens, keys, secrets or certificates. After an error, the old ones stay in use. */
   readonly accessErrors: readonly string[]
   /** True if this server runs replication. If several servers share a Redis store, only the lease holder does. */
   readonly leads: boolean
   readonly uptimeMs: number
-  /** Open WebSockets, links included. */
+  /** The number of open WebSockets, including the replication links that peers have opened. */
   readonly sockets: number
   /** The number of paths and globs with subscribers. */
   readonly watched: number
-  /** Writes that this node rejected and that connected clients still hold as undelivered. */
+  /** Offline writes that this node has rejected. Connected clients report them, and keep them for another attempt. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The state of replication. */
   readonly sync: SyncStatus
-  /** The latest known report of each node, this one first. */
+  /** The latest health report of each known node, this node's first. */
   readonly fleet: readonly NodeReport[]
 }
 

@@ -4,7 +4,7 @@ import type { Env } from '../../core/env.ts'
 /** Called for each finished response, with the time since the request's headers arrived. */
 type Answered = (request: IncomingMessage, response: ServerResponse, elapsedMs: number) => void
 
-/** Tracks unanswered requests, so that a stop can wait for them. */
+/** Tracks unanswered HTTP requests, so that a shutdown can wait for them. */
 export class InFlight {
   readonly #env: Env
   readonly #answered: Answered

@@ -43,7 +43,7 @@ export class DiskSpace {
     return this.#store.disk?.space ?? this.#onDisk
   }
 
-  /** The disk status to report to other nodes; undefined for a healthy node without a data directory. */
+  /** The disk status to report to other nodes. Undefined if the node has no data directory and its writes succeed. */
   get report(): DiskReport | undefined {
     const { trouble, damage, medium } = this.#store.disk ?? {}
     if (this.#dir === undefined && trouble === undefined) return undefined

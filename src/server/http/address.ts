@@ -3,10 +3,10 @@ import { hostname } from 'node:os'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { IncomingMessage } from 'node:http'
 
-/** The WebSocket path for links between nodes. */
+/** The URL path at which other nodes open WebSockets for replication. */
 export const LINK_PATH = '_skerry/link'
 
-/** The WebSocket path for `skerry/client`. */
+/** The URL path at which the library `skerry/client` opens its WebSocket. */
 export const LIVE_PATH = '_skerry/live'
 
 const PROTOCOLS: Record<string, string> = {
@@ -17,7 +17,8 @@ const PROTOCOLS: Record<string, string> = {
 }
 
 /**
- * Converts `http(s)://…`, `ws(s)://…` or `host:port` to the URL of that node's link; undefined for other text.
+ * Converts a node's address, such as `http://host:port` or `host:port`, to its WebSocket URL for replication. Returns
+ * undefined if the address is invalid.
  */
 export function linkUrl(address: string): string | undefined {
   const text = address.includes('://') ? address : `ws://${address}`
@@ -83,7 +84,7 @@ export function hostAndPort(host: string, port: number): string {
 /** A request target in absolute form, as sent to proxies. */
 const ABSOLUTE = /^https?:\/\/([^/?#@]+)(\/?.*)$/i
 
-/** Converts a request target to origin form. The host of an absolute target replaces `Host` (RFC 9112, 3.2.2). */
+/** Reduces a request's URL to path and query. If the URL names a host, that replaces `Host` (RFC 9112, 3.2.2). */
 export function originForm(request: IncomingMessage): string {
   const target = request.url!
   if (target.startsWith('/')) return target
@@ -93,7 +94,7 @@ export function originForm(request: IncomingMessage): string {
   return path.startsWith('/') ? path : `/${path}`
 }
 
-/** True if an `Accept` header asks for JSON and not for HTML. The library ooo-client sends such a header. */
+/** True if an `Accept` header asks for JSON and not for HTML, so the caller is a program and not a browser. */
 export function asksForJson(accept = ''): boolean {
   return accept.includes('application/json') && !accept.includes('text/html')
 }

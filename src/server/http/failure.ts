@@ -34,7 +34,7 @@ export function failureOf(thrown: unknown, bodyLimitBytes: number): SkerryError 
   return skerryErrorFrom(thrown, 'INTERNAL')
 }
 
-/** Failures with the same code are logged once per interval. */
+/** The interval within which only one failed request is logged per error code. */
 const LOG_INTERVAL_MS = 60_000
 
 /** By error code: the time of the last log line, and the number of failures suppressed since. */

@@ -9,11 +9,11 @@ export interface ListenerOptions {
   readonly tls: TlsOptions | undefined
   /** Called if a connection can't be accepted, for instance with too many open files. */
   readonly failed: (error: Error) => void
-  /** Wraps the application's request handler. */
+  /** Wraps Fastify's request handler, to run code around each request. That is cheaper than a Fastify hook. */
   readonly around: (handle: RequestListener) => RequestListener
 }
 
-/** Returns a Fastify server factory. It wraps the request handler in `around`, which is cheaper than a hook. */
+/** Returns a function that creates the HTTP or HTTPS server for Fastify. */
 export function listenerFactory({ http, tls, failed, around }: ListenerOptions) {
   return (handle: RequestListener, { keepAliveTimeout }: FastifyServerOptions): Server => {
     const listener = around(handle)

@@ -4,7 +4,7 @@
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of unfinished writes already passed to the store. A multi-path write waits until this is 0. */
+  /** The number of unfinished writes that went straight to the store. A write to several paths waits for them. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */

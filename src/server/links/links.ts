@@ -8,8 +8,8 @@ import type { Sync, SyncExtension } from '../../sync/sync.ts'
 const MAX_DEFERRED = 1000
 
 /**
- * Runs the node's links. If several servers share one store, only the lease holder runs them, so links start and stop
- * with the lease.
+ * Starts and stops a node's replication. If several servers share one store, only the one that holds the replication
+ * lease replicates. So replication may start and stop many times.
  */
 export class Links {
   readonly #store: Store
@@ -19,7 +19,7 @@ export class Links {
   #sync: Sync
   #running = false
   #stopped = false
-  /** Resolves once the latest shutdown of this server's replication connections has finished. */
+  /** Resolves once all stopped replication engines have finished closing their connections. */
   #ending: Promise<void> = Promise.resolve()
   #unwatch: () => void = () => undefined
   #deferred = 0
@@ -36,7 +36,7 @@ export class Links {
     return this.#running
   }
 
-  /** The current replication engine, for reading its status. Each stop of replication creates a new engine. */
+  /** The replication engine. While replication is stopped, this is an idle engine that still reports its status. */
   get sync(): Sync {
     return this.#sync
   }
@@ -74,8 +74,8 @@ export class Links {
   }
 
   /**
-   * Declares a node gone, so that tombstones and commits no longer wait for it.
-   * @throws SKERRY_LEASE_LOST if no server runs the links at the moment
+   * Declares that a peer will never return, so that tombstones are no longer kept for it and writes don't wait for it.
+   * @throws SKERRY_LEASE_LOST if no server runs replication at the moment
    */
   async forget(nodeId: string): Promise<void> {
     if (this.#running) return this.#sync.forget(nodeId)
@@ -114,7 +114,7 @@ export class Links {
   }
 
   /**
-   * Reserves a slot for a write that will wait for acknowledgements from other nodes. The slots are limited.
+   * Admits a write that will wait for acknowledgements from other nodes. Only a limited number may wait at once.
    * @throws SKERRY_LEASE_LOST if the store is shared and another server holds the replication lease
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {

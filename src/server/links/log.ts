@@ -3,7 +3,7 @@ import type { RepairProgress } from '../../sync/repair/repairs.ts'
 import type { RepairStatus } from '../../sync/status.ts'
 import type { Logger } from '../log.ts'
 
-/** Logs link events and the progress of long repairs, such as a first sync. */
+/** Logs the events of replication links, and the progress of long anti-entropy repairs such as a first sync. */
 export class LinkLog {
   readonly #logger: Logger
   /** The last logged progress of anti-entropy repair, by peer. Each peer has at most one repair running. */
@@ -100,7 +100,7 @@ function repairOf({ peer, repairing }: RepairStatus): [string, RepairProgress][]
   return peer === undefined || repairing === undefined ? [] : [[peer, repairing]]
 }
 
-/** True if the given link is open, leads to the peer `of`, and has finished anti-entropy repair of `key`. */
+/** True if this link leads to the given peer, is open, and has finished the repair of the replicated glob `key`. */
 function isRepaired({ peer, open, unrepaired }: RepairStatus, of: string, key: string): boolean {
   return peer === of && open && !unrepaired.includes(key)
 }

@@ -38,8 +38,8 @@ export const machineEnv: Env = {
 }
 
 /**
- * Wraps an `Env` so that errors in timer callbacks go to `failed` instead of ending the process. This also covers
- * errors of listeners, which `throwLater` rethrows from a timer.
+ * Wraps an `Env` so that errors in timer callbacks go to `failed` instead of ending the process. Errors of event
+ * listeners arrive there too, since Skerry rethrows them from a timer.
  */
 export function guarded(env: Env, failed: (error: unknown) => void): Env {
   return {

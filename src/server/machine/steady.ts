@@ -1,8 +1,8 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
 /**
- * The longest time for which this node ignores a jump of the system clock. Normally the node accepts the new time
- * sooner, when it next compares clocks with its peers (every 10 s).
+ * The longest time for which a jump of the system clock is hidden. Usually the jump takes effect sooner, at the next
+ * comparison of clocks with a peer. Those happen every 10 s.
  */
 const MEASURED_MS = 30_000
 
@@ -13,8 +13,9 @@ interface Moment {
 }
 
 /**
- * A wall clock that hides jumps of the system clock. After a jump, it follows the monotonic clock until peers' clocks
- * are measured again. Otherwise a write could get a future timestamp, and stay hidden on other nodes.
+ * A wall clock that delays jumps of the system clock until the next comparison of clocks with a peer. That comparison
+ * lets the node correct its timestamps. Without the delay, a write just after a jump could get a future timestamp, and
+ * other nodes would hide it.
  */
 export class SteadyClock {
   readonly env: Env
@@ -43,7 +44,10 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /** Measures the wall clock's jump since the last comparison with peers' clocks. Small jumps count as 0. */
+  /**
+   * Measures the wall clock's jump since the last comparison with a peer's clock. Returns 0 for a small jump, or if
+   * that comparison is too long ago.
+   */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured

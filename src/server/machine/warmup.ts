@@ -4,9 +4,8 @@ const TICKS = 20_000
 let warmed: Promise<void> | undefined
 
 /**
- * Calls `process.nextTick` many times at startup, so that V8 optimises it early. Otherwise V8 may optimise Node's async
- * id counter first, which leaves `nextTick` permanently deoptimised. A request calls `nextTick` about six times, so in
- * Node 20 the slowdown would cost a sixth of a REST read's time.
+ * Calls `process.nextTick` many times at startup, so that V8 optimises it. If V8 gets to a helper of `nextTick` first,
+ * `nextTick` stays unoptimised for good. On Node 20, that would cost about a sixth of the time of each REST read.
  */
 export function warmUp(): Promise<void> {
   warmed ??= ticks()
@@ -14,9 +13,8 @@ export function warmUp(): Promise<void> {
 }
 
 /**
- * Warms up `process.nextTick` by calling it repeatedly, one call at a time. With many calls pending, V8 might allocate
- * tick objects in the old generation. That would keep HTTP requests alive until a full GC, and make minor GCs very
- * costly.
+ * Calls `process.nextTick` repeatedly, each time after the previous callback has run. With many callbacks pending, V8
+ * would learn to treat them as long-lived objects. Garbage collection would then be slower for all later requests.
  */
 function ticks(): Promise<void> {
   return new Promise((resolve) => {

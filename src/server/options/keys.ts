@@ -10,9 +10,9 @@ export interface KeyOptions {
   /** A path, a glob, or `**` for everything. */
   readonly path: string
   /**
-   * The store for the entries under `path`. Default: the node's store. Entries in a separate store are not served to
-   * clients, and replicate only by the HTTP protocol of the Go library pivot. Attach the store to be notified of
-   * writes. The caller must close the store.
+   * A separate store for the entries under `path`. Default: the node's own store. A separate store is not served to
+   * clients, and replicates only over the HTTP protocol of the Go library pivot. Pass it to `node.pivot.attach`, so
+   * that its writes are replicated at once. The application must close it.
    */
   readonly store?: Store
   /**
@@ -34,7 +34,7 @@ export interface ResolvedKey {
   readonly path: string
   /** A separate store for the entries under this path or glob; undefined if they are in the node's main store. */
   readonly store: Store | undefined
-  /** The base URL of the key's leader; undefined if this node leads. */
+  /** The base URL of the leader for these paths; undefined if this node is their leader. */
   readonly leader: string | undefined
   readonly direction: Direction | undefined
 }

@@ -5,7 +5,7 @@ import { MEMBER } from '../../core/query/key.ts'
 /** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
 export interface Kind<In = never, Out = unknown> {
   /**
-   * Validates and converts an option's value, which may have any type at run time. Accepts converted values too.
+   * Validates and converts an option's value, which may have any type at run time. Reading a result again is safe.
    * @throws SKERRY_OPTION_INVALID with the option's `name` in the message
    */
   readonly read: (name: string, value: In) => Out
@@ -19,7 +19,7 @@ export interface Kind<In = never, Out = unknown> {
   readonly repeats?: true
 }
 
-/** Limit of elements in a list, and of paths in a map. */
+/** The maximum number of elements in a list option, and of paths in an option that maps paths to values. */
 const MAX_ELEMENTS = 1024
 
 export function invalid(name: string, value: unknown, why: string): never {
@@ -113,7 +113,7 @@ export function list<In, Out>(
   }
 }
 
-/** Values by path or glob: `{ 'docs/*': 10 }`, or in the form of flags, `['docs/*=10']`. */
+/** Defines an option type with one value per path or glob: `{ 'docs/*': 10 }`, or as flags give it, `['docs/*=10']`. */
 export function byPath<In, Out>(
   placeholder: string,
   each: Kind<In, Out>,

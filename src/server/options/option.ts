@@ -2,8 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Kind } from './kinds.ts'
 
 /**
- * One option of a node. Its type, validation, flag, variable, config schema and row in the manual
- * are derived from this.
+ * The definition of a node option. Its type, validation, flag, environment variable and documentation derive from it.
  */
 export interface Option {
   readonly kind: Kind
@@ -60,7 +59,7 @@ export function defaultText({ unset, default: value }: Option): string {
 }
 
 /**
- * Validates each value, and returns it under the main name of its option.
+ * Validates the given options. In the result, each has its main name, even if it was given under its flag's name.
  * @param label names an option in errors, as the user wrote it
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */

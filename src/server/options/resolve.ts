@@ -16,7 +16,7 @@ import {
 } from './option.ts'
 import type { coreOptions } from './table.ts'
 
-/** The options of a node by name. Features add theirs to this interface. */
+/** The definitions of all node options, by name. Features add their options to this interface. */
 export interface OptionTable extends Readonly<typeof coreOptions> {}
 
 /** The options of a node; `docs/reference/options.md` lists them. */
@@ -41,7 +41,7 @@ export interface AllOptions extends Completed<OptionTable> {
   readonly privatePaths: readonly (string | undefined)[]
 }
 
-/** The options in the form that the node's components read. */
+/** The final options of a node: validated against each other, with derived values filled in. */
 export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'leader'> {
   /** The data directory; undefined if the data is in memory or in `store`. */
   readonly data: string | undefined
@@ -116,8 +116,8 @@ function filtersOf({ filters, open, openRead }: AllOptions): Filters {
 }
 
 /**
- * Returns how many old versions to keep for each path or glob. Paths that are only pulled from the leader keep one by
- * default. This lets a user recover local data that the leader has overwritten.
+ * Returns how many old versions to keep for each path or glob. Paths that only receive the leader's changes keep one by
+ * default, so that local data can be recovered after the leader has overwritten it.
  */
 function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions): HistoryCounts {
   const named = Object.keys(history)

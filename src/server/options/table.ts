@@ -197,5 +197,5 @@ const data = group('Data', {
   },
 })
 
-/** The options of every node. After a change, `npm run docs` writes the manual's page and the config schema. */
+/** The options of the core, without those of features. After a change, run `npm run docs` to update the manual. */
 export const coreOptions = { ...basics, ...links, ...data, ...access, ...https, ...limits }

@@ -26,7 +26,7 @@ const MEMBERS: Readonly<Record<string, readonly string[]>> = {
 
 const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch', 'add'] satisfies PatchForm[]
 
-/** The route of batches: several writes, all or none. */
+/** Adds `POST /_skerry/batch`, which performs several writes atomically. */
 export function batchRoute(app: FastifyInstance, state: State): void {
   app.post('/_skerry/batch', { config: { access: 'within' } }, async (request, reply) => {
     const body = bodyText(request.body as Buffer | undefined)
@@ -71,7 +71,9 @@ export function* allowedBatch(body: string, principal: Principal): Steps<WriteRe
   return by === undefined ? requests : requests.map((write) => ({ ...write, by }))
 }
 
-/** A JSON Patch `test` reveals the stored value, so it needs the right to read. */
+/**
+ * Checks the right to read if a JSON Patch may contain a `test` operation, since its outcome reveals the stored value.
+ */
 export function assertMayTest(
   principal: Principal,
   { path, data, form }: { path: string; data: string; form?: PatchForm },

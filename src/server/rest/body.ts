@@ -7,8 +7,7 @@ import { scanData } from '../../core/json-scan.ts'
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
 /**
- * Reads a request body up to the limit. Fastify's own parser removes its listeners and copies the body again, which
- * costs a twentieth of the CPU time of a small write.
+ * Makes a body parser with a size limit. It replaces Fastify's own, whose extra work adds about 5% to a small write.
  */
 function bodyReader(limitBytes: number) {
   return (
@@ -53,15 +52,15 @@ export function bodyText(body: Buffer | undefined): string {
 /** The body size from which UTF-8 is decoded by ICU, which is three times as fast as V8 on non-ASCII text. */
 const TRANSCODED_BYTES = 256 * 1024
 
-/** Decodes UTF-8 as `toString` does. */
+/** Decodes UTF-8 with the same result as `Buffer.toString`, but faster for large non-ASCII text. */
 export function textOf(bytes: Buffer): string {
   if (bytes.length < TRANSCODED_BYTES || isAscii(bytes) || !isUtf8(bytes)) return bytes.toString()
   return transcode(bytes, 'utf8', 'utf16le').toString('utf16le')
 }
 
 /**
- * The members of a JSON object in a body.
- * @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID if it is no object or has other members
+ * Parses a request body that must be a JSON object with at least one of the fields `names`, and no others.
+ * @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID
  */
 export function bodyMembers(
   body: Buffer | undefined,

@@ -11,7 +11,7 @@ const WHOLE = /^\d{1,9}$/
 const PARAMETERS = ['commit', 'timeoutMs']
 
 /**
- * The commit options of a request.
+ * Reads from a request's URL how many nodes must confirm its write, and how long to wait for them.
  * @throws SKERRY_COMMIT_INVALID
  */
 export function commitAskedBy(request: FastifyRequest): CommitOptions {
@@ -59,9 +59,9 @@ function single(query: URLSearchParams, name: string): string | undefined {
 }
 
 /**
- * Waits for a write to reach its consistency level, such as QUORUM, and returns undefined on success. Otherwise sets
- * HTTP status 202, and returns which nodes have the write and which lack it. Node names are anonymised unless the
- * caller may see them.
+ * Waits for a write to reach its commit level, such as QUORUM, and returns undefined on success. Otherwise sets HTTP
+ * status 202, and returns which nodes have the write and which lack it. Node names are anonymised unless the caller may
+ * see them.
  */
 export async function commitShortfall(
   reply: FastifyReply,

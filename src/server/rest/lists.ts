@@ -25,7 +25,7 @@ export async function* listPieces(listed: Listed): AsyncGenerator<string> {
   yield before === '[' ? '[]' : ']'
 }
 
-/** The JSON of a list that fits into memory. */
+/** Serialises entries as one JSON array. Yields to the event loop if the list is long. */
 export async function listJson(entries: readonly Entry[]): Promise<string> {
   const isShort = entries.length <= TURN_ENTRIES && charactersOf(entries) <= TURN_CHARACTERS
   if (isShort) return `[${entries.map(entryJson).join(',')}]`

@@ -9,7 +9,7 @@ export const AFTER = 'after'
 
 const CURSOR = /^(\d{1,19}) ([^\n]+)(?:\n(.+))?$/s
 
-/** Encodes a cursor for URLs. The glob's literal prefix is left out, to keep it short. */
+/** Encodes a page cursor for URLs. To keep it short, the start that all paths of the glob share is left out. */
 function cursorOf(glob: string, { created, path, key }: Place): string {
   const text = `${created} ${path.slice(literalPrefix(glob).length)}`
   return Buffer.from(key === undefined ? text : `${text}\n${keyJson(key)}`).toString('base64url')
@@ -31,7 +31,7 @@ export function placeOf(glob: string, cursor: string): Place {
   return { created: BigInt(created), path: literalPrefix(glob) + rest, key }
 }
 
-/** The `Link` header for the page after `last`. It is only a query string, so it works under any proxy prefix. */
+/** Makes the `Link` header for the next page. Its URL is only a query string, so it works behind any proxy prefix. */
 export function nextLink(glob: string, query: URLSearchParams, last: Place): string {
   const next = new URLSearchParams(query)
   next.set(AFTER, cursorOf(glob, last))

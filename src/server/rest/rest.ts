@@ -26,11 +26,11 @@ import { countOf, rangeOf } from './query.ts'
 /** The HTTP methods allowed on the URL of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 
-/** The size limit, in characters, of a list response that is encoded and sent in one turn of the event loop. */
+/** The size in characters above which a list response is streamed, instead of being built in memory. */
 const WHOLE_CHARACTERS = 4 * 1024 * 1024
 
 export interface RestParts {
-  /** The data API that answers reads of the node's status at {@link STATUS_PATH}. */
+  /** The source for reads of {@link STATUS_PATH}, where clients find the state of replication with Go peers. */
   readonly status: State
   /** Called with the path or glob of each GET request, before the read. The read does not wait for this hook. */
   readonly beforeRead: (pattern: string) => void
@@ -92,7 +92,7 @@ async function list(
     const { entries, last, source } = await state.pageInPieces(glob, range)
     void reply.header(SOURCE_HEADER, source)
     if (last !== undefined) void reply.header('link', nextLink(glob, query, last))
-    // Of a streamed list, one piece is on its way while the next is made, and each may be of the largest size.
+    // A streamed list holds two pieces at a time: one being sent, and the next. Each may be as large as a body.
     const isHeld = Array.isArray(entries)
     const characters = isHeld ? charactersOf(entries) : 2 * reply.server.initialConfig.bodyLimit!
     await capacity.hold(reply, characters)
@@ -165,7 +165,7 @@ function performed(
   const options = raw.url!.includes('?') ? commitAskedBy(request) : undefined
   const done = server.capacity.write(
     () => clientOf(principal, request.ip),
-    // A range delete holds few entries at a time.
+    // A plain delete needs no memory reservation: the store removes a glob's entries a few at a time.
     asked.op === 'delete' && options?.commit === undefined ? { weight: 0 } : loadOf(state, asked),
     (turns) => state.perform(asked, options, turns),
   )

@@ -10,7 +10,7 @@ import { renewalIn } from './renewal.ts'
 const CLOSED_NORMALLY = 1000
 const CLOSED_FOR_TEXT = 1003
 
-/** Adapts a WebSocket to a link's channel. The socket stays paused until `listen` is called. */
+/** Carries a replication link's frames over a WebSocket. The socket stays paused until `listen` is called. */
 export class SocketChannel implements Channel {
   readonly #socket: WebSocket
   readonly #stream: Duplex

@@ -9,13 +9,16 @@ import { isLoopback } from '../access/host.ts'
 // Messages to clients with permessage-deflate (RFC 7692). `ws` would compress a frame anew for each subscriber. Here it
 // is compressed once, without reference to earlier messages, and the same bytes go to all.
 
-/** Options for `ws` to negotiate permessage-deflate and decompress incoming messages, but never compress. */
+/**
+ * Options with which the library `ws` negotiates compression and inflates incoming messages. It never compresses
+ * outgoing ones: this module does that, once for all subscribers.
+ */
 export const AGREE_ONLY: PerMessageDeflateOptions = {
   serverNoContextTakeover: true,
   threshold: Infinity,
 }
 
-/** Texts below this size fit in one packet, so are not compressed. Those above the maximum would take too long. */
+/** The range of message sizes that are compressed. Smaller messages fit in one packet; larger ones take too long. */
 const MIN_CHARACTERS = 1024
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
@@ -66,7 +69,7 @@ export function writeDeflated(stream: Duplex, frame: Frame, fragment: Fragment):
   stream.uncork()
 }
 
-/** A DEFLATE block that holds a few ASCII characters as they are (RFC 1951, 3.2.4). */
+/** Wraps a short ASCII text in an uncompressed DEFLATE block (RFC 1951, 3.2.4). */
 function storedBlock(text: string): Buffer {
   return Buffer.of(0, text.length, 0, 0xff - text.length, 0xff, ...Buffer.from(text))
 }

@@ -4,7 +4,7 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 /** The ping interval. A socket that was silent for a whole interval is dropped. */
 export const PING_INTERVAL_MS = 30_000
 
-/** Calls a function for each open socket at an interval. All sockets share one timer, which runs only while one is open. */
+/** Calls a function for each open socket at an interval. All share one timer, which stops when the last one closes. */
 export class Ticker {
   readonly #env: Env
   readonly #intervalMs: number

@@ -37,7 +37,7 @@ const MAX_SUBSCRIPTIONS = 1000
 const MAX_IN_FLIGHT = 256
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
-/** The WebSocket operations that count against the write rate limit. A request with many writes counts once. */
+/** The WebSocket operations that count against `maxRequestsPerMinute`. A request with many writes counts once. */
 const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
   'set',
   'push',
@@ -52,7 +52,7 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
 const CLOSED_FOR_NONSENSE = 1008
 const CLOSED_FOR_SLOWNESS = 1013
 
-/** Answers a request on the live socket with JSON text. */
+/** Handles one kind of request on a client's WebSocket, and returns the result as JSON text. */
 export type SocketOperation = (request: LiveRequest, principal: Principal) => Promise<string>
 
 export interface LiveContext {
@@ -66,7 +66,7 @@ export interface LiveContext {
   /** Returns the handler that an optional feature has registered for the WebSocket request type `op`, if any. */
   readonly operation: (op: string) => SocketOperation | undefined
   readonly leader: () => LeaderStanding | undefined
-  /** Counts a request against the rate limit; rejects if the limit is exceeded. Undefined if no limit is set. */
+  /** Counts a request against the rate limit, and rejects if that is exceeded. Returns undefined without a limit. */
   readonly counted: (remote: string | undefined) => Promise<void> | undefined
   /** The memory budget for large requests and responses. */
   readonly capacity: Capacity
@@ -113,7 +113,7 @@ class LiveSocket {
   readonly #outbox: Outbox
   readonly #order: WriteOrder
   readonly #subscriptions = new Map<number, Subscription>()
-  /** The remote address, saved because a closed stream no longer has it. */
+  /** The client's IP address. It is saved here, since a closed socket no longer reports it. */
   readonly #remote: string | undefined
   readonly #connection: Connection
   /** The status of replication from this node's leader, as last sent to this client in JSON. */
@@ -124,7 +124,7 @@ class LiveSocket {
   readonly #waiting: LiveRequest[] = []
   /** One callback per buffered response, to free the memory reserved for that response. */
   readonly #releases: (() => void)[] = []
-  /** A lock that each large response holds until the client has read the response, to bound memory. */
+  /** A lock that lets this socket build only one large response at a time, to bound memory. */
   readonly #longAnswers = new Line()
   #isClosed = false
   #inFlight = 0
@@ -295,7 +295,7 @@ class LiveSocket {
     return perform(request, { ...given, connection: this.#connection })
   }
 
-  /** Handles a client's ping. Records any refused writes listed in `data`. Returns the time if `path` is `time`. */
+  /** Answers a client's ping, with the node's time if asked. A ping may also report the client's rejected writes. */
   #ping({ path, data }: LiveRequest): string {
     const { name, authenticated } = this.#peer.principal
     if (data !== '') this.#context.refused.note(this, authenticated ? name : '', data)
@@ -369,7 +369,7 @@ class LiveSocket {
     return this.#inFlight >= MAX_IN_FLIGHT || this.#outbox.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
-  /** Releases the memory reserved for this socket's requests, once they are answered or the client is gone. */
+  /** Releases the memory reserved for this socket's responses. Called once they are sent, or the client is gone. */
   #releaseReservations(): void {
     for (const release of this.#releases.splice(0)) release()
   }

@@ -36,7 +36,7 @@ export const OPERATIONS = [
   'applied',
 ] as const
 
-/** A client's request on the live socket. */
+/** A request that a client sends over its WebSocket. */
 export interface LiveRequest {
   /** The request's id. The client chooses it, and the server repeats it in the response. */
   readonly id: number
@@ -46,9 +46,12 @@ export interface LiveRequest {
   readonly data: string
   /** For a `watch` request: the version of the watched value that the client already holds. */
   readonly version: string | undefined
-  /** For `deliver`: the id of the writing client. */
+  /** For `deliver` (uploading offline writes): the id of the client that made the writes. */
   readonly client: string
-  /** For `deliver` (uploading offline writes): the client's counter increments already confirmed, as JSON. */
+  /**
+   * For `deliver`: the counter increments that nodes have already confirmed to this client, as JSON. They are sent
+   * along so that no increment counts twice.
+   */
   readonly receipts?: string | undefined
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions
@@ -59,7 +62,7 @@ const PLAIN =
   /^\{"id":(\d{1,15}),"op":"(get|set|push|patch|add)","path":"([ !#-[\]-~]*)"(?:,"data":(?!\}$)|(?=\}$))/
 
 /**
- * Reads a request. Data stays text: it is never parsed and printed again.
+ * Parses a client's request. Its `data` stays JSON text, so that numbers keep all their digits.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
 export function parseRequest(text: string): LiveRequest {
@@ -69,7 +72,7 @@ export function parseRequest(text: string): LiveRequest {
   return requestIn(text)
 }
 
-/** {@link parseRequest} in steps, for a long text. */
+/** Parses a long request like {@link parseRequest}, but in steps, so that the caller can yield to the event loop. */
 export function* parsingRequest(text: string): Steps<LiveRequest> {
   const plain = plainRequest(text)
   try {
@@ -144,7 +147,7 @@ function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   }
 }
 
-/** Parses a request field that must be a scalar. Objects and arrays are invalid, so they give `{}` unparsed. */
+/** Parses a request field that must be a scalar. An object or array may be huge, so `{}` stands in for it unparsed. */
 function scalarOf(json: string): unknown {
   return json[0] === '{' || json[0] === '[' ? {} : JSON.parse(json)
 }

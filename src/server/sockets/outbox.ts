@@ -14,8 +14,8 @@ const encoded = new WeakMap<Frame, Buffer>()
 let waiting: Outbox[] = []
 
 /**
- * Buffers a socket's outgoing messages. All frames of one event-loop turn go out in one write, since system calls
- * dominate the cost of fan-out.
+ * Buffers a socket's outgoing messages, and writes those of one event-loop turn together. That saves system calls,
+ * which are the main cost of sending to many subscribers.
  */
 export class Outbox {
   readonly #socket: WebSocket
@@ -24,9 +24,9 @@ export class Outbox {
   readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
   readonly #deflates: boolean
   #corked = false
-  /** Writes queued behind a fragmented frame, whose parts must not be interleaved with others. */
+  /** The messages that wait while a long one is sent in fragments. WebSocket forbids interleaving them. */
   #queued: [write: () => void, frame: Frame | undefined][] | undefined
-  /** The unsent characters: the rest of the current fragmented frame, plus the writes queued behind it. */
+  /** The number of characters not yet passed to the socket: the remaining fragments, and the messages behind them. */
   #queuedCharacters = 0
   /** True if several responses may share one WebSocket message. Set once the client batches its requests. */
   joins = false
@@ -56,7 +56,7 @@ export class Outbox {
     this.#answers.add(text)
   }
 
-  /** Sends a broadcast message with this socket's request id in front. All sockets share the encoded body. */
+  /** Sends a subscription's update, prefixed with its request id. All sockets share the encoded update. */
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()

@@ -1,4 +1,4 @@
-/** The most bytes of a reason that fit a closing frame (RFC 6455, 5.5). */
+/** The maximum size of the reason text in a WebSocket close frame (RFC 6455, 5.5). */
 const MAX_REASON_BYTES = 123
 
 /** Truncates a reason to fit a close frame, at a character boundary. */

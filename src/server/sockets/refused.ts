@@ -9,7 +9,7 @@ const MAX_TEXT = 1024
 /** Maximum characters in a client's report of its refused writes. Leaves room for JSON escaping. */
 const MAX_REPORT = 16 * MAX_TEXT
 
-/** A client's report of the refused writes that it still keeps. */
+/** A client's report of its offline writes that this node has rejected. The client keeps them for another attempt. */
 export interface RefusedOnClient {
   /** The name in the client's token; empty without a token. */
   readonly client: string
@@ -19,7 +19,7 @@ export interface RefusedOnClient {
   readonly code: string
 }
 
-/** Collects the reports of connected clients about their refused writes. */
+/** Collects from connected clients which of their offline writes were rejected, for the node's status. */
 export class RefusedWrites {
   readonly #reports = new Map<object, RefusedOnClient>()
 

@@ -7,10 +7,10 @@ const PREFIX = 'bearer '
 /** The WebSocket handshake header that announces support for token renewal. Its value is the token type. */
 export const RENEWAL_HEADER = 'skerry-renewal'
 
-/** The interval at which a node checks for a renewed access token to send to a connected peer. */
+/** The interval at which a node checks if its own access token has changed, to send the new one to its peers. */
 const POLL_MS = 10_000
 
-/** The token of a renewal message; undefined for other messages. */
+/** Extracts the new access token from a WebSocket message `bearer <token>`; undefined for any other message. */
 export function renewalIn(data: Buffer, isBinary: boolean): string | undefined {
   if (isBinary || data[0] !== PREFIX.charCodeAt(0)) return undefined
   const text = data.toString()
@@ -41,7 +41,7 @@ export function renewTokens(
   socket.once('close', () => cancel())
 }
 
-/** Reads the access token; undefined on error, since its file may be half written. Reconnecting reports errors. */
+/** Reads the access token; undefined if that fails. The file may be half written, so the next poll tries again. */
 function readable(current: () => string | undefined): string | undefined {
   try {
     return current()

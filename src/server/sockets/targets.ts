@@ -29,14 +29,14 @@ const CLOSINGS: Record<EndReason, [code: number, reason: string]> = {
 
 interface TargetParts {
   readonly state: State
-  /** A separate database that holds the replication status. Clients subscribe to it at `STATUS_PATH`. */
+  /** The source for subscriptions to `STATUS_PATH`, where clients find the state of replication with Go peers. */
   readonly board: State
   readonly env: Env
   readonly links: Links
   readonly live: LiveSockets
 }
 
-/** A validated subscription of a caller with the right to read. */
+/** A request to subscribe to a path or glob. Its parameters and the caller's rights are already checked. */
 interface SubscriptionRequest {
   readonly pattern: string
   readonly range: Range
@@ -44,7 +44,7 @@ interface SubscriptionRequest {
   readonly version: string | undefined
 }
 
-/** Serves accepted WebSockets: subscriptions, the clock, live sockets and links. */
+/** Serves each kind of accepted WebSocket: one subscription, the node's time, client requests, or replication. */
 export class SocketTargets {
   readonly state: State
   readonly live: LiveSockets

@@ -12,7 +12,7 @@ import { RENEWAL_HEADER, renewTokens } from './renewal.ts'
 import type { PeerHeaders } from '../trust/credentials.ts'
 import type { PeerTls } from '../access/tls.ts'
 
-/** The time for a peer to accept a link. */
+/** The timeout for the WebSocket handshake with a peer. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 
 /**

@@ -47,7 +47,7 @@ interface Admitted extends Upgrade {
   readonly principal: Principal
 }
 
-/** Accepts or refuses WebSocket upgrades, and closes all sockets on a stop. */
+/** Accepts or refuses WebSocket upgrades, and closes all sockets at shutdown. */
 export class Upgrades {
   readonly #targets: SocketTargets
   readonly #accessControl: AccessControl

@@ -13,8 +13,8 @@ export interface NamesOptions {
 }
 
 /**
- * Knows this node's own addresses, to verify that a signed request was meant for this node. The `Host` header can't be
- * trusted for that, because an attacker relaying the request can forge it.
+ * Recognises this node's own addresses, to verify that a signed request was meant for it. The `Host` header can't prove
+ * that, because an attacker who relays the request can forge it.
  */
 export class OwnNames {
   readonly #options: NamesOptions

@@ -16,7 +16,7 @@ export const SIGNATURE_SCHEME = 'Skerry-HMAC'
 /** Maximum difference between a signed request's timestamp and this node's clock, in either direction. */
 export const SIGNATURE_WINDOW_MS = 60_000
 
-/** Limit on the remembered nonces; beyond it, signed requests are refused for a while. */
+/** The maximum number of recent nonces. At this limit, signed requests are refused until old nonces have expired. */
 const MAX_NONCES = 1_000_000
 
 const NONCE_BYTES = 12
@@ -56,7 +56,9 @@ export function calledSignature(secret: Secret, authorization: string, address: 
 export class SignatureCheck {
   readonly #secrets: Secrets
   readonly #nowMs: () => number
-  /** The nonces of recently verified requests, kept to detect replays. They are periodically moved to `#older`. */
+  /**
+   * The nonces of recent requests, to detect replays. Every two minutes, this set replaces `#older` and starts empty.
+   */
   #recent = new Set<string>()
   #older = new Set<string>()
   #rotatedMs = -Infinity
@@ -88,8 +90,7 @@ export class SignatureCheck {
   }
 
   /**
-   * Returns the address to which a request was sent. Reads the address from a signed header, and verifies the
-   * signature.
+   * Verifies the header that names a request's destination, and returns that address.
    * @returns undefined if the header is missing, as in requests from older nodes
    * @throws SKERRY_UNAUTHENTICATED if the header's signature is invalid
    */

@@ -23,7 +23,7 @@ export class ClusterPrincipal implements Principal {
   }
 
   /**
-   * Always returns true, since a request signed with the cluster secret has every right.
+   * Grants every right, provided that the signed request is addressed to this node.
    * @throws SKERRY_UNAUTHENTICATED if this node can't confirm that it is the request's intended recipient
    */
   may(): boolean {

@@ -10,7 +10,7 @@ import { AppFolder, assertOutside } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
-/** The internal route for the web app's static files. The route `/*` is taken: it serves data, with a token. */
+/** The internal URL prefix of the web app's files. Requests for them are rewritten to it, since `/*` serves data. */
 const FILES_ROUTE = '/_skerry/app/'
 
 const POLL_INTERVAL_MS = 1000

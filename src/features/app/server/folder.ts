@@ -4,7 +4,9 @@ import { messageOf } from '../../../core/errors.ts'
 import { type FileListing, listFiles } from './files.ts'
 import { type Release, releaseOf } from './release.ts'
 
-/** The folder of a web app. Its files become a new release once they have stopped changing and are complete. */
+/**
+ * Watches the folder of a web app. Changed files are served only once they have stopped changing and none is missing.
+ */
 export class AppFolder {
   readonly #directory: string
   readonly #secrets: readonly string[]
@@ -37,7 +39,7 @@ export class AppFolder {
     return this.#release
   }
 
-  /** The reason why the folder's current files are not released to browsers. */
+  /** The reason why the folder's current files are not served; undefined if they are. */
   get problem(): string | undefined {
     return this.#problem
   }

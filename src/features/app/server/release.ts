@@ -3,9 +3,9 @@ import { unescape } from 'node:querystring'
 import { Asset } from './asset.ts'
 import { REGISTER_PATH, REGISTER_SCRIPT, WORKER_PATH, workerScript } from './scripts.ts'
 
-/** One version of an app: its files, and the service worker that keeps them in browsers. */
+/** One version of a web app: its files, and the service worker that caches them in browsers. */
 export interface Release {
-  /** A hash of the files, equal on every node. */
+  /** A hash of the files. Nodes that serve the same files have the same version. */
   readonly version: string
   readonly assets: ReadonlyMap<string, Asset>
   /** An error message if a file of the app is missing. Browsers then keep the previous release of the app. */

@@ -10,7 +10,7 @@ import { OPERATORS } from '../../../server/access/policy.ts'
 import { JSON_TYPE } from '../../../server/rest/body.ts'
 import { versionMembers } from './versions.ts'
 
-/** The maximum number of changed paths examined for one response of `GET /_skerry/changes`. */
+/** The maximum number of changed paths that one response of `GET /_skerry/changes` examines. */
 const MAX_LOOKED_PATHS = 1000
 
 interface ChangesRoute {

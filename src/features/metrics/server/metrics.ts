@@ -64,7 +64,6 @@ export class Metrics {
     })
   }
 
-  /** Adds `/metrics`. */
   serve(app: FastifyInstance): void {
     app.get('/metrics', { config: { access: MONITORS } }, async ({ principal }, reply) => {
       await this.#parts.fresh()
@@ -187,7 +186,7 @@ export class Metrics {
     })
   }
 
-  /** Registers a gauge that counts processes sharing a node id. Its `address` label omits the port, which varies. */
+  /** Registers a gauge of the processes that wrongly run under the same node id, by their IP address. */
   #cloneGauge(): void {
     const gauge = new Gauge({
       name: 'skerry_cloned_nodes',
@@ -276,8 +275,8 @@ export class Metrics {
 }
 
 /**
- * Counts the peer addresses that this node fails to connect to. Peers with an inbound connection are not counted.
- * Returns 0 if several servers share the store and another one runs replication.
+ * Counts the configured peer addresses that this node can't reach. A peer that has connected to this node counts as
+ * reached. Returns 0 on a server that leaves replication to another server on the same store.
  */
 function unreachedIn({ leads, sync }: NodeStatus): number {
   const linked = new Set(sync.links.filter(({ open }) => open).map(({ peer }) => peer))

@@ -16,8 +16,8 @@ const NO_ROUTE = 'none'
 const FIGURES = Symbol('figures')
 
 /**
- * Request metrics. They are kept in plain counters until a scrape, because prom-client's lookup of labels and buckets
- * would slow down every request.
+ * Counts HTTP requests and their durations. It uses plain counters until a scrape, because prom-client's lookup of
+ * labels and buckets would slow down every request.
  */
 export class RequestFigures {
   readonly #requests: Counter

@@ -44,7 +44,6 @@ export class Routes {
     })
   }
 
-  /** Adds `/openapi.json`. */
   serve(app: FastifyInstance): void {
     let text: string | undefined
     app.get('/openapi.json', { config: { access: 'nothing' } }, async (_request, reply) => {
@@ -65,7 +64,7 @@ export class Routes {
     return [...this.#keys]
   }
 
-  /** The routes that declare no required permissions. Any caller may use them. */
+  /** The routes that declare no required permissions. Any caller that passes authentication may use them. */
   get undeclared(): readonly string[] {
     return [...this.#undeclared]
   }

@@ -7,7 +7,9 @@ const flag = { type: 'boolean' }
 const time = { type: ['string', 'null'], pattern: '^\\d{4}-\\d\\d-\\d\\dT.*Z$' }
 const lags = { type: 'array', items: { $ref: '#/components/schemas/Lag' } }
 
-/** An object with these required properties; later versions may add more. */
+/**
+ * Makes the JSON Schema of an object with these required properties. It allows others, which later versions may add.
+ */
 export function having(properties: Readonly<Record<string, Schema>>): Schema {
   return { type: 'object', required: Object.keys(properties), properties }
 }

@@ -6,7 +6,7 @@ import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts
 
 const ROUTE = '/_skerry/withheld'
 
-/** The maximum number of paths that a node accepts in one request to release or drop quarantined versions. */
+/** The maximum number of paths that a node accepts in one request to `/_skerry/withheld`. */
 const MAX_PATHS = 1000
 
 /** The value of the flag `--release` or `--drop`: a list of paths, or `true` if the flag has no arguments. */
@@ -29,7 +29,7 @@ interface Version {
 
 interface Page {
   readonly versions: readonly Version[]
-  /** The progress of tombstone garbage collection: under the glob `key`, tombstones up to time `stamp` are gone. */
+  /** The progress of tombstone garbage collection: in each glob `key`, tombstones up to the time `stamp` are purged. */
   readonly horizons: readonly { readonly key: string; readonly stamp: bigint }[]
 }
 
@@ -136,7 +136,7 @@ async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {
   process.stdout.write(`${json === true ? JSON.stringify(counts) : said}\n`)
 }
 
-/** Returns the paths listed after `--release` or `--drop`. The bare flag with `--all` or `--from` means all. */
+/** Returns the paths given after `--release` or `--drop`. Without any, `--all` or `--from` selects every path. */
 function patternsOf(name: 'release' | 'drop', flags: WithheldFlags): readonly string[] {
   const { [name]: chosen, all, from } = flags
   if (chosen === undefined) return []
@@ -158,7 +158,7 @@ async function pathsFrom(remote: Remote, from: string | undefined): Promise<stri
   return paths
 }
 
-/** Tells the node to release or drop the quarantined versions at `paths`, in batches. Returns how many it did. */
+/** Tells the node to accept or discard the withheld (hidden) versions at `paths`. Returns how many were affected. */
 async function resolve(
   remote: Remote,
   how: 'release' | 'drop',

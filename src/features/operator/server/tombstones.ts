@@ -9,7 +9,7 @@ import { OPERATORS } from '../../../server/access/policy.ts'
 import { bodyMembers, JSON_TYPE } from '../../../server/rest/body.ts'
 import type { Links } from '../../../server/links/links.ts'
 
-/** The most quarantined versions that one request can list, accept or discard. */
+/** The maximum number of withheld (hidden) versions that one request can list, accept or discard. */
 const MAX_WITHHELD_PATHS = 1000
 
 /**
@@ -91,7 +91,7 @@ function pathsOf(name: string, value: unknown = []): string[] {
   throw skerryError('REQUEST_INVALID', why)
 }
 
-/** Reads a page of versions that await an operator's review. Omits forbidden paths, even from the cursor. */
+/** Reads a page of the versions that await an operator's decision. Skips paths that the caller may not read. */
 async function readablePage(store: Store, principal: Principal, after: string | undefined) {
   const listed = []
   while (listed.length < MAX_WITHHELD_PATHS) {

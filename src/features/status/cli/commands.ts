@@ -14,7 +14,7 @@ interface StatusFlags extends RemoteFlags {
 
 type SyncStatus = NodeStatus['sync']
 
-/** Limit on the printed writes that lost a conflict; `--json` lists more. */
+/** The maximum number of lost conflicts that `skerry status` prints; `--json` lists more. */
 const MAX_OVERRULED = 5
 
 /** An empty status, used for nodes built without support for the pivot HTTP replication protocol. */
@@ -172,7 +172,7 @@ function uptime(ms: number): string {
 
 type Lag = SyncStatus['peers'][number]['lag'][number]
 
-/** Limit on the rows of lag by key; `--json` prints all. */
+/** The maximum number of rows about replication lag that `skerry status` prints; `--json` lists all. */
 const MAX_LAG_ROWS = 100
 
 function lagFact(lag: readonly Lag[]): string {
@@ -249,7 +249,7 @@ function leaderRows({
   })
 }
 
-/** Limit on the findings printed; the headline counts all. */
+/** The maximum number of problems that `skerry status` prints. Its headline still counts all. */
 const MAX_ITEMS = 20
 
 function verdictLines({ headline, tally, items }: Verdict): string[] {

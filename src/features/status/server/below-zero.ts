@@ -14,7 +14,10 @@ export interface NegativeCount {
   readonly value: number
 }
 
-/** Reports counters below 0. Disconnected nodes can't prevent them: two shops may each sell the last item. */
+/**
+ * Reports counters that have dropped below 0. That can't be prevented while nodes are disconnected: two shops may each
+ * sell the last item.
+ */
 export class BelowZero {
   readonly #logger: Logger
   readonly #named = new Map<string, readonly NegativeCount[]>()

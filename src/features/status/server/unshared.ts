@@ -4,7 +4,7 @@ import type { Commit, EntryStore } from '../../../store/entry-store.ts'
 /** Limit on the groups of unreplicated entries in the status. Further entries go into one unnamed group. */
 const MAX_GROUPS = 100
 
-/** The largest edit distance that counts as a typo. */
+/** The largest edit distance at which a path counts as a misspelling of a replicated one. */
 const MAX_TYPOS = 2
 
 /** A group of entries that stay on this node, because their paths match no replicated path or glob. */
@@ -76,7 +76,7 @@ export class Unshared {
     // A range delete does not list its entries, so count again.
     if (rewound || deleted.length > 0) return void this.#count().catch(this.#failed)
     for (const { entry, before, after, range } of changes) {
-      // The count after a range delete has left out the entries that its later tombstones replace.
+      // The tombstones of a range delete come later. The recount has already left their entries out.
       const change =
         Number(after !== undefined) - Number(before !== undefined && range === undefined)
       if (change !== 0) this.#add(entry.path, change)

@@ -27,8 +27,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
   /**
-   * Maps each authenticated identity to the anonymous identity whose rights it inherited. If the anonymous rights
-   * change, this map shows whose sessions must end.
+   * Maps each principal that borrows the anonymous rights to the anonymous principal that it borrowed them from. When
+   * those rights change, this shows whose sessions must end.
    */
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
@@ -72,7 +72,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
    */
   async #successorOf(principal: Principal, token: string): Promise<Principal> {
     const next = await this.principalOf({ headers: { authorization: `Bearer ${token}` } })
-    // The socket was opened with the earlier rights.
+    // The socket's subscriptions were checked against the old rights, so the new token must keep them all.
     const hasAll = VERBS.every((verb) => {
       return principal.paths?.(verb).every((path) => next.may(verb, path)) === true
     })
@@ -121,8 +121,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   /**
-   * Treats a caller with a rejected token as anonymous. If the caller needs more than anonymous rights, the permission
-   * check throws `error`, the reason for the rejection.
+   * Gives a caller with a rejected token the anonymous rights. If it needs more, the permission check throws `error`,
+   * so that the caller learns why its token was rejected.
    */
   #asAnonymous(error: unknown): Principal {
     const anonymous = this.#tokens?.anonymous
@@ -161,7 +161,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   protected override async reload(): Promise<void> {
     const before = this.#tokens
     await super.reload()
-    // The new tokens also count if only the file of keys was unreadable.
+    // Check the sessions even after a failure: the token file may have loaded, and only the JWT keys not.
     this.#sessions.withdraw((one) => {
       const known = this.#anonymousOf.get(one) ?? one
       return !before?.has(known) || this.#tokens!.has(known)

@@ -59,7 +59,7 @@ export class RemoteKeys {
   }
 }
 
-/** Moves a URL's credentials into a Basic auth header. `fetch` rejects such URLs, and leaks them in errors. */
+/** Moves a URL's credentials into a Basic auth header. `fetch` rejects URLs with credentials, and prints them. */
 function withoutCredentials(url: string): { address: URL; headers: Record<string, string> } {
   const address = new URL(url)
   const credentials = unescape(`${address.username}:${address.password}`)

@@ -24,7 +24,7 @@ const DEFAULT_RIGHTS_CLAIM = 'skerry'
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-/** The cache lifetime of a verified token. A token may stay valid this long after its signing key is withdrawn. */
+/** The time for which a verified token is accepted without checking its signature again. */
 const CACHE_MS = 60_000
 
 const MAX_CACHED_TOKENS = 10_000
@@ -116,7 +116,7 @@ export class Jwt {
   }
 }
 
-/** The suffix that turns the name of the JWT claim for access rights into the name of the claim for node ids. */
+/** The suffix of the JWT claim that lists node ids: rights are in `skerry`, for example, and ids in `skerry_nodes`. */
 const NODES = '_nodes'
 
 const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)

@@ -2,7 +2,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { assertKey, covers, EVERYTHING, isSegment } from '../../../core/path.ts'
 import { type Principal, type Verb, VERBS } from '../../../server/access/access.ts'
 
-/** A grant of verbs on paths. */
+/** A grant of permissions (`verbs`) on paths and globs. */
 export interface Right {
   readonly verbs: readonly Verb[]
   /**
@@ -91,8 +91,7 @@ export class Holder implements Principal {
 const BRACE = /[{}]/
 
 /**
- * Expands the placeholders of a path template. A value that is not one plain segment is skipped, since it would widen
- * the right.
+ * Replaces `{sub}` and `{node}` in the path of a right. Skips a value such as `*` or `a/b`, which would widen it.
  * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if the template itself is no path or glob
  */
 function filledIn(template: string, places: Readonly<Record<string, readonly string[]>>): string[] {

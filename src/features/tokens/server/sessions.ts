@@ -7,7 +7,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 /** The interval between checks for expired tokens of streaming HTTP responses. */
 const LOOK_MS = 5_000
 
-/** A socket or link that a token has opened. */
+/** A client or peer connection that was authenticated by a token. */
 export interface Tracked {
   /** The user or node identified by the connection's current token. */
   readonly principal: Principal

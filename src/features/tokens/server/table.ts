@@ -6,7 +6,7 @@ import { group } from '../../../server/options/option.ts'
 const DAY_MS = 86_400_000
 
 export interface JwtOptions {
-  /** The keys that tokens are signed with: the `https://` address of a JWKS, or a file that holds one. */
+  /** The public keys that verify tokens: the `https://` address of a JWKS, or a file that holds one. */
   readonly jwks: string
   /** The required `iss` claim. */
   readonly issuer: string
@@ -28,7 +28,7 @@ const JWT_ALGORITHMS: readonly string[] = [
   ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],
 ]
 
-/** True if the keys are kept in a file, and not at an address. */
+/** True if the option `jwks` names a file, and not a URL. */
 export function isKeyFile(jwks: string): boolean {
   return !/^https?:\/\//.test(jwks)
 }
