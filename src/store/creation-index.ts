@@ -2,12 +2,13 @@ import type { Entry } from '../core/entry.ts'
 
 /** A range of creation times, and the direction to read it in. */
 export interface CreationRange {
-  /** The earliest creation time to include. `to` is the latest creation time to include. */
+  /** The earliest creation time to include. */
   readonly from?: bigint | undefined
+  /** The latest creation time to include. */
   readonly to?: bigint | undefined
   /** True to read from newest to oldest. */
   readonly reverse?: boolean
-  /** Hint: the number of entries that the caller expects to read. */
+  /** The number of entries that the caller expects to read. The index may use it to size its first read. */
   readonly expected?: number
 }
 

@@ -1,6 +1,6 @@
 import { type Entry, fingerprint, type Hash } from '../core/entry.ts'
 
-/** Levels below the root; each node has 16 children, so there are 16^4 = 65,536 leaves. */
+/** The hash tree's levels below its root. Each tree node has 16 children, so there are 65,536 leaves. */
 export const DIGEST_LEVELS = 4
 
 /** Children per hash tree node. Each hex digit of a path's hash selects one child. */
@@ -47,7 +47,7 @@ export class Digest {
     this.#change(entry, -1)
   }
 
-  /** Adds all changes of another digest. */
+  /** Adds the sums of another hash tree to this one, as if each change to that tree had been made here too. */
   absorb(other: Digest): void {
     addSums(this.#live, other.#live)
     if (other.#deleted) addSums((this.#deleted ??= newSums()), other.#deleted)
@@ -91,7 +91,7 @@ export class Digest {
   }
 }
 
-/** Word offsets in a hash tree node: two halves of the hash sum, then the entry count. `LANES` is the size. */
+/** A hash tree node is `LANES` 32-bit numbers: the two halves of its hash sum, and its entry count. */
 const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
 
 function addSums(sums: Uint32Array, more: Uint32Array): void {
@@ -102,7 +102,7 @@ function newSums(): Uint32Array {
   return new Uint32Array(LANES * firstNode(DIGEST_LEVELS + 1))
 }
 
-/** The range of path hashes under a tree node; `to` is exclusive. */
+/** Returns the range of path hashes that a hash tree node covers. `to` is exclusive. */
 export function hashRange(level: number, index: number): { from: string; to: string } {
   if (level === 0) return { from: '0', to: 'g' }
   const from = index.toString(16).padStart(level, '0')

@@ -1,6 +1,6 @@
 import type { Trouble, TroubleListener } from './engine.ts'
 
-/** Data that a disk has damaged or lost. */
+/** A report on the data that a disk has damaged or lost. */
 export interface DamageHealth {
   /** Number of records that are damaged and not replaced yet. */
   readonly count: number
@@ -14,7 +14,7 @@ export interface DamageHealth {
   watch(listener: () => void): void
 }
 
-/** The name and damage report of a component that has its own database. */
+/** The name of a feature's own database, such as the event log, with the report on its damage. */
 export type PartDamage = readonly [part: string, damage: DamageHealth]
 
 /** Used and free storage space, in bytes. */
@@ -23,7 +23,6 @@ export interface Space {
   readonly freeBytes: number
 }
 
-/** Health of the disk of a store. */
 export interface DiskHealth {
   /** Set if the data is stored in Redis instead of on a local disk. */
   readonly medium?: 'redis'

@@ -4,10 +4,9 @@ export interface EngineOp {
   readonly value?: Uint8Array
 }
 
-/** A key with its value. */
 export type EngineItem = readonly [key: string, value: Uint8Array]
 
-/** Keys from `from` (included) to `to` (left out), in order. */
+/** A range of keys to scan, from `from` (inclusive) to `to` (exclusive). */
 export interface EngineRange {
   readonly from: string
   readonly to: string
@@ -38,7 +37,7 @@ export type DamageListener = (key: string) => void
 export interface Loss {
   /** A human-readable explanation of why acknowledged writes are missing. */
   readonly why: string
-  /** True if the data loss may affect any record, even old ones and metadata. False if it hit only recent writes. */
+  /** True if any record may be among the lost data. False if only the most recent writes were lost. */
   readonly isOfAnyAge: boolean
   /** Marks this data loss as repaired. Until then, the engine reports the loss again at each start. */
   settle(): Promise<void>
@@ -64,7 +63,7 @@ export interface Engine {
   write(ops: readonly EngineOp[], shown?: () => void): Promise<void>
   /** Reclaims the space of deleted keys in the range. Absent if the engine frees space immediately. */
   compact?(range: Pick<EngineRange, 'from' | 'to'>): Promise<void>
-  /** Calls `listener` for each damaged record, before the read returns. Absent on in-memory engines. */
+  /** Calls `listener` whenever a read finds a damaged record, before that read returns. In-memory engines omit it. */
   watchDamage?(listener: DamageListener): void
   /** Calls `listener` if data loss is found when the database is opened or reopened. */
   watchLoss?(listener: LossListener): void
@@ -78,7 +77,7 @@ export interface Engine {
   close(): Promise<void>
 }
 
-/** The most items in a chunk. */
+/** The most records that a scan yields in one chunk. */
 export const SCAN_CHUNK = 1000
 
 /** Collects all chunks of a scan into one array. Use it only for short scans. */

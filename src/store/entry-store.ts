@@ -32,14 +32,17 @@ export function authorName(writer: Writer | undefined): string | undefined {
 
 /** A write made on this node. The store assigns its timestamp. */
 export interface Write {
-  /** The principal that makes the write; change listeners check its rights. Default: this process. */
+  /** The caller that makes the write. Listeners may check its rights. Default: this process. */
   readonly by?: Writer | undefined
   /** The path to write, or a function that generates it from a timestamp. The function is retried on a collision. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
   /** Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional. */
   readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
-  /** Returns the JSON fields that this write changes, so they can merge one by one. Default: replace the entry. */
+  /**
+   * Returns the JSON members that this write changes, so that concurrent changes to other members survive. Default: the
+   * write replaces the whole entry.
+   */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
    * Marks this write as an automatic delete, such as an expiry. Its tombstone reuses the timestamp and origin node of
@@ -47,7 +50,7 @@ export interface Write {
    * the path has a future-dated version.
    */
   readonly inferred?: true
-  /** True to write the same data again with a newer timestamp, to override peers' versions. History skips it. */
+  /** True if the write only gives existing data a newer timestamp, to beat a peer's version. It adds no history. */
   readonly restated?: true
 }
 
@@ -70,9 +73,9 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   readonly decide: Decide
   /** Computes the data to record in the path's history if this write loses a conflict. Default: record nothing. */
   readonly lost?: Decide
-  /** For a counter increment: this client's earlier increments of the same entry that a node has confirmed. */
+  /** The client's earlier increments of this entry, as a node confirmed them. They ensure that each counts once. */
   readonly receipts?: Receipts | undefined
-  /** The write's position in the client's offline queue, unaffected by a new client id. Old clients omit it. */
+  /** The write's position in the client's queue of offline writes, used to detect duplicates. Old clients omit it. */
   readonly place?: OutboxPlace | undefined
 }
 
@@ -80,11 +83,14 @@ export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
 export interface OutboxPlace {
   /** The offline client's id when it first sent the write. The client may have a different id now. */
   readonly outbox: string
-  /** The time range from the client's previous unconfirmed write (0 if none) to this write's last timestamp. */
+  /**
+   * The timestamps that this write or batch covers: above `after`, up to `last`. `after` is the timestamp of the
+   * client's previous unconfirmed write, or 0.
+   */
   readonly span: readonly [after: bigint, last: bigint]
 }
 
-/** The result of a write from a client's outbox. */
+/** The result of a write that an offline client has queued and then sent. */
 export interface Delivered {
   readonly path: string
   /**
@@ -107,24 +113,28 @@ export interface Change {
   readonly after: Entry | undefined
   /** The id of the peer that sent the change. Empty for a local write; `+` if this node merged two versions. */
   readonly from: string
-  /** Set if this tombstone only completes an earlier range delete. Readers already saw the entry as deleted. */
+  /** Set if this tombstone belongs to an earlier delete of a whole glob. Readers already saw the entry as deleted. */
   readonly range?: RangeDelete
   /** The principal that made the write, if known. Neither stored nor replicated. */
   readonly by?: Writer | undefined
 }
 
-/** Changes that became durable together. An atomic write spans several commits only if it is very large. */
+/** A notification of changes that became durable together. A very large write is reported in several of these. */
 export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
-  /** Set if this is a summary of missed commits, with only the newest versions. A change's `before` may be wrong. */
+  /**
+   * Set if this stands for several missed commits. It has only each path's newest version, and `before` may be wrong.
+   */
   readonly summarized?: true
   /** Globs whose entries this commit deletes before its other changes. The tombstones follow in later commits. */
   readonly deleted?: readonly string[]
   /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
   readonly bulk?: Bulk
-  /** True if this is a later batch of an already readable large commit. The first notification had `bulk` set. */
+  /**
+   * True if this carries a batch of the changes of a very large commit. That commit was announced earlier, with `bulk`.
+   */
   readonly late?: true
   /** Set if the store has lost data and can't tell which entries changed. Listeners must reload cached entries. */
   readonly rewound?: true
@@ -170,16 +180,16 @@ export interface EntryStore {
   readonly disk?: DiskHealth
   /** An index of entries by creation time. If it is absent, queries in that order must scan and sort. */
   readonly creations?: CreationIndex
-  /** The entry that readers see at the path. */
+  /** Reads the visible entry at a path; undefined if there is none. */
   read(path: string): Promise<Entry | undefined>
   /** Reads an entry synchronously. Only local stores offer this. Throws while the database is being reopened. */
   readNow?(path: string): Entry | undefined
-  /** The entries that readers see under the path, glob or `**`, in no particular order. */
+  /** Lists the visible entries that match a path or glob, in no particular order. */
   list(pattern: string): Promise<Listing>
   /**
-   * Streams the result of {@link EntryStore.list} to `visitor`. Resolves to the sequence number of the snapshot.
-   * @param visitor its promise, if it returns one, is awaited
-   * @param turns yields to the event loop between entries
+   * Calls `visitor` for each visible entry that matches the pattern, and resolves to the snapshot's sequence number.
+   * @param visitor may return a promise, which is awaited
+   * @param turns lets the scan yield to the event loop
    */
   visit(pattern: string, visitor: (entry: Entry) => unknown, turns?: Turns): Promise<number>
   /**

@@ -1,12 +1,11 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * The timestamps of a path's earlier versions, including any purged tombstone. They are needed when the current version
- * gets a new timestamp after a clock error. The new timestamp must be higher than all of them. Otherwise an earlier
- * version could win on a peer.
+ * The timestamps of the versions that a record has overwritten. A clock correction may lower the record's own
+ * timestamp. It must stay above these, or a peer's copy of an overwritten version would win.
  */
 export interface Replaced {
-  /** The highest timestamp of any earlier version of this path that was replicated to a peer; 0 if none was. */
+  /** The highest timestamp among the path's earlier versions that some peer is known to have; 0 if there is none. */
   readonly known: bigint
   /**
    * Describes this path's local writes that were overwritten before any peer acknowledged them. `seq` is the lowest
@@ -30,7 +29,7 @@ export interface Held {
   readonly replaced?: Replaced | undefined
 }
 
-/** The entry that readers see. */
+/** Returns a record's entry as readers see it; undefined if it is deleted, or has only a future-dated version. */
 export function visible(held: Held | undefined): Entry | undefined {
   if (held === undefined) return undefined
   if (held.visibleEntry !== undefined) return held.visibleEntry ?? undefined

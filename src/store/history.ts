@@ -7,7 +7,7 @@ export interface KeptVersion {
   readonly kind: 'superseded' | 'overruled'
   /** The time at which the version entered the history, in nanoseconds of this node's clock. */
   readonly keptAt: bigint
-  /** The position in the path's history. */
+  /** The version's serial number in the path's history. Later versions have higher numbers. */
   readonly place: number
 }
 
@@ -15,7 +15,7 @@ export interface KeptVersion {
 export interface HistoryRange {
   /** Maximum number of versions to return. */
   readonly limit: number
-  /** Returns only versions before this history position. Default: starts at the newest. */
+  /** Limits the page to versions with a serial number below this one. Default: the page starts at the newest. */
   readonly before?: number
 }
 

@@ -29,18 +29,13 @@ export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] 
   return ops
 }
 
-/**
- * Returns a record's keys in the creation-time index. A record has two keys if it holds both a visible version and a
- * newer one, hidden because its timestamp is in the future.
- */
+/** Returns a record's keys in the creation-time index: one for the visible version, and one for a future-dated one. */
 export function creationKeys({ entry, visibleEntry }: Held): string[] {
   const listed = [...(entry.data === null ? [] : [entry]), ...(visibleEntry ? [visibleEntry] : [])]
   return listed.map(({ created }) => creationKey(entry.path, created))
 }
 
-/**
- * Returns a record's keys in the indexes of creation times, tombstones and future-dated versions.
- */
+/** Returns a record's keys in the indexes of creation times, tombstones and future-dated versions. */
 function keysOf(held: Held): Required<EngineOp>[] {
   const { entry, seq, visibleEntry } = held
   const { path, data } = entry

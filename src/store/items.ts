@@ -5,7 +5,7 @@ import type { Held } from './held.ts'
 
 // Backups and earlier releases keep everything as keys and values, with entries under `heldKey`.
 
-/** Matches the storage keys of index records, as opposed to primary data. Indexes can be rebuilt from the entries. */
+/** Matches the storage keys of secondary indexes in LevelDB data. They are not copied, since SQLite builds its own. */
 const INDEX = /^([shiat]|mchangelog$|mcreations$)/
 
 export function isIndex(key: string): boolean {
@@ -16,7 +16,7 @@ export function itemOf(held: Held): EngineItem {
   return [heldKey(held.entry.path), packHeld(held)]
 }
 
-/** Converts exported key-value pairs into writes for an empty storage engine. Index records are skipped. */
+/** Converts the key-value pairs of a backup or an old database into writes for an empty engine. Skips indexes. */
 export function stepsOf(items: readonly EngineItem[]): StoreStep[] {
   const steps: StoreStep[] = []
   for (const [key, value] of items) {

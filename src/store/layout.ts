@@ -19,21 +19,21 @@ import type { Held, Replaced } from './held.ts'
  * characters. Two more prefixes are taken: `m` for the store's own metadata, and `e` for entries in backups.
  */
 export const KIND = {
-  /** Prefix of the keys `<timestamp><path>`. They hold future-dated versions overwritten before becoming visible. */
+  /** Key prefix of future-dated versions that were overwritten while still hidden. `<timestamp><path>` follows. */
   overruled: 'o',
-  /** Prefix of keys `<peer> <path or glob>`, which record how far this node has merged the peer's change feed. */
+  /** Key prefix for how far this node has merged a peer's change feed. `<peer> <path or glob>` follows. */
   checkpoint: 'c',
-  /** Key prefix for how far a peer has merged this node's change feed. The peer id and a path pattern follow it. */
+  /** Key prefix for how far a peer has merged this node's change feed. `<peer> <path or glob>` follows. */
   acknowledgement: 'k',
   /** Key prefix for small metadata records that other components keep in the store. The record's name follows it. */
   note: 'n',
   /** Key prefix for the progress of tombstone garbage collection. A replicated path or glob follows it. */
   horizon: 'z',
-  /** Key prefix of quarantined versions from peers, which might resurrect deleted entries. The path follows it. */
+  /** Key prefix of peers' versions that stay hidden, since they may resurrect a deleted entry. The path follows. */
   withheld: 'w',
   /** Key prefix that records an unfinished delete of a whole glob. The rest of the key is a timestamp. */
   rangeDelete: 'r',
-  /** Key prefix of clock samples. The rest of the key is the sequence number of the write that was sampled. */
+  /** Key prefix of clock readings, kept to correct timestamps later. The sequence number of a write follows. */
   clockSample: 'p',
   /** Key prefix of the record that summarises a path's version history. The rest of the key is the path. */
   history: 'u',
@@ -50,12 +50,12 @@ export const FORMAT_KEY = 'mformat'
 export const IDENTITY_KEY = 'midentity'
 export const CLOCK_KEY = 'mclock'
 
-/** Characters that keys hold unescaped: all printable ones of ASCII but `~`, which begins an escape. */
+/** Matches paths that need no escaping in a storage key: printable ASCII without `~`, the escape character. */
 const UNESCAPED = /^[ -}]*$/
 
 /**
- * Encodes a path as ASCII for storage keys, preserving order and prefixes. Each UTF-16 unit from `~` on becomes `~`
- * and four hex digits.
+ * Encodes a path as ASCII for storage keys, preserving order and prefixes. Each UTF-16 unit from `~` on becomes `~` and
+ * four hex digits.
  */
 export function escapePath(path: string): string {
   if (UNESCAPED.test(path)) return path
@@ -146,7 +146,7 @@ export function patternRange(pattern: string): EngineRange {
   return prefixRange(prefix)
 }
 
-/** Stored in a record's tuple in place of `visibleEntry` when that optional field is absent. */
+/** Marks an encoded record as having no future-dated version. Needed as a placeholder when further fields follow. */
 const NOT_DEFERRED = false
 
 export function packHeld({ entry, seq, from, visibleEntry, replaced }: Held): Uint8Array {

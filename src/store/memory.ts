@@ -35,7 +35,7 @@ export class MemoryEngine implements StoreEngine {
   readonly durable: boolean = false
   #records = newTree<Uint8Array>()
   #paths = newTree<Held>()
-  /** Secondary indexes. The index by path hash is built on first use. */
+  /** The secondary indexes. An index by path hash is added on first use. */
   #indexes = INDEXED.map((order) => ({ order, tree: newTree<Held>() }))
 
   get(key: string): Uint8Array | undefined {
@@ -54,7 +54,7 @@ export class MemoryEngine implements StoreEngine {
     return chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk.limit)
   }
 
-  /** All records from `from` to before `to`. */
+  /** Returns the metadata records with keys from `from` (inclusive) to `to` (exclusive). */
   items(from: string, to: string): readonly EngineItem[] {
     return this.#records.getRange(from, to) as EngineItem[]
   }
@@ -78,7 +78,7 @@ export class MemoryEngine implements StoreEngine {
     return Promise.resolve()
   }
 
-  /** Another engine with the same contents, like a copied data directory. */
+  /** Returns an independent engine with the same contents, like a copied data directory. */
   copy(): MemoryEngine {
     return new MemoryEngine().#adopt(this)
   }

@@ -8,13 +8,13 @@ export interface StoreNode {
   readonly nodeId?: string
   /** A peer's entry stays hidden while its timestamp is more than this far in the future. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
-  /** The policy for keeping earlier versions. Default: none. A store without a policy must not offer `history`. */
+  /** Selects the paths whose earlier versions are kept, and how many. Default: no history. */
   readonly history?: HistoryPolicy
 }
 
 /** The settings of a store on the local disk or in memory. */
 export interface LocalStoreOptions extends StoreNode {
-  /** Bound of the read cache, in characters of paths and data. Default 33,554,432. */
+  /** Size limit of the read cache, in characters of paths and data. Default 33,554,432. */
   readonly cacheCharacters?: number
   /** Maximum tombstones that a glob delete writes per commit. Default 500. */
   readonly deletesPerStep?: number

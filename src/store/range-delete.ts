@@ -8,9 +8,9 @@ import { rangeDeleteKey } from './layout.ts'
 export interface RangeDelete {
   readonly pattern: string
   readonly stamp: bigint
-  /** The delete applies to records up to this sequence number. */
+  /** The store's sequence number at the time of the delete. Entries written later are not deleted. */
   readonly seq: number
-  /** The author to record in the tombstones. */
+  /** The name of the caller that made the delete. It is recorded in each tombstone. */
   readonly by?: string | undefined
 }
 
@@ -20,7 +20,7 @@ export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDel
   return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))
 }
 
-/** Returns the unfinished range delete that covers the record `held`, if any. Only visible records count. */
+/** Returns the unfinished range delete that hides this record's entry. Undefined if no entry is visible anyway. */
 export function deletedBy(
   held: Held | undefined,
   deletes: readonly RangeDelete[],

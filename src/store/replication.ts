@@ -10,8 +10,8 @@ export interface Position {
 }
 
 /**
- * The reserved checkpoint key for the highest position ever seen in a peer's change feed. That position is used to
- * detect a rollback of the peer. It is kept when data loss makes this store discard its other checkpoints.
+ * A reserved checkpoint key that stands for no path. Its checkpoint is the furthest position ever seen in a peer's
+ * change feed, and reveals a rollback of that peer.
  */
 export const HIGH_WATERMARK = ''
 
@@ -22,8 +22,8 @@ export interface Checkpoint {
   readonly key: string
   readonly position: Position
   /**
-   * The epoch (id) of this store's own change feed when replication from the peer began. Local data loss changes the
-   * epoch, and so invalidates this checkpoint.
+   * The id of this store's own change feed when the link to the peer began. If that id has changed since, the store may
+   * have lost merged entries, so it ignores this checkpoint.
    */
   readonly ownEpoch: string
 }
@@ -34,13 +34,13 @@ export interface Acknowledgement {
   readonly key: string
   readonly epoch: string
   /**
-   * The sequence number up to which this peer no longer needs this store's tombstones. The peer has acknowledged those
-   * tombstones. This store has also received every change made by the peer before that acknowledgement.
+   * The sequence number up to which tombstones may be purged as far as this peer is concerned. The peer has them, and
+   * none of its older writes is still on its way here.
    */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number
-  /** This store's change feed id when the peer acknowledged. Data loss changes the id, which voids this record. */
+  /** The id of this store's change feed at the time of the acknowledgement. The record is void under another id. */
   readonly ownEpoch: string
 }
 
@@ -63,8 +63,8 @@ export interface MergeSource {
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
   /**
-   * Paths at which an incoming entry might resurrect deleted data. Such an entry is quarantined for an operator's
-   * review, unless this store has the path or the entry is newer than all purged tombstones.
+   * Paths at which an incoming entry might resurrect deleted data. Such an entry stays hidden until an operator
+   * decides. It is merged normally if the store has the path, or if the entry is newer than all purged tombstones.
    */
   readonly doubted?: ReadonlySet<string>
   /**
@@ -72,7 +72,10 @@ export interface MergeSource {
    * of these paths deletes it again, without operator review.
    */
   readonly deleted?: ReadonlySet<string>
-  /** True if the entries come from anti-entropy repair. Such a merge leaves quarantined entries in quarantine. */
+  /**
+   * True if the entries come from anti-entropy repair. Such entries are no new writes, so they can't release a version
+   * that waits for an operator's decision.
+   */
   readonly repair?: boolean
 }
 
@@ -80,9 +83,9 @@ export interface MergeSource {
 export interface StoredConflict {
   readonly winner: Entry
   readonly loser: Entry
-  /** The names of the JSON fields that lost the write conflict. Absent if the entire version lost. */
+  /** The names of the JSON members that lost the conflict. Absent if the whole version lost. */
   readonly members?: readonly string[]
-  /** True if per-field metadata proves the two writes concurrent, even if the peer acknowledged the local one. */
+  /** True if the timestamps of single JSON members prove that neither writer had seen the other's change. */
   readonly isCertain?: true
   /** The change feed sequence number of this node's own version in the conflict. */
   readonly seq: number
@@ -107,11 +110,11 @@ export interface Beaten {
 /** The garbage-collection horizon: how far tombstones have been removed under a replicated path or glob. */
 export interface Horizon {
   readonly key: string
-  /** The timestamp of the newest purged tombstone. It may have been adopted from a peer during a resync. */
+  /** The timestamp of the newest tombstone that was purged, on this node or on a peer that reported it. */
   readonly stamp: bigint
   /**
-   * The highest sequence number of any purged tombstone. A peer behind this number may have missed a delete. When this
-   * store takes over a peer's purge timestamp, the field is set to the store's next sequence number.
+   * The highest sequence number of any purged tombstone. A peer that has not acknowledged this far may have missed a
+   * delete.
    */
   readonly seq: number
 }
@@ -130,15 +133,18 @@ export interface HashedEntry extends SequencedEntry {
 /** A page of entries in order of path hash. */
 export interface HashedPage {
   readonly entries: readonly HashedEntry[]
-  /** The path hash at which this page ends. Entries are listed in hash order, so the next page starts there. */
+  /** The `from` to pass for the next page. On the last page, it equals the requested `to`. */
   readonly upTo: string
 }
 
 /** Methods that read entries in their order on disk. This is by far the fastest way to scan a store. */
 export interface OrderedReads {
-  /** Streams the entries of {@link EntryStore.list} in chunks, with backpressure. */
+  /** Streams the visible entries that match a path or glob, in chunks. Reads only as fast as the caller consumes. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
-  /** Reads a page of entries and tombstones. `key` is a path or glob, and `mark` is the paging cursor. */
+  /**
+   * Reads a page of the entries and tombstones that match a path or glob.
+   * @param mark the cursor from the previous page; empty for the first page
+   */
   after(key: string, mark: string): Promise<OrderedPage>
 }
 
@@ -158,11 +164,13 @@ export interface ReplicationStore {
   readonly formerly: readonly string[]
   /** Reads entries in their physical order, for fast scans. Absent if the store has no such fast order. */
   readonly pages?: OrderedReads
-  /** The newest version at the path, tombstones and deferred versions included. */
+  /**
+   * Reads the newest version at a path, even if it is a tombstone, or hidden because its timestamp is in the future.
+   */
   newest(path: string): Promise<Entry | undefined>
   /** Reads the newest version at a path, with its local sequence number and the peer that sent it, if any. */
   placed(path: string): Promise<SequencedEntry | undefined>
-  /** Merges versions from a peer, last write wins. */
+  /** Merges versions from a peer. For each path, the newest version wins. */
   merge(entries: readonly Entry[], source: MergeSource): Promise<Merged>
   /** The hash tree of a replicated path or glob; built on first use, then kept up to date. */
   digest(key: string): Promise<Digest>
@@ -180,17 +188,16 @@ export interface ReplicationStore {
   hear(heard: AckRange): void
   /** Stores how far peers have acknowledged the feed. The stored positions may be out of date, but never too high. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
-  /** True if `position` is in the history of this store's change feed. Used to detect a rollback of the store. */
+  /** True if this store's change feed has ever been at `position`. If not, the store was rolled back or replaced. */
   knows(position: Position): boolean
-  /** True if the process run that issued `position` is still on record. Otherwise replication can't resume there. */
+  /** True if `position` belongs to the current change feed, and to one of the last 50 starts of the store. */
   remembers(position: Position): boolean
   /**
-   * Gives the change feed a new identity (epoch) after data loss, so that peers compare all entries again. Forgets
-   * where to resume each peer's feed, but keeps the furthest position seen ({@link HIGH_WATERMARK}). Changes from
-   * before this startup then count as replicated.
+   * Gives the change feed a new id (epoch) after data loss, so that peers compare all entries again. Also drops the
+   * positions at which this store would resume reading its peers' feeds.
    */
   renewEpoch(): Promise<void>
-  /** Purges a batch of the tombstones that `rule` selects, and saves the purge's progress in the same commit. */
+  /** Purges a batch of the tombstones that `rule` selects, and resolves to their number. */
   collect(rule: CollectionRule): Promise<number>
   /** Lists how far tombstones have been purged, for each replicated path or glob. */
   horizons(): readonly Horizon[]
@@ -200,19 +207,19 @@ export interface ReplicationStore {
    */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
-   * Lists the versions withheld for an operator's decision, in path order.
-   * @param after the path to continue after
+   * Lists peers' versions that wait for an operator's decision, since they might resurrect deleted entries.
+   * @param after the path to continue after; the list is in path order
    */
   withheld(limit: number, after?: string): Promise<Withheld[]>
-  /** The number of versions from peers that are quarantined because they might resurrect deleted entries. */
+  /** The number of peers' versions that wait for an operator's decision, since they might resurrect deleted entries. */
   readonly withheldCount: number
   /**
-   * Applies an operator's decision to quarantined versions. These versions might resurrect deleted entries. `release`
-   * accepts them. `drop` deletes them on all nodes, using tombstones with the versions' own timestamps.
+   * Applies an operator's decision on versions that were held back because they might resurrect deleted entries.
+   * `release` accepts them. `drop` deletes them on all nodes, without affecting newer writes.
    * @returns the number of versions released or dropped
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
-  /** Reports how far the leader's clock is ahead of this node's. Offsets within the allowed drift are ignored. */
+  /** Corrects this store's clock by the leader's lead over it. An offset within the allowed drift is ignored. */
   correctClock(offsetNs: bigint): void
   /** Corrects the timestamps of unacknowledged local writes made while the clock was wrong. Keeps their order. */
   restamp(): Promise<number>
@@ -230,7 +237,7 @@ export interface CollectionRule {
     readonly epoch: string
     /** The paths and globs replicated with the peer. */
     readonly keys: readonly string[]
-    /** Returns true if the peer can store `path`. If not, its acknowledgements don't cover `path`. Default: true. */
+    /** Returns false for a path that the peer can't store. Its tombstone then stays until it expires. Default: true. */
     readonly takes?: ((path: string) => boolean) | undefined
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
@@ -239,10 +246,10 @@ export interface CollectionRule {
   readonly isOwed?: (path: string, seq: number) => boolean
   /** Returns true if a local delete of `path` needs a peer's acknowledgement before its tombstone is purged. */
   readonly isAwaited?: (path: string) => boolean
-  /** Returns true to keep a path's tombstone after expiry. A peer that gets no deletes could resurrect the entry. */
+  /** Returns true if a path's tombstone must stay, because a peer that gets no deletes could resurrect the entry. */
   readonly stays?: (path: string) => Promise<boolean>
   /** The replicated paths and globs. For each one, the store records how far its tombstones have been purged. */
   readonly keys: readonly string[]
-  /** True if other nodes may hold copies of the entries. If false, purging tombstones leaves no record. */
+  /** True if other nodes may hold copies of the entries. Only then are the timestamps of purged tombstones noted. */
   readonly linked: boolean
 }

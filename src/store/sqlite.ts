@@ -46,7 +46,7 @@ export async function openEngine(
   }
 }
 
-/** Opens the destination database for a migration or restore. Writes fail at once if the disk is full or bad. */
+/** Opens the destination database of a conversion or restore. If the disk fails, writes fail instead of waiting. */
 export async function openForCopy(dir: string): Promise<StoreEngine> {
   const engine = await openEngine(dir)
   engine.watchTrouble?.(() => void engine.close())

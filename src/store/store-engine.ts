@@ -7,7 +7,7 @@ import type { Held } from './held.ts'
 /** An operation that sets or removes a path's record. A transaction has at most one per path. */
 export interface HeldStep {
   readonly path: string
-  /** The new record; left out to remove the path. */
+  /** The path's new record; absent to remove the path. */
   readonly held?: Held
   /** The path's record before this operation. The engine may trust this value instead of reading the record. */
   readonly old: Held | undefined
@@ -38,7 +38,7 @@ export type Walk = Order & {
   readonly damaged?: DamageListener | undefined
 }
 
-/** A store's interface to its disk: a key-value {@link Engine} that also keeps a sortable record per path. */
+/** A store's interface to its disk: a key-value {@link Engine} for metadata, plus one indexed record per path. */
 export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
   readonly maxLoadedCharacters?: number

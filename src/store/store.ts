@@ -8,9 +8,9 @@ export type * from './history.ts'
 export * from './replication.ts'
 /* eslint-enable no-restricted-syntax */
 
-/** A small, durable metadata record, such as another protocol's replication cursor. */
+/** A small, durable metadata record that a feature keeps in the store. It is not replicated. */
 export interface Note {
-  /** The record's name, never sent to peers: 1 to 2,048 printable ASCII characters, with no space at either end. */
+  /** The record's name: 1 to 2,048 printable ASCII characters, with no space at either end. */
   readonly name: string
   /** The record's content. Omit it when saving to delete the record. */
   readonly value?: Uint8Array
@@ -27,7 +27,7 @@ export interface LeaderRequest {
 
 /** Forwards requests to the leader among several servers that share one store. */
 export interface LeaderRelay {
-  /** The callback for requests forwarded by other servers on the same store. Set only on their leader. */
+  /** Handles the requests that other servers forward. Set only on the server that runs replication. */
   handler: ((request: LeaderRequest) => Promise<void>) | undefined
   /**
    * Sends a request to the leading server, and waits until it is handled.

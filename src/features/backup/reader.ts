@@ -13,7 +13,10 @@ const ONLY_PART = 'store'
 /** Frames above this size are refused, so that a foreign file cannot exhaust the memory. */
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 
-/** A chunk of one database in a backup. `missing` lists damaged keys. Each database's first chunk is empty. */
+/**
+ * A chunk of records from one database in a backup, with the keys that were skipped as damaged. Each database begins
+ * with an empty chunk, so that empty databases appear too.
+ */
 export type BackupPiece = readonly [
   part: string,
   items: readonly EngineItem[],

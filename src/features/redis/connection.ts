@@ -6,7 +6,7 @@ import { backoffSpanMs } from '../../core/backoff.ts'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { severalNodesIn, withoutPassword } from './address.ts'
 
-/** The address of a Redis or Valkey, and how to connect. */
+/** The address of a Redis or Valkey server, and the settings for connecting to it. */
 export interface RedisOptions {
   /**
    * `redis://[user:password@]host:port[/database]`, `redis+sentinel://host:port,host:port/master` or
@@ -91,7 +91,9 @@ export function newClient(given: RedisOptions): Client {
   return new Redis(common)
 }
 
-/** An abort signal that never fires. Passing it to a TLS socket keeps socket errors from crashing the process. */
+/**
+ * An abort signal that never fires. Node.js handles all errors of a socket that has a signal, so none ends the process.
+ */
 const NEVER_ABORTED = new AbortController().signal
 setMaxListeners(0, NEVER_ABORTED)
 
@@ -151,7 +153,7 @@ export async function subscribe(
 ): Promise<void> {
   await client.subscribe(channel)
   client.on('ready', () => {
-    // Reconnects after a failed subscription, which tries again.
+    // If subscribing fails, reconnect. That fires `ready` again.
     client.subscribe(channel).then(resubscribed, () => client.disconnect(true))
   })
 }

@@ -38,9 +38,8 @@ export class Archive {
   readonly active: boolean
 
   /**
-   * Creates the archive of old entry versions.
-   * @param holds true if the store already contains old versions. These stay readable even if archiving is now
-   * disabled.
+   * Creates the archive of earlier versions.
+   * @param holds true if the store already has some. They stay readable even if `policy` keeps no new ones.
    */
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
@@ -100,8 +99,8 @@ export class Archive {
   }
 
   /**
-   * Clears the version history of deleted paths whose tombstones are already purged. A path qualifies if it was deleted
-   * at or before the timestamp `expired`. If too many deleted paths remain, the oldest of them are cleared too.
+   * Clears the history of paths whose tombstones are purged, if they were deleted at or before `expired`. Beyond
+   * `MAX_GONE_PATHS` such paths, the oldest lose their history too.
    */
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
@@ -138,10 +137,7 @@ export class Archive {
     if (batch.length > 0) yield batch
   }
 
-  /**
-   * Returns the storage keys of the next deleted paths to lose their history. These are the paths deleted at or before
-   * the timestamp `expired`, and the oldest paths beyond `MAX_GONE_PATHS`.
-   */
+  /** Returns the index keys of the next deleted paths to lose their history, because they are too old or too many. */
   async #due(expired: bigint): Promise<string[]> {
     const oldest: string[] = []
     let count = 0
@@ -155,7 +151,7 @@ export class Archive {
 
   /** True if a peer's version was written without knowledge of the stored version. */
   #isUnseen(entry: Entry, held: Held): boolean {
-    // Peers of the pivot protocol acknowledge nothing.
+    // An empty origin marks a peer of the pivot protocol. It acknowledges nothing, so all its writes would look unseen.
     if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
     return !this.#ledger.wasAcknowledged(entry.path, held.seq)
   }
@@ -168,7 +164,7 @@ export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly
   }
   for await (const chunk of engine.scan(prefixRange(KIND.gonePath))) {
     const gone = chunk.map(([key]) => ({ path: pathOfGone(key), stamp: stampOfGone(key) }))
-    // The record stays when its path is written again.
+    // A path stays in this index for a while after it is written again.
     yield gone.filter(({ path }) => engine.held(path) === undefined)
   }
 }

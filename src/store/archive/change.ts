@@ -43,7 +43,9 @@ export function historyChangesOf(old: Held, record: Held, unseen: boolean): Hist
   return released ? shown : [...shown, ...leave(old.entry, 'overruled')]
 }
 
-/** True if `record` is an automatic delete, such as an expiry. Its timestamp and writer then equal `old`'s. */
+/**
+ * True if `record` is an automatic delete, such as an expiry. Such a tombstone copies the deleted entry's timestamp.
+ */
 export function isInferred(record: Held, old: Held): boolean {
   const { entry } = record
   const seen = visible(old)

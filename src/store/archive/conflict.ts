@@ -4,11 +4,10 @@ import { type Held, JOINED } from '../held.ts'
 import type { StoredConflict } from '../store.ts'
 
 /**
- * Finds write conflicts between a peer's version of an entry (`offered`) and the stored version (`held`). An ordinary
- * overwrite is not a conflict. By default, only a locally written stored version is checked.
- * @param winner the result of merging the two versions: one of them, or a combination
- * @param nodeId this node's id. A stored version that came from a peer can include changes made on this node. Pass the
- * id to also report a conflict if the merge discards those changes.
+ * Finds the write conflicts between a peer's version (`offered`) and the stored record of the same path. Only conflicts
+ * that involve a write of this node are reported.
+ * @param winner the result of merging the two versions
+ * @param nodeId this node's id. Pass it to also find this node's changes inside a version that came from a peer.
  */
 export function conflictsOf(
   offered: Entry,

@@ -1,7 +1,7 @@
 export interface HistoryPolicy {
   /** False if no path keeps a history. */
   readonly keepsSome: boolean
-  /** The number of earlier versions to keep. */
+  /** Returns how many earlier versions of the path to keep. */
   versions(path: string): number
   /** The greatest age of a kept version in nanoseconds; undefined for no limit. */
   maxAgeNs(path: string): bigint | undefined

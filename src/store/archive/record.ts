@@ -16,12 +16,12 @@ import type { Seen } from './seen-writes.ts'
 export interface HistoryIndex {
   /** The serial number of the oldest retained version of the path. */
   readonly first: number
-  /** The history position to assign to the next version. */
+  /** The serial number for the next version that enters the path's history. */
   readonly next: number
   readonly bytes: number
   /** The timestamp of the path's deletion if its tombstone has been purged; otherwise 0. */
   readonly gone: bigint
-  /** The writer id and timestamp of each write already recorded in this path's history. Used to skip duplicates. */
+  /** The origin and timestamp of recent writes to this path. They keep a resent version from being recorded twice. */
   readonly seen: readonly Seen[]
 }
 

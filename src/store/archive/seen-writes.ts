@@ -6,7 +6,9 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/** Maximum writes remembered per path to detect duplicates. Counted separately for known and unknown writers. */
+/**
+ * Maximum writes remembered per path to detect duplicates. Writes without a single origin node have their own quota.
+ */
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {

@@ -8,12 +8,12 @@ import { KIND, recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
 
-/** Maximum timer delay while waiting to reveal a future-dated version, as the clock may be corrected meanwhile. */
+/** The longest wait before checking again for future-dated versions that are due. The wall clock may jump meanwhile. */
 const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000
 
-/** The number of new records after which the log of overwritten future-dated versions is trimmed. */
+/** The list of overwritten future-dated versions is cut back to its limit after this many additions. */
 const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000
@@ -51,7 +51,7 @@ export class DeferredVersions {
     }
   }
 
-  /** Recomputes the timer after a clock correction. */
+  /** Resets the timer for the next future-dated version, after the clock was corrected. */
   recheck(): void {
     if (this.#soonest !== undefined) this.#wait(this.#soonest)
   }
@@ -70,7 +70,7 @@ export class DeferredVersions {
     if (this.#closed) return
     if (paths.length > 0) {
       await this.#submit((group) => paths.forEach((path) => group.release(path)), paths)
-      // More may be due, and if the clock was put back meanwhile some of these are not any more.
+      // Look again: more may be due, or some of these stayed hidden because the clock was put back.
       return this.review()
     }
     if (next !== undefined) this.#expect(next)

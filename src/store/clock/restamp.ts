@@ -66,7 +66,7 @@ export class DriftSurvey {
 
 /** True if a clock correction may lower this version's timestamp. Only unacknowledged local writes qualify. */
 export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
-  // A lower stamp would lose to the overruled version.
+  // A write that overrules a future-dated version needs its high stamp to keep winning.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
   // A merged version from a peer also contains other nodes' timestamps, which can't be told from ours.
   if (entry.members !== undefined && from !== '') return false
@@ -98,8 +98,8 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
 }
 
 /**
- * Estimates the correct timestamp of a write from before the last restart, using the current clock error. Returns
- * undefined if the clock is not ahead, or if the estimate is still too far in the future.
+ * Estimates the right timestamp of a write whose real time is unknown, by subtracting the clock's current error.
+ * Undefined if the clock is not fast, or if the estimate is still too far in the future.
  */
 function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
   const likely = stamp + clock.applied

@@ -4,7 +4,7 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
 import { momentKey } from '../layout.ts'
 
-/** The initial interval between clock samples. Timestamps repaired after a clock error have this precision. */
+/** The initial interval between clock samples. Writes within one interval share a sample. */
 const STEP_MS = 1000
 
 /** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */
@@ -12,7 +12,9 @@ const MAX_MOMENTS = 4096
 
 /** A reading of both the monotonic clock and the wall clock, taken when a local write was made. */
 interface Moment {
-  /** The sequence number at which this clock sample was taken. The sample also covers the writes that follow. */
+  /**
+   * The sequence number of the first write that this clock sample covers. It covers all writes up to the next sample.
+   */
   readonly seq: number
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
@@ -20,8 +22,8 @@ interface Moment {
 }
 
 /**
- * Records the machine's uptime at local writes, so that their timestamps can be recomputed after a clock correction.
- * If uptime is unavailable, only writes since the process started are covered.
+ * Records the machine's uptime at local writes, so that their timestamps can be recomputed after a clock correction. If
+ * uptime is unavailable, only writes since the process started are covered.
  */
 export class WriteTimes {
   readonly #env: Env
@@ -30,7 +32,9 @@ export class WriteTimes {
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
-  /** @param saved the clock samples stored on disk. Samples from before the machine's last reboot are deleted. */
+  /**
+   * Loads the saved clock samples. Those from before the machine's last boot are deleted, since uptime has restarted.
+   */
   constructor(env: Env, clock: HybridClock, saved: readonly EngineItem[]) {
     this.#env = env
     this.#clock = clock
@@ -91,7 +95,7 @@ export class WriteTimes {
     if (moment === undefined || !this.#isWrong(moment)) return undefined
     const right = this.#rightTime(moment)
     const after = stamp - moment.time
-    // Stamps that had to be above others say nothing of when they were made.
+    // A stamp that was raised above another one does not show the time of its write, so only the order is kept.
     const isByClock = after >= 0n && after <= BigInt(this.#stepMs) * NS_PER_MS
     return right + (isByClock ? after : BigInt(seq - moment.seq))
   }

@@ -31,8 +31,8 @@ export async function holdsData(dir: string): Promise<boolean> {
 }
 
 /**
- * Checks the data format.
- * @throws SKERRY_DATA_DIR_UNREADABLE if `dir` holds data of an earlier release
+ * Refuses a data directory that still has to be converted from LevelDB.
+ * @throws SKERRY_DATA_DIR_UNREADABLE
  */
 export async function assertConverted(dir: string): Promise<void> {
   if (!(await readdir(dir)).some(isOldData)) return
@@ -46,6 +46,7 @@ export function isOldData(name: string): boolean {
   return /^(MANIFEST-(?!0*1$)\d+|\d+\.(ldb|sst|log))$/.test(name)
 }
 
+/** Writes the upgrade notice into the directory, so that a LevelDB release refuses it instead of starting empty. */
 export async function keepOutOldReleases(dir: string): Promise<void> {
   if (await hasNotice(dir)) return
   makePrivateFile(join(dir, CURRENT))
@@ -53,9 +54,8 @@ export async function keepOutOldReleases(dir: string): Promise<void> {
 }
 
 /**
- * Commits a format conversion or backup restore that was prepared in the subdirectory {@link BUILDING}. The commit
- * point is an atomic rename over LevelDB's `CURRENT` file. Afterwards, older Skerry releases can't open the data
- * directory.
+ * Commits a conversion or restore that was prepared in the subdirectory {@link BUILDING}. The commit is one atomic
+ * rename, which replaces LevelDB's file `CURRENT`. Older releases can't open the directory afterwards.
  */
 export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)

@@ -25,7 +25,7 @@ export async function missingSteps(dir: string): Promise<number> {
   return last === 0 ? 0 : Math.max(0, mark - last)
 }
 
-/** The last sequence number in a LevelDB log. Each record starts with its first sequence number and operation count. */
+/** Returns the last sequence number in a LevelDB log. Each log record starts with its first number and a count. */
 function lastStep(log: Buffer): number | undefined {
   let last: number | undefined
   let begun: number | undefined

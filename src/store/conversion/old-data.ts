@@ -20,7 +20,7 @@ const EVENTS = /^(events|hint|shortfall)\//
 const CHUNK = 1000
 const CHUNK_BYTES = 1024 * 1024
 
-/** The data that an earlier release keeps in LevelDB. */
+/** Reads the LevelDB database of an earlier release, for its conversion to SQLite. */
 export class OldData {
   readonly damaged: string[] = []
   readonly #dir: string
@@ -96,7 +96,7 @@ export class OldData {
         }
       } catch (error) {
         if (!DAMAGE.test(messageOf(causeOf(error)))) throw error
-        // LevelDB skips damaged blocks, and reports them instead of the last chunk. So that is read again, one by one.
+        // LevelDB skips damaged blocks, but then fails the last chunk. Read that chunk again, record by record.
         if (size === 1) {
           await keepLoss(this.#dir, { why: messageOf(causeOf(error)), isOfAnyAge: true })
           return

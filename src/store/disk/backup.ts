@@ -37,7 +37,7 @@ export async function* backupBytes(
   const held = engine.walk?.({ by: 'path', pattern: EVERYTHING, damaged })
   for await (const chunk of itemsOf(held ?? [], records)) {
     for (const [key, value] of chunk) {
-      // A frame closes late, so a last pair is left to carry damaged keys.
+      // Close a frame only when another pair follows. So the last frame is never empty, and can carry damaged keys.
       if (bytes >= FRAME_BYTES) yield close()
       pairs.push([key, value])
       bytes += key.length + value.length
@@ -48,7 +48,7 @@ export async function* backupBytes(
   yield frame(items)
 }
 
-/** Yields a backup's entries, then its metadata. The caller starts both scans together, to get one snapshot. */
+/** Yields the contents of a backup: all entries, then all metadata records. */
 async function* itemsOf(
   held: AsyncIterable<readonly Held[]> | [],
   records: AsyncIterable<readonly EngineItem[]>,

@@ -13,7 +13,7 @@ const HEAD_BYTES = 6
 /** Continues a CRC-32 over more bytes. */
 export type Crc32 = (bytes: Uint8Array, before: number) => number
 
-/** Puts the checksum before a value. An empty value needs none. */
+/** Prefixes a value with the CRC-32 of its key and bytes. An empty value stays empty. */
 export function withChecksum(key: string, value: Uint8Array, crc32: Crc32): Uint8Array {
   if (value.length === 0) return value
   const record = new Uint8Array(HEAD_BYTES + value.length)
@@ -27,7 +27,9 @@ export function hasChecksum(record: Uint8Array): boolean {
   return record[0] === EXTENSION && record[1] === TYPE
 }
 
-/** The value of a record; undefined if its checksum fails. */
+/**
+ * Verifies a record's checksum and strips it; undefined if it is wrong. A record without a checksum passes as it is.
+ */
 export function checkedValue(
   key: string,
   record: Uint8Array,

@@ -35,7 +35,7 @@ export class Damage implements DamageHealth {
   readonly #parts: DamageParts
   readonly #keys = new Set<string>()
   readonly #listeners: (() => void)[] = []
-  /** Data loss that is not yet repaired. */
+  /** Lost writes that peers have not yet been asked to resend. */
   #loss: Loss | undefined
   #lost: string | undefined
   #cancelMending: CancelTimer | undefined
@@ -47,7 +47,7 @@ export class Damage implements DamageHealth {
     parts.engine.watchDamage?.((key) => this.#found(key))
   }
 
-  /** Repairs data loss found at startup, and watches for further loss. */
+  /** Starts watching for lost writes. If the engine found some at startup, begins their repair before resolving. */
   async open(): Promise<void> {
     this.watchLoss()
     if (this.#loss !== undefined) await this.#mend()
@@ -100,8 +100,8 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Returns `source` without the locally corrupt paths in its `doubted` and `deleted` sets. A merge can then restore
-   * those paths from the peer. Otherwise it would mistake the corrupt entries for deleted ones.
+   * Adjusts a merge so that a peer can restore entries that are corrupt here. A corrupt entry looks missing, so the
+   * merge would otherwise suspect that it was deleted.
    */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source

@@ -79,7 +79,7 @@ export class Disk implements DiskHealth {
     }
     if (trouble?.kind !== 'failed') return this.#queue.accept()
     this.#queue.refuse(skerryError('STORE_FAILED', trouble.why))
-    // Its outcome is unknown until the disk is read anew.
+    // The write in flight may or may not be stored. That is known only once the disk works again.
     this.#cancelPatience = this.#env.setTimer(PATIENCE_MS, () => {
       this.#isAbandoned = true
       this.#queue.abandon(skerryError('WRITE_UNSETTLED', trouble.why))

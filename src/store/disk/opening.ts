@@ -13,7 +13,9 @@ import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, KIND, recordsAt } from '..
 
 export type Opened = Awaited<ReturnType<typeof openStore>>
 
-/** Loads the store's node id, epoch and clock, or creates them for a new store. Also records this start. */
+/**
+ * Loads the store's identity, clock and replication state, or creates them for a new store. Also records this start.
+ */
 export async function openStore(
   engine: StoreEngine,
   env: Env,
@@ -71,7 +73,7 @@ async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock): 
   for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) {
     for (const { entry, from, visibleEntry, seq: numbered } of chunk) {
       if (numbered > seq) seq = numbered
-      // A deferred version is ahead of the clock.
+      // The clock must not follow a future-dated version.
       if (stampOf(entry) > mark && visibleEntry === undefined) mark = stampOf(entry)
       if (from === '' && !isMergedOrigin(entry.origin)) origin = entry.origin || origin
     }

@@ -6,10 +6,10 @@ const RUNS_KEPT = 50
 
 /** The number of previous change-feed ids (epochs) to remember. Feed positions from those epochs stay valid. */
 const FORMER_KEPT = 10
-/** The number of store runs (from open to stop) to remember for each previous epoch of the change feed. */
+/** The number of process starts to remember for each earlier epoch of the change feed. */
 const FORMER_RUNS_KEPT = 10
 
-/** One run of the store, from being opened until it stops. */
+/** One period of uptime of the store, from opening to closing. */
 interface Run {
   readonly id: string
   /** The first sequence number assigned after this start of the store. */
@@ -18,7 +18,7 @@ interface Run {
 
 export interface FormerEpoch {
   readonly epoch: string
-  /** The last periods of uptime (`runs`) and the final sequence number of this epoch. Older releases omit it. */
+  /** The epoch's last periods of uptime, and its final sequence number. Absent in data of older releases. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 

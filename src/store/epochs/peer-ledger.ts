@@ -11,7 +11,7 @@ interface LedgerGroup {
   afterwards(action: () => void): void
 }
 
-/** Checkpoints and acknowledgements of all peers, in memory. */
+/** Tracks how far this node has merged each peer's changes, and how far each peer has acknowledged this node's. */
 export class PeerLedger {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
@@ -60,7 +60,7 @@ export class PeerLedger {
   hear(range: AckRange): void {
     const ledgerKey = acknowledgementKey(range.peer, range.key)
     const before = this.#recentAcks.get(ledgerKey)
-    // The range of an earlier link was saved when that ended.
+    // A range that does not touch the previous one replaces it. The previous one was saved when its link ended.
     const apart = before === undefined || range.after > before.upTo
     const after = apart ? range.after : Math.min(range.after, before.after)
     const upTo = apart ? range.upTo : Math.max(range.upTo, before.upTo)
@@ -68,9 +68,10 @@ export class PeerLedger {
   }
 
   /**
-   * Returns this node's replica id for CRDT counters. Reusing an id after an undetected disk rollback would lose
-   * increments. So each start uses a temporary id until all known peers are in sync. The id used after that changes
-   * with peer restarts, since a peer may have been rolled back too.
+   * Returns the replica id under which this node adds to CRDT counters.
+   *
+   * After an unnoticed rollback of the disk, reusing an id would lose increments. So each start uses a fresh id until
+   * all known peers have confirmed its data. From then on it uses an id that is stable while those peers keep running.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
@@ -86,7 +87,9 @@ export class PeerLedger {
     this.#floor = seq
   }
 
-  /** Adds replication checkpoints to a commit. Ignores checkpoints made before the local change feed's last reset. */
+  /**
+   * Adds replication checkpoints to a commit. Skips those from before data loss here, as they may promise lost entries.
+   */
   keepCheckpoints(group: LedgerGroup, checkpoints: readonly Checkpoint[]): void {
     for (const { peer, key, position, ownEpoch } of checkpoints) {
       if (ownEpoch !== group.epoch) continue
@@ -122,8 +125,8 @@ export class PeerLedger {
 }
 
 /**
- * True if the replication checkpoint stored under `key` must be dropped when this store's change feed gets a new epoch
- * (identity). Only the records of the furthest position seen in a peer's feed are kept.
+ * True if this replication checkpoint is dropped when the store gets a new epoch (change feed id). Only the furthest
+ * position seen in each peer's feed is kept.
  */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK

@@ -8,7 +8,7 @@ import { visible } from '../held.ts'
 const MAX_CHANGES = 15_000
 const MAX_CHARACTERS = 32 * 1024 * 1024
 
-/** Maximum number of globs in the summary of a large commit. Remaining paths get one catch-all glob per depth. */
+/** Maximum number of globs in the summary of a large commit. Beyond it, all paths of equal depth share one glob. */
 const MAX_PATTERNS = 64
 
 export function isBulk({ changes, loaded }: Group): boolean {

@@ -28,7 +28,7 @@ export function* deliver(
   const settled = new Map<string, Span[]>()
   for (const outbox of outboxesOf(deliveries)) {
     const bytes = read(spansKey(outbox))
-    // Data of older releases has no spans, so the mark decides.
+    // Older releases saved no ranges for a client's first id. The highest timestamp alone decides then.
     if (bytes !== undefined) settled.set(outbox, unpackSpans(bytes))
     else if (outbox !== origin) settled.set(outbox, [])
   }
@@ -47,7 +47,7 @@ export function* deliver(
     const outcome = yield* group.deliver(delivery, origin)
     if (outcome === 'left') return { path, outcome }
     if (stamp > mark) mark = stamp
-    // All deletes of a glob have the same place.
+    // All deletes of one glob share their position in the client's queue, so it is added once.
     if (place !== undefined && place !== joinedPlace) {
       joinedPlace = place
       changed.set(place.outbox, joined(changed.get(place.outbox) ?? spans ?? [], place.span))

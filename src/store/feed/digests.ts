@@ -28,7 +28,7 @@ export class Digests {
   of(key: string): Promise<Digest> {
     let known = this.#digests.get(key)
     if (known === undefined) {
-      // The commit's differences were not computed for this key.
+      // The large commit in progress would not update a tree that starts now.
       const retry = () => this.of(key)
       if (this.#largeCommit) return this.#largeCommit.then(retry, retry)
       const digest = new Digest(this.#hash)

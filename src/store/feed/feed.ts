@@ -13,7 +13,7 @@ const PART_CHANGES = 1000
 
 type Listener = (commit: Commit) => void
 
-/** Passes each commit on to its listeners, and remembers the newest changes. */
+/** Passes each commit to its listeners, and keeps the newest changes in memory for peers. */
 export class Feed {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #listeners = new Set<Listener>()
@@ -45,7 +45,7 @@ export class Feed {
   }
 
   publish(commit: Commit, listeners = [...this.#listeners]): void {
-    // A deferred version that is released has its old number: it is news to readers only.
+    // A future-dated version keeps its old number when it becomes visible, so peers don't get it again.
     for (const change of commit.changes) if (change.seq > this.#last) this.#remember(change)
     for (const listener of listeners) {
       try {
@@ -72,7 +72,7 @@ export class Feed {
     }
   }
 
-  /** Removes a change from future reads of the change feed. Called after its record is removed from the store. */
+  /** Removes a purged tombstone from the buffered changes, unless its path has a newer change. */
   drop(path: string, seq: number): void {
     this.#indexNewChanges()
     if (this.#newest.get(path) === seq) this.#newest.delete(path)

@@ -15,9 +15,8 @@ interface MergeParts {
 }
 
 /**
- * Merges entries from a peer or from an import into the store. An import is always one commit. A peer's entries may
- * take several commits, to limit the deleted data held in memory. The replication checkpoints are saved with the last
- * commit.
+ * Merges entries from a peer or an import. An import is always one commit. A peer's batch is split into several if it
+ * replaces too much data to hold in memory. Its checkpoints are saved with the last one.
  */
 export async function merge(
   entries: readonly Entry[],
@@ -30,7 +29,7 @@ export async function merge(
     while (taken < entries.length && !(group.isHeavy && source.peer !== '')) yield entries[taken++]!
   }
   function* run(group: Group): Steps<void> {
-    // Reading finds damage.
+    // Read these paths first, so that a corrupt record is noticed and not taken for a deleted one.
     if (parts.length === 0) for (const path of source.deleted ?? []) yield void pages.get(path)
     parts.push(yield* group.merge(fitting(group), damage.expecting(source)))
     if (taken === entries.length) ledger.keepCheckpoints(group, source.checkpoints ?? [])

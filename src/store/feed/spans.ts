@@ -4,8 +4,8 @@ import { readStamp, readTuple, unpack } from '../../core/codec.ts'
 export type Span = readonly [after: bigint, last: bigint]
 
 /**
- * Maximum length of a list of timestamp ranges; the oldest range is dropped first. An offline client may keep 10,000
- * refused writes, and each one can split a range in two.
+ * Maximum number of timestamp ranges remembered per offline client; the oldest is dropped first. Each refused write
+ * leaves a gap between two ranges, and a client keeps up to 10,000 of those.
  */
 const MAX_SPANS = 10_001
 

@@ -19,7 +19,9 @@ const CACHE_CHARACTERS = 32 * 1024 * 1024
 /** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
 const OVERHEAD = 200
 
-/** A commit with at least this many records counts as a bulk load, and its new records are not cached. */
+/**
+ * A commit with at least this many records counts as a bulk load. Its new paths are not cached, to spare hot entries.
+ */
 const COPY_RECORDS = 512
 
 /** Reads committed records: by path through a cache, and in ranges. Hides the entries of pending range deletes. */
@@ -101,7 +103,7 @@ export class Reader implements OrderedReads, CreationIndex {
   }
 
   async *#visibleIn(walk: Walk, pattern: string): AsyncGenerator<readonly Entry[]> {
-    // The range deletes must be of the walk's own moment.
+    // Take the pending range deletes now, so that they match the snapshot of the scan.
     const { pending } = this.#ranges
     for await (const chunk of this.#engine.walk(walk)) {
       yield chunk.flatMap((held) => {
@@ -160,7 +162,7 @@ export class Reader implements OrderedReads, CreationIndex {
         // A pending range delete sends its tombstones later, by the feed.
         if (!matches(key, path) || this.isDeleted(path)) continue
         const hashed = pathHash(path, hash)
-        // Paths of one hash share a page: the next one begins above it.
+        // Keep paths with equal hashes on one page, since the next page starts above that hash.
         const last = entries.at(-1)?.hash
         if (full && hashed !== last) return { entries, upTo: `${last!}\x7f` }
         entries.push({ hash: hashed, entry, seq, from: peer })

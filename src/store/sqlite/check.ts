@@ -76,9 +76,10 @@ export function missingWrites(count: number): string | undefined {
 }
 
 /**
- * Reads a whole directory without changing its data.
- * @returns the faults of files in words, and the keys of damaged records
- * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_DAMAGED if there is no database
+ * Checks a database for damage, without changing it.
+ * @returns descriptions of damaged files, and the keys of damaged records
+ * @throws SKERRY_DATA_DIR_IN_USE
+ * @throws SKERRY_DATA_DIR_DAMAGED if there is no database
  */
 export async function checkSqlite(dir: string): Promise<{ files: string[]; keys: string[] }> {
   await assertPresent(dir)

@@ -10,7 +10,7 @@ import type { Command } from './writer.ts'
 /** Rows per SQL statement. Batching pays because a driver call costs as much as writing a row. */
 const STATEMENT_ROWS = 32
 
-/** The number of superseded rows in the change feed that triggers their cleanup. */
+/** Outdated rows are removed from the change feed table after this many overwrites or removals. */
 const SWEEP_ROWS = 256
 
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
@@ -24,7 +24,9 @@ const AT_PATH = 'FROM versions WHERE depth = ? AND path = ?'
 
 /** Translates storage operations into SQL statements. */
 export class Commands {
-  /** The last row id given out. Ids are not reused while the database is open, which `HashIndex` relies on. */
+  /**
+   * The highest row id assigned so far. Ids only rise, so that the index by path hash can find new rows by their id.
+   */
   #lastId: number
   #outdated = 0
   removed = 0

@@ -2,10 +2,9 @@ import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { FOUNDATION, SETTINGS, TABLES } from './schema.ts'
 
-/** A value of a column; whole numbers are read as bigints. */
+/** A value of a SQLite column. Integers are read as bigints. */
 export type Value = string | bigint | number | Uint8Array | null
 
-/** A row, in the order of the selected columns. */
 export type Row = readonly Value[]
 
 interface Statement {
@@ -25,7 +24,7 @@ export interface Database {
   close(): void
 }
 
-/** The module `node:sqlite`, or a package with the same members. */
+/** The module `node:sqlite`, or an npm package with the same API. */
 interface Driver {
   readonly DatabaseSync: new (path: string, options?: { readonly readOnly: boolean }) => Database
   readonly StatementSync: { readonly prototype: object }
@@ -94,7 +93,7 @@ export class Connection {
     }
   }
 
-  /** @returns the number of changed rows */
+  /** Runs a statement, and returns the number of changed rows. */
   run(sql: string, ...values: Row): number {
     return Number(this.#statement(sql).run(...values).changes)
   }
@@ -103,7 +102,7 @@ export class Connection {
     return this.#statement(sql).get(...values)
   }
 
-  /** The first column of the first row; 0 for NULL or no row. */
+  /** Runs a query, and returns the first column of its first row as a number; 0 for NULL or no row. */
   number(sql: string, ...values: Row): number {
     return Number(this.get(sql, ...values)?.[0] ?? 0)
   }

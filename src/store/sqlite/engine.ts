@@ -11,7 +11,7 @@ import { heldOf, valueOf } from './rows.ts'
 import { type Chunks, Cursor } from './snapshots.ts'
 import { rowsBy, SELECT } from './walks.ts'
 
-/** Size limit of a chunk of scan results, in characters and bytes. */
+/** Size limit of a chunk of scan results: characters for entries, bytes for metadata. */
 const CHUNK_SIZE = 256 * 1024
 
 const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`

@@ -12,7 +12,7 @@ export const MUST_REOPEN = -1
 const DAMAGE = /^(disk I\/O error|database disk image is malformed|file is not a database)/
 const DAMAGED_SCHEMA = /^(no such (table|column)|malformed database schema|unsupported file format)/
 
-/** An error in the form that the drivers throw. */
+/** Creates an error with a SQLite result code, like those that the SQLite drivers throw. */
 export function sqliteError(message: string, errcode?: number): Error {
   return Object.assign(new Error(message), { errcode })
 }
@@ -21,7 +21,7 @@ export function codeOf(error: unknown): number | undefined {
   return (error as { errcode?: number }).errcode
 }
 
-/** True if a part of the database is unreadable. */
+/** True if a SQLite error means that part of the database file is corrupt or unreadable. */
 export function isDamage(error: unknown): boolean {
   const [code, { message }] = [codeOf(error), error as Error]
   if (DAMAGED_SCHEMA.test(message)) return true

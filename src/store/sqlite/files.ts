@@ -7,15 +7,15 @@ import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import { openDatabase } from './driver.ts'
 import { BUSY, codeOf } from './failure.ts'
 
-/** The lock file of a data directory: an empty SQLite database. It is separate, so other programs can read the data. */
+/** The lock file of a data directory. Locking the database itself would keep out readers such as `sqlite3`. */
 export const LOCK = 'data.lock'
 
 /** The file that counts acknowledged writes. It reveals lost writes, since SQLite silently truncates a damaged WAL. */
 export const MARK = 'data.mark'
 
 /**
- * Takes the lock of a directory. SQLite refuses a second owner in the same process too.
- * @returns a function that releases it
+ * Locks a data directory against other processes, and against a second open in this process.
+ * @returns a function that releases the lock
  * @throws SKERRY_DATA_DIR_IN_USE
  */
 export function lockDirectory(dir: string): () => void {
@@ -50,7 +50,7 @@ export function sizeOfFile(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0
 }
 
-/** Syncs a file, or the names in a directory. */
+/** Calls fsync on a file or directory. */
 export async function syncPath(path: string): Promise<void> {
   const isDirectory = statSync(path).isDirectory()
   // Windows syncs only what is open for writing.
@@ -80,7 +80,7 @@ export function makePrivateFile(path: string): void {
   }
 }
 
-/** Under root, changes a file's owner to the directory's owner, so a service can open it after `sudo skerry …`. */
+/** Gives a file that root has created to the owner of its directory. A service can then open it after `sudo skerry`. */
 function giveToOwner(path: string): void {
   if (process.geteuid?.() !== 0) return
   const { uid, gid } = statSync(dirname(path))

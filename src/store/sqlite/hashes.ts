@@ -17,8 +17,7 @@ export class HashIndex {
   size = 0;
 
   /**
-   * Yields the rows in a range of path hashes, in hash order. An undefined item asks the caller to let other tasks
-   * run.
+   * Yields the rows in a range of path hashes, in hash order. An undefined item asks the caller to let other tasks run.
    */
   *rows(connection: Connection, { hash, from, to }: HashOrder): Generator<Row | undefined, void> {
     const added = connection.rows(

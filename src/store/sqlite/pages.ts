@@ -11,7 +11,7 @@ const FRAME_HEAD_BYTES = 24
 /** SQLite's page type for a table leaf. */
 const LEAF = 13
 
-/** The type of a free page in SQLite's pointer map. */
+/** The code for a free page in SQLite's pointer map, a table that records the use of each page. */
 const FREE = 2
 const MAP_ENTRY_BYTES = 5
 const MAPPED = Math.floor(PAGE_BYTES / MAP_ENTRY_BYTES)
@@ -48,7 +48,7 @@ export class Pages {
     if (this.#log !== undefined) closeSync(this.#log)
   }
 
-  /** Yields the still readable rows of SQLite page `number`. Rows are empty if their table has no `id` column. */
+  /** Yields the readable rows of a SQLite page. A row of a table without an `id` column comes as an empty array. */
   *rows(number: number): Generator<Row, void> {
     const page = this.#page(number)
     const head = number === 1 ? 100 : 0

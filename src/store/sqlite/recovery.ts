@@ -15,7 +15,7 @@ const LONGEST_WAIT_MS = 2000
 
 const ROOM_CHECK_MS = 1000
 
-/** Disk space reserved so that deletes work on a full disk. Other writes resume once twice this much is free. */
+/** Disk space reserved so that deletes work on a full disk. The disk counts as full until twice this much is free. */
 const MARGIN_BYTES = 4 * MEBIBYTE
 
 /** Extra disk space kept free for the writes made between two checks of the free space. */
@@ -108,13 +108,13 @@ export class RecoveringEngine {
   }
 
   async #write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
-    // Only a close leaves a failure behind for the next task.
+    // Recovery runs until it succeeds or the engine closes, so a failure that is still set means closed.
     if (this.session.isClosed || this.trouble?.kind === 'failed') throw skerryError('STORE_CLOSED')
     const { snapshots, writes } = this.session
     let unpin: (() => void) | undefined
     try {
       snapshots.prepare()
-      // Readers stay in this snapshot until the store's caches follow, in `shown`.
+      // Readers keep the old snapshot until `shown` has updated the store's caches.
       unpin = snapshots.pin()
       await this.session.write(steps)
     } catch (error) {
@@ -142,14 +142,14 @@ export class RecoveringEngine {
         await releaseReserve(this.#dir)
         if (isDamage(failure) || codeOf(failure) === MUST_REOPEN)
           await this.#reopen(isDamage(failure))
-        // A small write may fit where the failed one did not. Some limits show only as a file is written.
+        // The probe is tiny and may fit on a full disk. So write a mebibyte first, which also reveals quotas.
         const room = await fillReserve(this.#dir, MEBIBYTE)
         await releaseReserve(this.#dir)
         if (room === 0) throw new Error(FULL)
         await this.session.probe()
         return true
       } catch (error) {
-        // A failed reopening is repeated for its first reason.
+        // If reopening failed, keep the original error, so that the next round reopens again.
         if (!this.session.isClosed) failure = error
         await sleep(waitMs, undefined, { signal }).catch(() => undefined)
       }
@@ -180,7 +180,7 @@ export class RecoveringEngine {
     if (this.#reservedBytes === 0) await this.#checkRoom(FULL)
   }
 
-  /** Accepts all writes if disk space can be reserved. Otherwise accepts only deletes, and schedules another check. */
+  /** Decides whether the disk is full, by trying to reserve space. While it is full, repeats that check each second. */
   async #checkRoom(why: string): Promise<void> {
     if (this.#reservedBytes === undefined) return this.#report(undefined)
     clearTimeout(this.#roomCheck)

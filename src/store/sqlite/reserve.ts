@@ -3,7 +3,7 @@ import { appendFile, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { makePrivateFile, sizeOfFile } from './files.ts'
 
-// The reserve is a file that takes up room. A full disk gets it back, for a checkpoint and for deletes.
+// The reserve is a filler file. It is deleted when the disk is full, to make room for a checkpoint and for deletes.
 
 const RESERVE = 'data.reserve'
 

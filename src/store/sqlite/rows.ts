@@ -21,7 +21,9 @@ export const HELD = 'path, created, updated, origin, data, seq, source, more, su
 
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
-/** Column codes for the version of a path that readers see: 0 is the newest, 1 is none, 2 is an older one. */
+/**
+ * Codes for the version of a path that readers see: the newest, none, or an older one while the newest is future-dated.
+ */
 const NEWEST = 0
 const NOTHING_SEEN = 1
 const OLDER_SEEN = 2
@@ -38,7 +40,10 @@ export function valueOf([key, value, sum]: Row): Uint8Array | undefined {
   return isWhole ? value : undefined
 }
 
-/** Computes a row's `created` column. Deleted or hidden entries get a negative value, so time scans skip them. */
+/**
+ * Computes a row's `created` column. It is negative if no entry is visible, so that scans by creation time skip the
+ * row.
+ */
 export function createdOf({ entry, visibleEntry }: Held): bigint {
   const shown = visibleEntry === undefined ? entry : visibleEntry
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created
@@ -126,7 +131,7 @@ function sumOf(columns: readonly (string | bigint | number | null)[], more: Uint
   return more instanceof Uint8Array ? crc32(more, sum) : more === null ? sum : NaN
 }
 
-/** Replaces lone surrogates, as UTF-8 would. */
+/** Replaces lone surrogates as SQLite's UTF-8 encoding would, so that the checksum matches the stored text. */
 function wellFormed(data: string | null): string | null {
   return data === null ? null : (data as string & { toWellFormed(): string }).toWellFormed()
 }

@@ -13,7 +13,7 @@ import { DATABASE, LIST_NEW, LOSE } from './schema.ts'
 const UNFINISHED = 'data.new'
 const SALVAGED = 'data.salvaged'
 
-/** The damaged database stays under this name, until a person or the next salvage removes it. */
+/** File name under which a damaged database is kept after its rows were salvaged. The next salvage replaces it. */
 const DAMAGED = 'data.damaged'
 
 const TURN_PAGES = 200
@@ -26,8 +26,8 @@ const COPIED: Record<string, (row: Row) => boolean> = {
 }
 
 /**
- * Replaces a damaged, closed database by a new one with all readable rows.
- * @throws SKERRY_DATA_DIR_DAMAGED if there are none
+ * Replaces a damaged database by a new one with all its readable rows. The database must be closed.
+ * @throws SKERRY_DATA_DIR_DAMAGED if no row is readable
  */
 export async function salvage(dir: string): Promise<void> {
   const made = join(dir, UNFINISHED)

@@ -5,7 +5,7 @@ export const DATABASE = 'data.sqlite'
 /** SQLite's page size. It is small to limit write amplification: each changed entry rewrites a whole page. */
 export const PAGE_BYTES = 2048
 
-/** Size of the log that triggers a checkpoint. SQLite cuts the file back to it whenever the log restarts. */
+/** Size of the write-ahead log that triggers a checkpoint. A longer log is truncated to this size when it restarts. */
 export const LOG_BYTES = 16 * 1024 * 1024
 
 /** SQLite's `application_id` for Skerry databases: `Skry` in ASCII. */
@@ -30,7 +30,7 @@ PRAGMA temp_store = MEMORY;
 PRAGMA cache_size = -16000;
 `
 
-/** The part of a path before its last segment, with the slash. */
+/** Builds the SQL expression for a path's parent, including the trailing slash. */
 export function parentOf(path: string): string {
   return `rtrim(${path}, replace(${path}, '/', ''))`
 }
@@ -97,7 +97,9 @@ CREATE VIEW entries AS
   );
 `
 
-/** SQL that adds new `versions` rows (above a given id) to the change feed. A trigger would slow down imports. */
+/**
+ * SQL that adds the entries with a row id above the parameter to the change feed. A trigger would slow down imports.
+ */
 export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
 
 /** SQL that records a loss of acknowledged writes. The row stays until peers have been asked for those writes. */

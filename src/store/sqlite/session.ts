@@ -25,8 +25,12 @@ const MESSAGE_BYTES = 1024 * 1024
 /** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/** Above this write-ahead log size, open cursors spill their unread rows to files, to let the log reset. */
+/**
+ * Above this size of the write-ahead log, open cursors copy their unread rows to files. Their snapshots would otherwise
+ * keep the log growing.
+ */
 const EVICTING_BYTES = 4 * LOG_BYTES
+/** Above this size of the write-ahead log, writes wait until all open cursors have given up their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES
 
 /** Pages freed per round of incremental vacuum. Each round needs space in the write-ahead log. */
@@ -37,13 +41,13 @@ const SHRINK_ROUNDS = 16
 const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL)'
 const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
 
-/** An open SQLite database, used by one call at a time. After some failures, a new session replaces it. */
+/** An open SQLite database with its writer thread and read connections. Recovery may replace it by a new session. */
 export class Session {
   readonly snapshots: Snapshots
   readonly writer: WriterThread
   /** Acknowledged writes that were missing when the database was opened. */
   readonly loss: Omit<Loss, 'settle'> | undefined
-  /** The number of the last committed write. */
+  /** The number of writes committed since the database was created. */
   writes: number
   logBytes = 0
   isClosed = false
@@ -52,7 +56,8 @@ export class Session {
   #hashes = new HashIndex()
 
   /**
-   * Opens the database of a directory, makes one, or salvages a damaged one.
+   * Opens the database in a directory. Creates it if it is new, and salvages it if it is damaged.
+   * @param isDamaged true to salvage the database in any case
    * @throws SKERRY_DATA_DIR_DAMAGED, SKERRY_DATA_DIR_NEWER, or the error of the disk
    */
   static async open(dir: string, isDamaged = false): Promise<Session> {
@@ -114,8 +119,8 @@ export class Session {
   }
 
   /**
-   * Finds out whether a write that reported an error was stored anyway, by making a test commit. That commit also
-   * overwrites any partial data in the write-ahead log, so crash recovery can't replay it.
+   * Makes a test commit after a failed write, and rereads the write counter to learn if that write was stored anyway.
+   * The commit also overwrites any partial data in the write-ahead log, so a restart can't replay it.
    */
   async probe(): Promise<void> {
     if (this.#isSuperseded) throw new Error(SUPERSEDED)
@@ -132,7 +137,7 @@ export class Session {
     else if (this.logBytes > EVICTING_BYTES) void this.snapshots.evict()
     await this.writer.call('checkpoint', 'PASSIVE')
     this.snapshots.advance()
-    // Only snapshots from after a whole checkpoint do without the log.
+    // Cursors opened during the checkpoint still need the log, so they must spill too.
     if (mustWait) await this.snapshots.evict()
   }
 

@@ -7,7 +7,7 @@ import { connect, type Connection } from './driver.ts'
 
 const MAX_IDLE = 4
 
-/** The time that all cursors together may read in one turn of the event loop. A single row can exceed it. */
+/** Time limit for the reads of all cursors in one turn of the event loop. Decoding one huge row may take longer. */
 const TURN_MS = 8
 
 /** A generator of result batches; the last batch is its return value. An empty batch lets the event loop run. */
@@ -80,7 +80,7 @@ export class Snapshots {
     if (this.#pins.has(this.current)) this.current = this.#idle.pop() ?? connect(this.file, true)
   }
 
-  /** Spills all open cursors to temporary files, because their snapshots keep the write-ahead log from restarting. */
+  /** Makes all open cursors copy their unread rows to files, since their snapshots keep the write-ahead log growing. */
   async evict(): Promise<void> {
     await Promise.all([...this.cursors].map((cursor) => cursor.spill()))
   }

@@ -17,7 +17,7 @@ class Writer {
   readonly #fs: typeof fs
   readonly #file: string
   readonly #markFile: number
-  /** The inodes of database and log when they were opened. */
+  /** The inodes of the database file and its write-ahead log at startup. A change means that a file was replaced. */
   readonly #inodes: readonly number[]
   /** The first error of the open transaction. */
   #failure: Error | undefined
@@ -44,8 +44,8 @@ class Writer {
   }
 
   /**
-   * Runs the transaction's last statements and commits. Then saves `mark`, the number of writes so far, to a separate
-   * file. That file is not fsynced: it may lag behind the database, but is never ahead.
+   * Runs the transaction's last statements and commits.
+   * @param mark the new write count, saved to its own file afterwards. That file may lag behind, but is never ahead.
    * @returns the size of the write-ahead log; or `database` or `log` if that file was moved or deleted
    */
   commit(commands: readonly Command[], mark?: string): number | 'database' | 'log' {
@@ -77,7 +77,9 @@ class Writer {
     this.#connection.database.exec(sql)
   }
 
-  /** Moves the log into the database, as far as readers allow. `TRUNCATE` empties its file too. */
+  /**
+   * Copies the write-ahead log into the database, as far as open readers allow. `TRUNCATE` also empties the log file.
+   */
   checkpoint(mode: 'PASSIVE' | 'TRUNCATE'): void {
     const timeoutMs = this.#connection.number('PRAGMA busy_timeout')
     try {
@@ -114,7 +116,7 @@ parentPort.on('message', ([method, ...values]) => {
 
 type Answer = { readonly result: unknown } | { readonly message: string; readonly errcode: number }
 
-/** Calls the {@link Writer} of a directory in its thread. */
+/** Starts the worker thread that writes to a SQLite database, and forwards calls to it. */
 export class WriterThread {
   readonly #worker: Worker
   readonly #calls: ((answer: Answer) => void)[] = []

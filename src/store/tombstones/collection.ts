@@ -87,13 +87,13 @@ export class Collection {
 
   #collect(group: Group, due: readonly Due[], rule: CollectionRule): number {
     const { keys, linked, isOwed } = rule
-    // A peer may have linked since the walk.
+    // Check again, since a peer may have connected after the scan.
     const free = due.filter(({ path, seq }) => {
       return isOwed?.(path, seq) !== true && !this.#isOnlyHere(group.held(path), rule)
     })
     const gone = free.filter(({ path, seq }) => group.collect(path, seq))
     const { horizons } = this.#parts
-    // A key may be shared again later, with peers that missed its deletes.
+    // Include globs that are no longer replicated: they may be again, with peers that missed these deletes.
     const shared = new Set([...keys, ...horizons.list().map(({ key }) => key)])
     const raised = new Map<string, Horizon>()
     for (const { path, seq, stamp } of gone) {
@@ -110,9 +110,8 @@ export class Collection {
 }
 
 /**
- * Adopts a peer's GC horizons: the timestamps up to which the peer has purged tombstones. This node never received
- * those deletes, so it could not forward them. Its other peers are therefore treated as possibly missing the deletes
- * too.
+ * Adopts the timestamps up to which a peer has purged tombstones. This node may never have received those deletes, so
+ * its other peers may lack them too. They count as behind until they acknowledge this node's next change.
  */
 export function takeHorizonsOver(
   group: Group,

@@ -15,12 +15,12 @@ export interface WithholdingContext {
 /**
  * Decides how to handle a peer's version that could resurrect a deleted entry. Returns:
  *
- * - `withheld`: this version or a newer one is already quarantined for an operator's review.
- * - `doubted`: quarantine the version.
+ * - `withheld`: ignore it, since this version or a newer one already waits for an operator's decision.
+ * - `doubted`: keep it hidden until an operator decides.
  * - `deleted`: delete the entry again.
- * - undefined: merge the version normally.
+ * - undefined: merge it normally.
  *
- * A version newer than all purged tombstones is never `doubted` or `deleted`.
+ * The caller ignores `doubted` and `deleted` for a version that is newer than all purged tombstones.
  */
 export function suspicionOf(
   entry: Entry,
@@ -31,21 +31,21 @@ export function suspicionOf(
   const kept = context.withheld(entry.path)
   const waits = kept !== undefined && !supersedes(held, kept.entry, context)
   const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
-  // A peer answers an older delete with the same version again. That counts only after a new write here.
+  // A peer resends its version when it gets an older delete. Accept a resent version only if a live entry is stored.
   const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
   if (waits && order <= 0 && (repair === true || isRepeated)) return 'withheld'
   // An older delete may have arrived after the newer one was collected.
   const older = held?.data === null && wholeStamp(held) < wholeStamp(entry)
   if ((held !== undefined && !older) || entry.data === null) return undefined
-  // The peer with the withheld version accepts newer ones unchecked, so those are suspect too.
+  // That peer still has the entry, so it passes on other nodes' stale versions unchecked. They are suspect too.
   if (order > 0 && kept!.peer === peer && entry.origin !== peer) return 'doubted'
   if (deleted?.has(entry.path)) return 'deleted'
   return doubted?.has(entry.path) ? 'doubted' : undefined
 }
 
 /**
- * Builds the storage operations that update the quarantine, where versions await operator review. Adds the versions in
- * `added`, keeping the newest per path. Removes versions superseded by the writes in `records`.
+ * Builds the storage operations for the versions that wait for an operator's decision. Adds those in `added`, keeping
+ * the newest per path. Removes those that a write in `records` has superseded.
  */
 export function withholdingOps(
   added: readonly Withheld[],

@@ -69,7 +69,7 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
   return writeBackup(dir, answer.pieces(), reached)
 }
 
-/** Warns that the backup lacks records lost to disk damage. Their keys are unknown: the damaged files are gone. */
+/** Warns that the disk has lost records, so the backup lacks them too. */
 function reportLoss(why: string): void {
   process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
 }

@@ -18,7 +18,7 @@ export function addCheck(program: Command): void {
     .action(check)
 }
 
-/** Exits with 1 if anything is damaged. */
+/** Runs `skerry check`, and sets the exit code to 1 if anything is damaged. */
 async function check(dir: string, { json }: { readonly json?: true }): Promise<void> {
   const { checkData } = await import('../server/check.ts')
   const faults = await checkData(dir)

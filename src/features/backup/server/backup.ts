@@ -20,7 +20,7 @@ import { assertVacant, directoryOf, partsOf, STORE, STORES } from './directory.t
 
 /** The contents of `backup.json`. */
 export interface BackupManifest {
-  /** The layout of the backup. Format 1 contains only the store. */
+  /** The version of the backup format. Format 1 has only the entries; format 2 adds the databases of features. */
   readonly format: 1 | 2
   /** The id of the node that was backed up. */
   readonly node: string
@@ -31,7 +31,7 @@ export interface BackupManifest {
   readonly parts?: Readonly<Record<string, number>>
   /** The paths or keys of damaged records that the backup lacks; absent if there are none. */
   readonly damaged?: readonly string[]
-  /** SHA-256 of the file with the records, in hex. */
+  /** The SHA-256 of the backup's compressed record file, in hex. */
   readonly sha256: string
   /** The time of completion, in RFC 3339. */
   readonly taken: string
@@ -46,7 +46,7 @@ const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
 /** Bytes passed to gzip per call. Each call wakes a thread, which costs as much as compressing a small chunk. */
 const WRITTEN_BYTES = 512 * 1024
 
-/** Reports the number of records done so far. */
+/** A callback that receives the number of records copied so far. */
 export type BackupProgress = (records: number) => void
 
 /**

@@ -8,7 +8,7 @@ import { LOCK } from '../../../store/sqlite/files.ts'
 const OTHER_PARTS = ['hints', 'events', 'cluster']
 export const STORE = 'store'
 
-/** The names of the databases that store JSON entries by path. Other databases hold raw key-value records. */
+/** The databases that hold JSON entries by path. The event log and its hints hold raw key-value records instead. */
 export const STORES = ['cluster', STORE]
 
 /** The names that a directory may contain and still count as empty. Some file systems create `lost+found`. */
@@ -32,8 +32,8 @@ export async function partsOf(data: string): Promise<[name: string, dir: string]
 }
 
 /**
- * Returns the subdirectory of `data` that holds a part of a backup.
- * @throws SKERRY_BACKUP_INVALID if there is no such part
+ * Returns the directory of one of a node's databases, such as `events`.
+ * @throws SKERRY_BACKUP_INVALID if this release has no database of that name
  */
 export function directoryOf(data: string, part: string): string {
   if (part === STORE) return data

@@ -19,10 +19,11 @@ import { type BackupManifest, type BackupProgress, MANIFEST_FILE, RECORDS_FILE }
 import { assertVacant, directoryOf, STORE, STORES } from './directory.ts'
 
 /**
- * Restores the backup in `dir` into the data directory `data`. The node keeps its id and takes a
- * new epoch, so that its peers send it the missing entries.
- * @param data must be empty or not there
- * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY, SKERRY_FILE_FAILED if the disk fails; then `data` is as it was
+ * Restores the backup in `dir` into the data directory `data`. The node keeps its id. Its change feed gets a new epoch
+ * (id), so that peers compare their entries with it and send what is missing.
+ * @param data must be empty or missing; it is left so after an error
+ * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY
+ * @throws SKERRY_FILE_FAILED if the disk fails
  */
 export async function restoreBackup(
   dir: string,

@@ -7,21 +7,19 @@ import type { Held } from '../../../store/held.ts'
 import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
 
-/** Limit of paths changed by one request, since they must fit into one Lua script call. */
+/** The most paths that one request may change, since all its changes must fit into one Lua script call. */
 const MAX_CHANGES = 20_000
 
-/** Limit of attempts for a request that conflicts with other servers. */
+/** The most attempts to commit a request while other servers keep changing the same paths. */
 const MAX_ATTEMPTS = 64
 
 export interface Work<T> {
-  /**
-   * The paths that the operation will read. Their records are fetched from Redis before it runs.
-   */
+  /** The paths that the operation will read. Their records are fetched from Redis before it runs. */
   readonly paths: readonly string[]
   readonly run: (group: Group) => T | Steps<T>
   /** True if the operation may run only on the server that holds the store's replication lease. */
   readonly fenced?: boolean
-  /** Returns the operation's result with its provisional sequence numbers replaced by the committed ones. */
+  /** Corrects the sequence numbers in the operation's result. They are only guesses until Redis has committed. */
   renumbered?(result: T, renumber: (seq: number) => number): T
 }
 
@@ -55,8 +53,7 @@ export interface Attempt {
 export interface AttemptContext {
   readonly clock: HybridClock
   /**
-   * Timestamps reserved in Redis for retrying a commit. A retry needs them if another server's timestamps have
-   * overtaken those of the first attempt.
+   * Timestamps that Redis has reserved for this attempt, because another server had overtaken those of the last one.
    */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
@@ -126,8 +123,8 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
 }
 
 /**
- * Returns the record with the higher sequence number. Two records with the same number may differ in whether their
- * future-dated version is visible yet. In that case, the record with the visible version wins.
+ * Returns the newer of two copies of a path's record. A future-dated version keeps its sequence number when it becomes
+ * visible. So for equal numbers, the copy without a hidden version is the newer one.
  */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b

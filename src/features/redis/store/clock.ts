@@ -29,8 +29,8 @@ export class GroupClock extends HybridClock {
   }
 
   /**
-   * The first timestamp issued by this clock. Redis checks it against the timestamps of other servers. Undefined if
-   * this clock uses timestamps reserved in Redis, since those need no check.
+   * The commit's first timestamp, for Redis to check against those of other servers. Undefined if Redis has reserved
+   * the timestamps, since they need no check then.
    */
   get first(): bigint | undefined {
     return this.#grant === undefined ? this.#first : undefined

@@ -13,7 +13,7 @@ import { parseHeld } from './keyspace.ts'
 export interface Commit {
   readonly hash: Hash
   readonly group: Group
-  /** The records read; the commit fails if any of them has changed. */
+  /** The records that the commit's writes have read. Redis rejects the commit if any of them has changed since. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
   /**
    * The latest sequence number known when this commit was prepared. The commit's changes are numbered from here. If
@@ -32,7 +32,7 @@ export interface Commit {
    * Undefined disables that check.
    */
   readonly first: bigint | undefined
-  /** The number of timestamps to reserve in Redis for a retry. Used if this commit's timestamps are too low. */
+  /** The number of timestamps that Redis should reserve for a retry, if it finds this commit's timestamps too low. */
   readonly stamps: number
   readonly mark: bigint
   readonly channel: string

@@ -24,10 +24,10 @@ import type { Keyspace } from './keyspace.ts'
 import type { CommitNotice } from './follower.ts'
 import { packSteps, stepsOf } from './steps.ts'
 
-/** Limit of unfinished requests; further ones are refused. */
+/** The most requests that may wait for Redis. Further ones are refused. */
 const MAX_QUEUED = 100_000
 
-/** Limit of requests per commit. */
+/** The most requests that share one commit. */
 const MAX_GROUP = 1024
 
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
@@ -45,14 +45,11 @@ export interface CommitHost {
   seq(): number
   term(): string | undefined
   remains(): number
-  /**
-   * Reloads the metadata about purged tombstones, after Redis refused a commit because the cached
-   * copy was stale.
-   */
+  /** Reloads the metadata about purged tombstones, after Redis refused a commit because the cached copy was stale. */
   reloadGcMetadata(): Promise<void>
   context(): Omit<GroupContext, 'held' | 'clock'>
   committed(group: Group, reached: CommitNotice, remains: number): void
-  /** Called when a commit finds that Redis has lost writes, or that the change feed was reset. */
+  /** Brings this server's change feed id up to date, after Redis rejected a commit because of data loss or a new id. */
   syncEpoch(): Promise<void>
 }
 
@@ -120,7 +117,10 @@ export class Committer {
     this.#cache = new ClockCache(CACHE_CHARACTERS)
   }
 
-  /** Records that Redis has announced this server's pending commit over pub/sub. False for any other commit. */
+  /**
+   * Notes that pub/sub has announced the commit in flight, in case Redis's reply is lost. Returns false if the
+   * announcement is about an earlier commit.
+   */
   notified(commit: number, at: { from: Point; to: Point }): boolean {
     if (commit !== this.#sent.commit) return false
     this.#sent.notified = at
@@ -134,8 +134,8 @@ export class Committer {
   }
 
   /**
-   * Fetches the records of these paths from Redis. Calls within one event loop turn share a round
-   * trip, and resolve in order.
+   * Fetches the records of these paths from Redis. Calls within one event loop turn share a round trip, and resolve in
+   * order.
    */
   #prefetch(paths: readonly string[]): Promise<ReadonlyMap<string, Held | undefined>> {
     for (const path of paths) this.#toPrefetch.add(path)

@@ -7,14 +7,13 @@ import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
 const PAGE_ITEMS = 1000
 
-/** The most entries that one Lua script call reads. Each call returns one consistent page. */
+/**
+ * The most entries on the first page of a listing. One Lua script call reads that page, so it is a consistent snapshot.
+ */
 const MAX_ITEMS = 16_384
 const PAGE_BYTES = 16 * 1024 * 1024
 
-/**
- * Lists the entries below a path in order of creation, using an index, so that paging needs no full
- * scan.
- */
+/** Lists the entries below a path in order of creation, using an index, so that paging needs no full scan. */
 export class RedisCreations implements CreationIndex {
   readonly #keyspace: Keyspace
   readonly #isWritable: () => boolean
@@ -49,10 +48,7 @@ export class RedisCreations implements CreationIndex {
     }
   }
 
-  /**
-   * Brings the creation-time index up to date, since servers of older releases write without
-   * updating it.
-   */
+  /** Brings the creation-time index up to date, since servers of older releases write without updating it. */
   async #complete(): Promise<void> {
     for (let goal = Infinity; ;) {
       const { indexedTo = 0, seq = 0 } = (await this.#keyspace.head()) ?? {}

@@ -9,10 +9,7 @@ import type { Step } from './steps.ts'
 /** Limit of attempts to build a hash tree. A build starts over if changes were missed meanwhile. */
 const MAX_BUILDS = 10
 
-/**
- * A range of Redis keys that was scanned to build a hash tree. The range ends at the key `to`. The scan saw the changes
- * up to sequence number `seq`.
- */
+/** A page of keys that was read to build a hash tree. It ends before the key `to`, and reflects changes up to `seq`. */
 interface ScannedRange {
   readonly to: string
   readonly seq: number
@@ -34,8 +31,8 @@ class CachedDigest {
 }
 
 /**
- * In-memory hash trees for anti-entropy, one per replicated path pattern. Each is built page by
- * page on first use, then updated from the change feed.
+ * In-memory hash trees for anti-entropy, one per replicated path pattern. Each is built page by page on first use, then
+ * updated from the change feed.
  */
 export class RedisDigests {
   readonly #keyspace: Keyspace
@@ -73,8 +70,8 @@ export class RedisDigests {
   }
 
   /**
-   * Frees the bookkeeping left from building the hash trees. A tree needs its list of scanned key ranges only until the
-   * change feed has caught up with those scans. `point` is the feed's current position.
+   * Tells the hash trees that the change feed has reached `point`. A finished tree then forgets which pages it has
+   * read, once no change can arrive that those pages already contained.
    */
   reached(point: Point): void {
     for (const cached of this.#digests.values()) {

@@ -23,7 +23,7 @@ export interface CommitNotice {
   readonly to: Point
   /** The commit's changes; undefined if the notification did not include them. */
   readonly steps: readonly Step[] | undefined
-  /** A callback that runs after the commit is durable in Redis, just before local listeners are notified. */
+  /** Runs when this server applies its own commit, just before it notifies listeners. */
   readonly afterwards?: () => void
 }
 
@@ -37,18 +37,13 @@ export interface FollowerHost {
   seen(step: Step): void
   /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
-  /** Called when this server has skipped some changes of the change feed, without passing them to `seen`. */
+  /** Called when this server has skipped changes, so that whatever it derived from the change feed must be rebuilt. */
   missed(): void
-  /**
-   * Called when this server receives the Redis pub/sub message about one of its own commits. The message may arrive
-   * before Redis's reply to the commit, or even though that reply was lost.
-   */
+  /** Called when pub/sub announces a commit of this server. That may happen before Redis's reply, or instead of it. */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** Called when Redis signals a new lease holder, or a new epoch of the change feed. */
   headChanged(what: 'epoch' | 'lease'): void
-  /**
-   * Called with a message forwarded between servers: a request to the lease holder, or its reply.
-   */
+  /** Called with a message forwarded between servers: a request to the lease holder, or its reply. */
   relayed(text: string): Promise<void>
   /** Called when a background read fails. The next heartbeat retries the read. */
   failed(error: unknown): void
@@ -269,10 +264,7 @@ export class Follower {
     }
   }
 
-  /**
-   * Reads the versions that were hidden for their future timestamps and have become visible since the given change feed
-   * position. The result may repeat versions from an earlier read, which is harmless.
-   */
+  /** Reads the future-dated versions that have become visible since the given position in the change feed. */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)
     const records = await this.#keyspace.heldMany(paths)

@@ -12,9 +12,8 @@ import type { Keyspace } from './keyspace.ts'
 const MAX_READS = 64
 
 /**
- * Caches the metadata that keeps deleted entries from reappearing. This metadata has two parts: the progress of
- * tombstone purging, and suspect old versions held for an operator's review. Redis rejects a commit if this cache was
- * out of date.
+ * Caches the metadata that keeps deleted entries from reappearing: how far tombstones are purged, and which suspect
+ * versions wait for an operator's decision. Redis rejects a commit that was prepared with an outdated cache.
  */
 export class GcMetadata {
   readonly #keyspace: Keyspace

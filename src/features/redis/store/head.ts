@@ -19,10 +19,7 @@ export interface Point {
   readonly released: number
 }
 
-/**
- * Describes a rollback of the change feed after Redis lost writes. `to` is the last surviving sequence number. `epoch`
- * is the feed's new id.
- */
+/** The start of a new change feed id (`epoch`). `to` is the last sequence number that Redis still had at that time. */
 export interface Rewind {
   readonly epoch: string
   readonly to: number
@@ -39,14 +36,17 @@ export interface Head extends Point {
   readonly identity: Identity
   /** The highest timestamp issued by any server. */
   readonly mark: bigint
-  /** The recent resets of the change feed, oldest first. */
+  /**
+   * The recent changes of the change feed's id, oldest first. They tell a server how many of its writes Redis has lost.
+   */
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
-  /** A counter that Redis increases whenever the store's records about purged tombstones change. */
-  readonly remains: number
   /**
-   * False if Redis has restarted or failed over since the last check, and so may have lost writes.
+   * The revision number of the metadata on purged tombstones and withheld versions. Servers use it to check their
+   * caches.
    */
+  readonly remains: number
+  /** False if Redis has restarted or failed over since the last check, and so may have lost writes. */
   readonly sameRedis: boolean
   /** The creation-time index includes all changes up to this sequence number. */
   readonly indexedTo: number

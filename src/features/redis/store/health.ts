@@ -5,10 +5,7 @@ import type { Memory } from './head.ts'
 
 const FULL: Trouble = { kind: 'full', why: 'Redis has reached its maxmemory' }
 
-/**
- * Reports the health of Redis as a local store reports that of its disk: full, not durable, or
- * having lost data.
- */
+/** Reports the health of Redis like that of a local disk: out of memory, not durable, or having lost data. */
 export class RedisHealth implements DiskHealth {
   readonly medium = 'redis'
   readonly reopening = undefined
@@ -60,10 +57,7 @@ export class RedisHealth implements DiskHealth {
   }
 }
 
-/**
- * Reports writes that Redis has lost, through the same interface as disk corruption. `list()` and `paths()` are always
- * empty, because a Redis store has no corrupt disk records.
- */
+/** Reports writes that Redis has lost, through the interface for disk damage. It never lists single damaged records. */
 class Loss implements DamageHealth {
   readonly count = 0
   lost: string | undefined

@@ -65,8 +65,8 @@ export async function findOrCreate(
 }
 
 /**
- * Tracks the store's node id and the epoch of its change feed. If Redis may have lost writes, as
- * after a restart or failover, it starts a new epoch so that peers resynchronise.
+ * Tracks the store's node id and the epoch of its change feed. If Redis may have lost writes, as after a restart or
+ * failover, it starts a new epoch so that peers resynchronise.
  */
 export class History {
   readonly #keyspace: Keyspace
@@ -102,8 +102,8 @@ export class History {
   }
 
   /**
-   * The random id of this server's current leadership term. One leader is elected among the servers sharing a Redis
-   * store. Change-feed positions sent to peers include this id.
+   * A random id for the period since this server last won the lease. Peers get it with each change feed position, and
+   * use it to detect a rollback.
    */
   get run(): string {
     return this.#run
@@ -122,16 +122,16 @@ export class History {
     return remembersRun(this.#identity, position)
   }
 
-  /** Checks `head`, the store's metadata in Redis. False after a Redis restart, lost writes or an epoch change. */
+  /**
+   * True if the store's metadata in Redis agrees with this server's. False after a Redis restart, data loss or new
+   * epoch.
+   */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
   }
 
-  /**
-   * Adopts the change feed's epoch from Redis. Starts a new epoch first if Redis may have lost
-   * writes.
-   */
+  /** Adopts the change feed's epoch from Redis. Starts a new epoch first if Redis may have lost writes. */
   syncEpoch(): Promise<void> {
     this.#syncing ??= this.#syncEpoch().finally(() => (this.#syncing = undefined))
     return this.#syncing

@@ -42,9 +42,7 @@ export interface ChangePage extends Point {
   readonly epoch: string
 }
 
-/**
- * Runs the store's Redis commands and Lua scripts, and converts every failure to a Skerry error.
- */
+/** Runs the store's Redis commands and Lua scripts, and converts every failure to a Skerry error. */
 export class Keyspace {
   readonly base: string
   readonly #client: Client

@@ -2,10 +2,7 @@ import { skerryError } from '../../../core/errors.ts'
 import type { RedisOptions } from '../connection.ts'
 
 export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
-  /**
-   * The store's name. All servers that use the same name share their data, and act as one node.
-   * Default `default`.
-   */
+  /** The store's name. All servers that use the same name share their data, and act as one node. Default `default`. */
   readonly name?: string
   /** Prefix of the store's Redis keys. Default `skerry`. */
   readonly prefix?: string
@@ -20,7 +17,7 @@ export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
 
 export interface ResolvedRedisOptions {
   readonly connection: RedisOptions
-  /** Prefix of all keys. Its braces keep them on one shard of a Redis Cluster. */
+  /** Prefix of all Redis keys of the store. It contains a hash tag, so Redis Cluster keeps them on one shard. */
   readonly base: string
   readonly durability: 'full' | 'relaxed'
   readonly leaseMs: number

@@ -1,20 +1,20 @@
 /**
- * Lua scripts for the store's atomic operations. No script iterates over the whole store, only over its arguments,
- * one page, or the checkpoints.
+ * Lua scripts for the store's atomic operations. No script iterates over the whole store, only over its arguments, one
+ * page, or the checkpoints.
  */
 
 /** The Redis keys that every script receives, in this order. */
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
 /**
- * The length of the log of updates outside the change feed, such as tombstone purges. A server reads it to catch
- * up after missing a pub/sub notification.
+ * The number of tombstone purges and revealed future-dated versions that Redis logs. These are not in the change feed,
+ * so a server reads this log after missing a pub/sub message.
  */
 const RELEASED_KEPT = 10_000
 
 /**
- * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they
- * are passed as 19 digits and split into seconds and nanoseconds.
+ * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they are passed as 19
+ * digits and split into seconds and nanoseconds.
  */
 export const STAMPS = `
 local function split(stamp)
@@ -35,8 +35,8 @@ end
 `
 
 /**
- * Longest gap between heartbeats, in seconds, over which Redis is trusted to remember its previous replication id.
- * After a longer gap, every change of the replication id is treated as a failover.
+ * The longest time without a heartbeat, in seconds, after which a new replication id of Redis may still be harmless.
+ * After a longer time, a new id always counts as a failover.
  */
 const MAX_ABSENCE_S = 60
 
@@ -54,8 +54,8 @@ end
 `
 
 /**
- * A no-op Lua write to put first in a script. Redis checks its memory limit only at a script's first write, so the rest
- * of the script runs even when Redis is full.
+ * A Lua write that changes nothing, and that a full Redis allows. Redis checks its memory limit only at a script's
+ * first write, so all later writes of the script succeed too.
  */
 const EVEN_IF_FULL = `redis.call('HDEL', head, '')`
 
@@ -88,8 +88,8 @@ end
 `
 
 /**
- * Lua function that appends a leadership term or change-feed epoch to a space-separated history. Each item has the form
- * `id:firstSeq`. Only the last 50 items are kept.
+ * Lua function that appends `id:firstSeq` to a space-separated list, and keeps the last 50 items. Such lists record the
+ * store's leadership terms and epochs.
  */
 const RUNS = `
 local function addRun(runs, id, firstSeq)
@@ -215,8 +215,7 @@ return tellHead()
 `,
 
   /**
-   * Commits writes if their read set is unchanged. `commit.ts` builds the arguments and parses the
-   * reply.
+   * Lua script that commits writes, unless a record that they have read has changed. `commit.ts` builds its arguments.
    */
   skerryCommit: COMMIT,
 
@@ -263,7 +262,11 @@ redis.call('HSET', head, 'holder', me, 'term', won, 'beat', '0',
 return won
 `,
 
-  /** A heartbeat script: renews a server's lease, returns store metadata and memory use. Takes server id, term. */
+  /**
+   * Lua script for a heartbeat: renews the lease if the server holds it, and returns the store's metadata and memory
+   * use.
+   * Arguments: server id, lease term.
+   */
   skerryBeat: `
 local probe = field('format') ~= '' and redis.pcall('HSETNX', head, 'format', '')
 local refusal = type(probe) == 'table' and probe.err

@@ -29,8 +29,8 @@ export interface Opened {
 }
 
 /**
- * One of the servers that share a store on Redis. Connects the parts that commit writes, follow the
- * other servers' changes and hold the lease.
+ * One of the servers that share a store on Redis. Connects the parts that commit writes, follow the other servers'
+ * changes and hold the lease.
  */
 export class NodeServer {
   readonly id: string
@@ -51,14 +51,16 @@ export class NodeServer {
   #deferred: DeferredVersions
   #durable: boolean
   #available = true
-  /** The sequence number read from Redis at the last heartbeat. Used to detect missed change notifications. */
+  /**
+   * Redis's sequence number at the last heartbeat. If this server is still behind it at the next, a message was lost.
+   */
   #seqAtLastBeat = 0
   #lost: readonly Entry[] = []
   /** True if Redis has lost writes, and listeners have not yet been told to reload. */
   #isRewound = false
   /**
-   * True if another server may have stored versions with future timestamps. Such versions stay hidden until a timer
-   * reveals them.
+   * True if another server may have stored future-dated versions. The lease holder must then set a timer to reveal
+   * them.
    */
   #mayHaveDeferred = false
   #closing: Promise<void> | undefined
@@ -95,10 +97,7 @@ export class NodeServer {
     return this.#closing !== undefined
   }
 
-  /**
-   * The replication progress of each peer. It is up to date only on the server that holds the
-   * lease.
-   */
+  /** The replication progress of each peer. It is up to date only on the server that holds the lease. */
   get ledger(): PeerLedger {
     return this.#ledger
   }
@@ -283,10 +282,7 @@ export class NodeServer {
     this.#announceLead(true)
   }
 
-  /**
-   * Writes back the entries that Redis has lost, from this server's memory. Newer versions in Redis
-   * win.
-   */
+  /** Writes back the entries that Redis has lost, from this server's memory. Newer versions in Redis win. */
   async #restore(): Promise<void> {
     const lost = this.#lost
     if (lost.length === 0) return

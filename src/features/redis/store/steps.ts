@@ -14,16 +14,10 @@ import type { Held, Replaced } from '../../../store/held.ts'
 import { readReplaced, replacedTuple } from '../../../store/layout.ts'
 import type { Change } from '../../../store/store.ts'
 
-/**
- * Size limit of the changes in a pub/sub message, in characters. Servers read larger commits from
- * Redis instead.
- */
+/** Size limit of the changes in a pub/sub message, in characters. Servers read larger commits from Redis instead. */
 const MAX_MESSAGE_CHARACTERS = 256 * 1024
 
-/**
- * One change of a commit, with the previous version of its path, which is needed to update the hash
- * trees.
- */
+/** One change of a commit, with the previous version of its path, which is needed to update the hash trees. */
 export interface Step {
   readonly change: Change
   readonly old: Entry | undefined

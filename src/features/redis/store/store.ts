@@ -23,8 +23,8 @@ import type * as port from '../../../store/store.ts'
 import { unpackWithheld, withheldAfter } from '../../../store/withheld/withheld.ts'
 
 /**
- * A store on Redis or Valkey, shared by several servers that act as one node. One server at a time
- * holds a lease, and runs replication and tombstone collection.
+ * A store on Redis or Valkey, shared by several servers that act as one node. One server at a time holds a lease, and
+ * runs replication and tombstone collection.
  */
 export class RedisStore implements port.Store {
   readonly disk: DiskHealth
