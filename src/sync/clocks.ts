@@ -5,7 +5,7 @@ import type { Link } from './link/link.ts'
 import type { SyncOptions } from './options.ts'
 import { ClockOffsets } from './clock/offsets.ts'
 
-/** The fraction of the allowed clock drift below which a drift warning ends. This margin prevents flapping. */
+/** A clock drift warning ends below this fraction of the allowed drift. The margin prevents flapping. */
 const STEADY_SHARE = 0.5
 
 /** Corrects the store's clock from the measured offsets of peers' clocks. Reports peers whose clocks drift. */
@@ -13,7 +13,7 @@ export class PeerClocks {
   readonly #options: SyncOptions
   readonly #emit: (event: SyncEvent) => void
   readonly #offsets = new ClockOffsets()
-  /** Peers whose offset exceeds the allowed drift. */
+  /** The ids of the peers whose clocks differ from this node's by more than `maxClockDriftMs`. */
   readonly #drifted = new Set<string>()
   #restamping: Promise<unknown> | undefined
 

@@ -32,25 +32,23 @@ export type SyncEvent =
       readonly reason: string
     }
   | {
-      /** A second process claims the id of a linked peer: one of them has a copied data directory. */
+      /** A second process has connected with a connected peer's id, as after copying a data directory. */
       readonly type: 'cloned'
       readonly peer: string
       readonly addresses: readonly string[]
     }
   | {
       /**
-       * The number of quarantined versions has changed. A version is quarantined for an operator's review if it may
-       * undo a delete. `withheld` counts the quarantine on this node. `unaccepted` counts this node's versions
-       * quarantined by the peer.
+       * The number of quarantined versions has grown, or has dropped to 0. A version is quarantined for an operator's
+       * review if it may undo a delete. `withheld` counts the peer's versions quarantined on this node, and
+       * `unaccepted` the reverse.
        */
       readonly type: 'withheld' | 'unaccepted'
       readonly peer: string
       readonly count: number
     }
   | {
-      /**
-       * `relocation`: the leader announced a new address. `relocation-known`: a follower answered that announcement.
-       */
+      /** The leader announced a new address (`relocation`), or a follower answered that (`relocation-known`). */
       readonly type: 'relocation' | 'relocation-known'
       readonly peer: string
       /** The leader's new address; undefined if the leader has withdrawn its announcement of an address change. */
@@ -59,9 +57,7 @@ export type SyncEvent =
       readonly refusal: string | undefined
     }
   | {
-      /**
-       * This node has started a new epoch of its change feed. That happens after a data rollback or a clock correction.
-       */
+      /** This node has given its change feed a new id (epoch), after a data rollback or a clock correction. */
       readonly type: 'renewed'
       readonly epoch: string
     }

@@ -27,28 +27,28 @@ export interface SyncOptions {
   readonly store: Store
   readonly env: Env
   readonly transport: Transport
-  /** Paths, globs or `**` to share. Default: everything. */
+  /** The paths and globs to replicate; `**` means all data. Default: all data. */
   readonly keys?: readonly string[]
   /** Address of the leader, whose clock is the reference. */
   readonly leader?: string
   /** Further addresses of the leader, tried in order when it does not answer. */
   readonly otherLeaders?: readonly string[]
-  /** The keys shared with the leader. Default: `keys`. */
+  /** The paths and globs to replicate with the leader. Default: `keys`. */
   readonly leaderKeys?: readonly string[]
-  /** Additional leaders. Each has a URL, and the paths or globs for which it is this node's leader. */
+  /** Further leaders, each for a part of the data: its URL, and the paths and globs to replicate with it. */
   readonly branches?: readonly { readonly url: string; readonly keys: readonly string[] }[]
   /** The paths and globs that this node only pushes to its leaders, or only pulls from them. Default: none. */
   readonly directions?: Directions
   /** Addresses of further nodes to link with. */
   readonly peers?: readonly string[]
-  /** Secrets that encrypt and authenticate links. Default: links are not sealed. */
+  /** The shared secrets that encrypt and authenticate connections between nodes. Default: no encryption. */
   readonly secrets?: Secrets
   /**
    * Additional hosts that may receive this node's token when the leader moves. The configured leader hosts are always
    * allowed. `*.example.com` matches subdomains. Default: this node sends no token.
    */
   readonly tokenHosts?: readonly string[]
-  /** Interval between repairs of all keys, with ±50% jitter. Default 600,000 ms. */
+  /** Interval between anti-entropy repairs of all replicated data, with ±50% jitter. Default 600,000 ms. */
   readonly repairIntervalMs?: number
   /** Interval of tombstone collection, with ±50% jitter. Default 60,000 ms. */
   readonly collectIntervalMs?: number
@@ -62,9 +62,7 @@ export interface SyncOptions {
    * tombstones are already purged. Default: an operator decides whether to keep a stale peer's entries.
    */
   readonly leaderWins?: readonly string[]
-  /**
-   * Entry data of at least this many characters is sent in parts, so that it delays no other change. Default 131,072.
-   */
+  /** Entry data of this many characters or more is sent in chunks, to delay no other change. Default 131,072. */
   readonly partsFrom?: number
   readonly zlib?: Zlib
   readonly compress?: CompressMode
@@ -75,7 +73,7 @@ export interface SyncOptions {
   readonly metered?: boolean
   /** Paths and globs to replicate first, highest priority first. Default: none. */
   readonly first?: readonly string[]
-  /** Peers that replicate this store's data by another protocol than Skerry's own links. Default: none. */
+  /** Peers that replicate this store over HTTP, by the protocol of the Go library pivot. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers
   /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
@@ -83,10 +81,7 @@ export interface SyncOptions {
   readonly onConflict?: (conflict: Conflict) => void
   /** Supplies this node's health report for gossip. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
-  /**
-   * Called whenever a peer's clock is measured. Must return how far the local clock has jumped since the previous call,
-   * in nanoseconds.
-   */
+  /** Called after each ping. Must return how far the local clock has jumped since the last call, in nanoseconds. */
   readonly onClockMeasured?: () => bigint
   readonly onEvent?: (event: SyncEvent) => void
 }

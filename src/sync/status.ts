@@ -11,9 +11,9 @@ import type { RepairProgress } from './repair/repairs.ts'
 import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
 
 export interface LinkStatus {
-  /** The peer's id; undefined before it has introduced itself. */
+  /** The peer's node id; undefined until its handshake message arrives. */
   readonly peer: string | undefined
-  /** The address, if this node opened the link. */
+  /** The peer's address, if this node opened the connection. */
   readonly url: string | undefined
   readonly leads: boolean
   /** True once the handshake is complete and changes flow. */
@@ -27,9 +27,7 @@ export interface LinkStatus {
   readonly unshared: readonly string[]
   /** True if the peer restricts the replicated paths, because this node's token has limited rights. */
   readonly bounded?: true
-  /**
-   * The distance between the end of this node's change feed and the peer's acknowledged position; 0 means caught up.
-   */
+  /** The number of this node's changes that the peer has not acknowledged, replicated or not; 0 means caught up. */
   readonly unacknowledged: number
   /** The replicated paths and globs whose anti-entropy repair with the peer has not finished. */
   readonly unrepaired: readonly string[]
@@ -83,7 +81,7 @@ export interface PeerStatus {
   readonly forgotten: boolean
   /** The time of the peer's last connection, or of its removal by an operator. In Unix milliseconds. */
   readonly sinceMs: number
-  /** The end of the last link, in Unix milliseconds; undefined if unknown. */
+  /** The time at which the last connection to the peer ended, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined
   readonly keys: readonly string[]
   /** The peer's replication lag per path or glob. Empty for a removed peer, or a disconnected in-memory peer. */
@@ -92,7 +90,7 @@ export interface PeerStatus {
   readonly withheld: number
   /** Number of lost links with the peer in the last 15 minutes; at most 100. */
   readonly recentLosses: number
-  /** The time for which the peer's replication lag has exceeded 30 s, in milliseconds. */
+  /** The time since the peer fell more than 30 s behind, in milliseconds; 0 if it is not that far behind. */
   readonly lateMs: number
 }
 
@@ -118,7 +116,7 @@ export interface SyncStatus {
   readonly clones: readonly CloneStatus[]
   /** Number of versions that lost to a concurrent write since startup. */
   readonly conflicts: number
-  /** Number of writes that wait for their commit level. */
+  /** Number of writes that wait for acknowledgements from replicas. */
   readonly waitingCommits: number
 }
 

@@ -68,7 +68,7 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #admission: Admission
-  /** The last reported counts of quarantined versions, by peer and direction. Kept to detect increases. */
+  /** The last number of quarantined versions for each peer and direction, to avoid logging the same number again. */
   readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
   /** The last seen id (epoch) of the store's change feed. Kept to detect that the store has started a new feed. */
@@ -160,8 +160,9 @@ export class Sync {
   }
 
   /**
-   * Accepts a channel opened by another node.
-   * @param holder the rights in the peer's token; a peer without a token needs the cluster secret, if one is set
+   * Accepts a connection opened by another node.
+   * @param holder the rights in the peer's access token. A peer without a token must know the cluster secret, if one is
+   * set.
    */
   accept(channel: Channel, holder?: TokenHolder): void {
     if (this.#stopped) return channel.close('stopped')
@@ -336,10 +337,7 @@ export class Sync {
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
   }
 
-  /**
-   * Corrects the local clock after a measurement of a peer's clock. Then fixes the timestamps of any writes made while
-   * the local clock was ahead.
-   */
+  /** Corrects the local clock by a peer's, then fixes the timestamps of writes made while it was ahead. */
   #correctClock(link: Link): void {
     if (this.#admitted.get(link.peer?.nodeId ?? '') !== link) return
     this.#clocks.note(link)
@@ -379,7 +377,7 @@ export class Sync {
     dialer?.ended(error)
   }
 
-  /** Closes all peer connections if the change feed's epoch (id) has changed, to force a new handshake. */
+  /** Closes all connections if the store has reset its change feed, since that voids the peers' checkpoints. */
   #closeLinksOfOldEpoch(): void {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return

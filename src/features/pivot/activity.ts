@@ -49,8 +49,8 @@ export class Activity {
   }
 
   /**
-   * Loads the time of the last change under this replicated path or glob. Starts from the saved time, and replays the
-   * change feed from there. Subscribe the method `note` to the store's changes before calling this.
+   * Loads the saved time of the last change, and brings it up to date from the change feed. The caller must already be
+   * passing new changes to `note`, or some would be missed.
    */
   async open(): Promise<void> {
     const { store } = this.#key
@@ -92,7 +92,10 @@ export class Activity {
     this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
   }
 
-  /** Returns the time of the last change under the tracked path pattern. First saves that time to disk. */
+  /**
+   * Returns the time of the last change under this path or glob. Saves it first, so that followers never see an earlier
+   * time after a crash.
+   */
   async lastEntry(): Promise<Last> {
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())

@@ -29,10 +29,7 @@ export interface PivotOptions
       'env' | 'peers' | 'keys' | 'nodesKey' | 'extraNodes' | 'own' | 'checkIntervalMs'
     >,
     Pick<FollowerOptions, 'pollIntervalMs' | 'syncAtStart'> {
-  /**
-   * The HTTP client for calling followers. Their addresses come from stored data, and are not
-   * trusted.
-   */
+  /** The HTTP client for calling followers. Their addresses come from stored data, and are not trusted. */
   readonly nodeHttp: HttpClient
   /** The HTTP client for calling leaders. Their addresses come from the configuration. */
   readonly leaderHttp: HttpClient
@@ -42,8 +39,8 @@ export interface PivotOptions
    */
   readonly sharedWith?: (peer: string) => readonly string[]
   /**
-   * The retention of a removed entry, in milliseconds. It can be restored until then. Applies to entries that a
-   * follower deleted because its leader no longer listed them.
+   * The time in milliseconds for which a follower can restore an entry that it deleted because the leader no longer
+   * listed it.
    */
   readonly keepRemovedMs: number
   readonly changed?: () => void
@@ -165,8 +162,8 @@ export class Pivot {
   }
 
   /**
-   * Starts HTTP replication from the leader at `url` if `byPivot` is true, and suspends it otherwise. HTTP replication
-   * is suspended when a WebSocket connection replaces it.
+   * Starts or suspends HTTP replication with the leader at `url`.
+   * @param byPivot true to start; false to suspend, because a WebSocket connection to that leader has taken over
    */
   async follow(url: string, byPivot: boolean): Promise<void> {
     const follower = this.#followers.find((one) => one.url === url)
@@ -179,8 +176,8 @@ export class Pivot {
   }
 
   /**
-   * Starts replicating a store's changes, and returns a function to stop. This happens automatically for every store at
-   * startup. Call it yourself only to set the `afterWrite` callback.
+   * Starts replicating a store's changes, and returns a function to stop. Every configured store is attached at
+   * startup. Call this only to add the `afterWrite` callback.
    * @throws SKERRY_STORE_UNUSED if no replicated path is configured to use the store
    */
   attach(store: Store, { afterWrite }: AttachOptions = {}): () => void {
@@ -305,7 +302,7 @@ export class Pivot {
   }
 
   /**
-   * Pulls one key, or all, from the leaders.
+   * Pulls the leaders' changes to one replicated path or glob, or to all if `path` is undefined.
    * @returns false if this node follows no leader
    */
   async pull(path: string | undefined): Promise<boolean> {

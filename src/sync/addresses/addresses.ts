@@ -9,7 +9,7 @@ import { DurableMap } from '../protocol/records.ts'
 /** The name of the stored flag that marks the first sync as complete. */
 const SYNCED = 'synced'
 
-/** Codec for the saved id of the node at a peer address. Reads '' from old records, which have no id. */
+/** Encodes the id of the node that answered at an address. Older releases stored no id, which reads as ''. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),
@@ -23,8 +23,8 @@ export class Addresses {
   readonly #nodesByAddress: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /**
-   * Ids of the peers that have already triggered a redial. When a peer connects, this node redials all addresses that
-   * never answered. It does so once per peer, so that two nodes can't trigger each other forever.
+   * Ids of the peers whose connection has already made this node redial its unanswered addresses. Each peer causes one
+   * redial only, or two nodes could make each other redial forever.
    */
   readonly #redialedFor = new Set<string>()
   #hasSynced = false
@@ -52,7 +52,7 @@ export class Addresses {
     for (const dialer of this.#dialers) dialer.stop()
   }
 
-  /** Loads the stored addresses; does nothing after the first success. */
+  /** Loads which node last answered at each configured address. Does nothing once that has succeeded. */
   readonly load = untilDone(async () => {
     const { addresses } = this.#leadership.leader ?? {}
     await addresses?.load()
@@ -61,7 +61,7 @@ export class Addresses {
     await this.#nodesByAddress.load((hash) => configured.has(hash))
   })
 
-  /** The dialers that connect to other nodes by Skerry's own protocol. Omits any that reaches this node itself. */
+  /** The dialers of the configured nodes, except those that reach this node itself or a pivot HTTP server. */
   get linked(): readonly Dialer[] {
     const others = this.#dialers.filter((dialer) => !dialer.isOwn)
     // Fast path: tombstone collection asks often, and most nodes have only native links.
@@ -83,8 +83,8 @@ export class Addresses {
   }
 
   /**
-   * Redials the configured addresses that have never answered, after the peer `nodeId` has connected. One of them may
-   * belong to that peer. Until it is identified, a quorum would count the address as an extra node.
+   * Redials the configured addresses that have never answered, since one of them may belong to the newly connected peer
+   * `nodeId`. A quorum counts such an address as a node of its own, and so would count that peer twice.
    */
   async seek(nodeId: string): Promise<void> {
     if (this.#dialers.length === 0 || this.#redialedFor.has(nodeId)) return

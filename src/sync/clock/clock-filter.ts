@@ -11,7 +11,7 @@ export interface ClockSample {
 /** Number of samples kept: 80 s at one ping every 10 s. */
 const MAX_SAMPLES = 8
 
-/** The round-trip time above which a ping gives only bounds for the clock offset, not an estimate. */
+/** A ping slower than this gives no estimate of the clock offset, only a range of possible offsets. */
 const SLOW_ROUND_TRIP_MS = 2000
 
 /** The combined rounding error of two wall clocks that count whole milliseconds. */
@@ -48,8 +48,8 @@ export class ClockFilter {
 }
 
 /**
- * Picks a clock offset within the error range of a clock measurement. The first choice is `knownNs`, the offset known
- * so far; the second is 0. If neither is in range, returns the in-range value nearest to `knownNs`.
+ * Picks a clock offset that an imprecise measurement allows. Prefers `knownNs`, the offset known so far, and then 0. If
+ * the measurement rules out both, picks the allowed offset nearest to `knownNs`.
  */
 function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): bigint {
   const errorNs = BigInt(Math.ceil(roundTripMs / 2)) * NS_PER_MS

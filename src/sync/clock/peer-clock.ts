@@ -7,18 +7,18 @@ const MAX_UNANSWERED = 16
 
 export interface ClockReader {
   readonly env: Pick<Env, 'now' | 'monotonicMs'>
-  /** True if the peer is this node's leader. If so, its corrected time is measured instead of its system clock. */
+  /** True if the peer is this node's leader. Its corrected time is then measured, not its raw system clock. */
   readonly leads: boolean
   /** Returns this node's wall time, adjusted to agree with the clock of its leader or its peers. */
   time(): bigint
 }
 
 /**
- * Measures the offset of one peer's clock with pings. Round trips are timed with the monotonic clock, so wall-clock
- * jumps don't distort them.
+ * Measures the offset of one peer's clock with pings, so that this node can correct its own time. Round trips are timed
+ * with the monotonic clock, so wall-clock jumps don't distort them.
  *
- * Nodes use such offsets to correct their own time. A leader is measured by its corrected time. Other peers are
- * measured by their raw system clock, since nodes that follow each other's corrections could drift together.
+ * A leader is measured by its corrected time, other peers by their raw system clock. If peers adopted each other's
+ * corrections, they could all drift away together.
  */
 export class PeerClock {
   roundTripMs = 0
@@ -48,7 +48,7 @@ export class PeerClock {
     return { kind: 'pong', clock: this.#reader.env.now(), time: this.#reader.time() }
   }
 
-  /** Records a pong; false if it is unsolicited or the local clock was set meanwhile. */
+  /** Measures the clock offset by a ping's answer. False if no ping was pending, or the local clock jumped. */
   note({ clock, time = clock }: Pong): boolean {
     const { env, leads } = this.#reader
     const asked = this.#unanswered.shift()

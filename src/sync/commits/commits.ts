@@ -5,7 +5,7 @@ import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 import type { KnownPeers } from '../peers/known.ts'
 
-/** Limit on the writes that wait for their commit level at once. */
+/** Limit on the writes that wait for acknowledgements from replicas at the same time. */
 export const MAX_WAITING_COMMITS = 10_000
 
 /** Limit on the waiting writes of one caller, so that it can't starve others. */
@@ -52,10 +52,10 @@ export class Commits {
   }
 
   /**
-   * Reserves a slot for a waiting write.
-   * @param caller the remote caller, if any
-   * @returns a function that frees the slot
-   * @throws SKERRY_COMMITS_TOO_MANY, SKERRY_CLIENT_COMMITS_TOO_MANY if no slot is free
+   * Counts one more write towards the limits on writes that wait for replicas.
+   * @param caller the remote client, if any; each has a limit of its own
+   * @returns a function to call when the write no longer waits
+   * @throws SKERRY_COMMITS_TOO_MANY, SKERRY_CLIENT_COMMITS_TOO_MANY if a limit is reached
    */
   reserve(caller?: string): () => void {
     const held = caller === undefined ? 0 : (this.#slotsByCaller.get(caller) ?? 0)
@@ -82,7 +82,7 @@ export class Commits {
     else this.#slotsByCaller.set(caller, left)
   }
 
-  /** Waits until a write's consistency level is met or can't be met. A timeout or disconnect also ends the wait. */
+  /** Waits until enough replicas have a write. Gives up on a timeout, a disconnect, or too few replicas. */
   wait(asked: CommitAsked, groups: readonly CommitGroup[]): Promise<Commitment> {
     return new Promise((resolve) => {
       const answer = (): void => this.#finish(waiting)

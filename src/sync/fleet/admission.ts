@@ -5,12 +5,15 @@ import type { Link } from '../link/link.ts'
 import { PING_INTERVAL_MS } from '../link/wire.ts'
 import type { Hello } from '../protocol/messages.ts'
 
-/** Time for an existing link to answer a ping, before a new link with the same peer id replaces it. */
+/**
+ * The time that a connected peer has to answer a ping, when another process connects with the same node id. Without an
+ * answer, the new connection replaces the old one.
+ */
 const PROBE_MS = 2_000
 
 /**
- * The time for which the status lists a process with a duplicate node id. While such a process runs, it
- * reconnects at least every 30 s.
+ * The time for which the status lists a process that was refused for using another's node id. A running process retries
+ * at least every 30 s, so it stays listed.
  */
 const REFUSED_FOR_MS = 120_000
 
@@ -33,7 +36,7 @@ export interface CloneStatus {
 /** The refused processes that claim one node id, by the random id of each process. */
 type Refusals = Map<string, { readonly address: string | undefined; readonly atMs: number }>
 
-/** Keeps one link for each peer. It refuses duplicate links, and clones: other processes with the same node id. */
+/** Keeps one connection per peer. Refuses duplicate connections, and other processes with the same node id. */
 export class Admission {
   readonly #context: SyncContext
   readonly #links: ReadonlyMap<Link, Dialer | undefined>
@@ -107,7 +110,7 @@ export class Admission {
     this.#merging.set(nodeId, settled)
   }
 
-  /** Calls back once the peer has no admitted link, possibly at once. */
+  /** Calls back when the peer's connection has ended; at once if the peer is not connected. */
   whenUnlinked(nodeId: string, callback: () => void): void {
     if (!this.#context.admitted.has(nodeId)) return callback()
     this.#waiters.set(nodeId, [...(this.#waiters.get(nodeId) ?? []), callback])
@@ -119,14 +122,14 @@ export class Admission {
     for (const callback of waiters) callback()
   }
 
-  /** True to keep `old` when two nodes have dialed each other. The link opened by the lower node id wins. */
+  /** True to keep `old` if two nodes have dialed each other. The connection opened by the lower node id stays. */
   #keepsOld(old: Link, link: Link, hello: Hello): boolean {
     if (old.peer?.run !== hello.run || old.dialed === link.dialed) return false
     const mineIsLower = this.#context.store.nodeId < hello.nodeId
     return old.dialed === mineIsLower
   }
 
-  /** Records that `link` was refused because its node id is already connected. Reports only the first refusal. */
+  /** Records that a process was refused because its node id is already connected. Logs the first refusal only. */
   #refuseClone(old: Link, link: Link): void {
     const { nodeId: peer, run } = link.peer!
     const refusals = this.#recentRefusals(peer)

@@ -15,8 +15,8 @@ import type { Forget } from '../protocol/messages.ts'
 import { ReplicationPositions } from './positions.ts'
 
 /**
- * Interval between saves of the per-peer traffic counters. The last save also serves as an estimate of when this node
- * crashed, and so of when its peers were disconnected.
+ * Interval for saving the traffic counters and the current time. After a crash, the saved time tells roughly when the
+ * connections to the peers ended.
  */
 const SAVE_INTERVAL_MS = 600_000
 
@@ -124,8 +124,8 @@ export class Fleet {
   }
 
   /**
-   * Records the end of a peer's link.
-   * @param error the reason; its `cause` has the peer's error code if the peer closed the link
+   * Records when and why the connection to a peer ended, for the status.
+   * @param error the reason; if the peer closed the connection, `cause` has the peer's error code
    */
   ended({ peer, clockOffsetNs }: Link, error: SkerryError): void {
     this.quality.noteEnd(peer!.nodeId, error)
@@ -150,7 +150,8 @@ export class Fleet {
   }
 
   /**
-   * Declares a node gone, here and on all other nodes.
+   * Removes a node from the fleet for good, and tells the other nodes. Tombstone collection and quorums then stop
+   * waiting for it.
    * @throws SKERRY_PEER_UNKNOWN, SKERRY_PEER_LINKED
    */
   async forget(nodeId: string): Promise<void> {

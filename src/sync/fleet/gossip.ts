@@ -6,13 +6,12 @@ import type { Link } from '../link/link.ts'
 const MAX_REPORTS = 1000
 
 /**
- * The largest cluster in which nodes forward each other's health reports freely. In a larger cluster, a node forwards
- * none over incoming connections, and sends only its own report there. This keeps a leader's traffic linear in the
- * number of followers.
+ * The number of nodes from which gossip is restricted. From this size on, a node sends only its own health report over
+ * incoming connections. This keeps a leader's traffic linear in the number of followers.
  */
 export const MAX_RELAYED_REPORTS = 100
 
-/** Delay for batching changes before they are sent. */
+/** Delay before changed health reports are gossiped, so that several changes share one message. */
 export const BATCH_DELAY_MS = 1000
 
 /** Interval at which a node refreshes the metrics that it gossips, such as replication lag and disk space. */
@@ -47,7 +46,7 @@ export class Gossip {
   /** Tracks which health reports each connected peer already has, as the newest report time per reporting node. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
   #lastOwnReport: { readonly body: string; readonly encoded: EncodedReport } | undefined
-  /** The earliest time at which each metered link may send its next report. */
+  /** The earliest time of the next gossip message, for each connection that is billed by the byte. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
   #cancelRound: CancelTimer = () => undefined
@@ -106,7 +105,7 @@ export class Gossip {
     })
   }
 
-  /** Stores the node health reports gossiped by a peer. From a peer with limited rights, only its own is taken. */
+  /** Stores the health reports gossiped by a peer. A peer with limited rights may report only on itself. */
   receive(link: Link, texts: readonly string[]): void {
     const peer = link.peer!.nodeId
     for (const text of texts) {
@@ -117,7 +116,7 @@ export class Gossip {
     }
   }
 
-  /** Stores a report if it is newer than the known one. */
+  /** Stores a node's health report, unless one of the same age or newer is known. */
   keep({ report, text }: EncodedReport): void {
     const { id, madeMs } = report
     if (id === this.#context.store.nodeId) {
@@ -180,7 +179,7 @@ export class Gossip {
       this.#context.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
   }
 
-  /** Sends the reports that the peer lacks; returns their length in characters. */
+  /** Sends a peer the health reports that it does not have yet. Returns their length in characters. */
   #send(link: Link, all: readonly EncodedReport[]): number {
     const nowMs = this.#context.env.monotonicMs()
     if (nowMs < (this.#pausedUntilMs.get(link) ?? nowMs)) return 0

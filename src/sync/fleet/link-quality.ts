@@ -8,7 +8,7 @@ const MAX_LOSSES = 100
 /** Replication lag from which a peer counts as late. */
 const LATE_SECONDS = 30
 
-/** Close codes that do not indicate a network problem. */
+/** Error codes of closed connections that are no sign of a network problem. */
 const NOT_A_NETWORK_FAULT = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
 
 /** Tracks each peer's recent link losses, and for how long it has lagged. */
@@ -29,8 +29,8 @@ export class LinkQuality {
   }
 
   /**
-   * Records when a connected peer began to lag far behind. The age of its missing changes does not tell this, because
-   * imported or relayed changes are already old when they reach this node.
+   * Records when a connected peer began to lag far behind. The timestamps of its missing changes can't tell this,
+   * because imported or relayed changes are already old on arrival.
    */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)

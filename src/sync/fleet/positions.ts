@@ -10,8 +10,11 @@ import type { Link } from '../link/link.ts'
 export class ReplicationPositions {
   readonly survey: LagSurvey
   readonly #context: SyncContext
-  /** The acknowledged feed positions of each disconnected peer, per path pattern, and the peer's epoch. */
-  readonly #ofEndedLinks = new Map<string, { epoch: string; positions: Map<string, number> }>()
+  /**
+   * For each disconnected peer, how far it had acknowledged this node's changes when its connection ended. The
+   * positions are valid only while the peer has the same `epoch`, the id of its data history.
+   */
+  readonly #finalPositions = new Map<string, { epoch: string; positions: Map<string, number> }>()
 
   constructor(context: SyncContext) {
     this.#context = context
@@ -20,7 +23,7 @@ export class ReplicationPositions {
 
   /** Forgets the replication positions saved from a peer's previous connection, when the peer reconnects. */
   begin(nodeId: string): void {
-    this.#ofEndedLinks.delete(nodeId)
+    this.#finalPositions.delete(nodeId)
   }
 
   end({ peer, session }: Link): void {
@@ -29,12 +32,12 @@ export class ReplicationPositions {
       const position = session?.position(key)
       if (position !== undefined) positions.set(key, position)
     }
-    this.#ofEndedLinks.set(peer!.nodeId, { epoch: peer!.epoch, positions })
+    this.#finalPositions.set(peer!.nodeId, { epoch: peer!.epoch, positions })
   }
 
   get all(): ReplicationPosition[] {
-    for (const nodeId of this.#ofEndedLinks.keys()) {
-      if (this.#context.known.get(nodeId)?.forgotten !== false) this.#ofEndedLinks.delete(nodeId)
+    for (const nodeId of this.#finalPositions.keys()) {
+      if (this.#context.known.get(nodeId)?.forgotten !== false) this.#finalPositions.delete(nodeId)
     }
     return this.#context.known.all.flatMap((peer) => this.of(peer))
   }
@@ -60,7 +63,7 @@ export class ReplicationPositions {
   #lastAcked({ nodeId, epoch }: KnownPeer, key: string): number {
     const ack = this.#context.store.acknowledged(nodeId, key)
     const saved = ack?.epoch === epoch ? ack.seq : 0
-    const final = this.#ofEndedLinks.get(nodeId)
+    const final = this.#finalPositions.get(nodeId)
     return final?.epoch === epoch ? Math.max(saved, final.positions.get(key) ?? 0) : saved
   }
 }

@@ -31,11 +31,11 @@ export interface RelocationStatus {
   readonly nodes: readonly FollowerStatus[]
 }
 
-/** The codec for storing a leader's announcement of its new address; the same as on the wire. */
+/** The stored encoding of a leader's announcement of its new address. It is the same as on the wire. */
 const MOVE = FORMATS.relocation.body
 const ANSWER = FORMATS['relocation-answer'].body
 
-/** The durable record of this leader's announced move and its followers' answers. */
+/** The durable record of the new address that this leader has announced, and of its followers' answers. */
 export class Announcement {
   readonly #store: Store
   current: Relocation | undefined

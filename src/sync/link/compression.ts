@@ -10,10 +10,7 @@ const MIN_DEFLATED_BYTES = 48
 /** Size of the dictionary, the last bytes of the earlier frames. Both sides of a link must use the same size. */
 const DICTIONARY_BYTES = 4096
 
-/**
- * The kinds of messages that are worth compressing, since they contain text. The others are short, or consist of
- * hashes.
- */
+/** The kinds of messages worth compressing, since they contain text. The others are short or consist of hashes. */
 const COMPRESSIBLE = new Set<Message['kind']>([
   'changes',
   'entries',

@@ -11,7 +11,7 @@ export interface SyncContext {
   readonly env: Env
   readonly known: KnownPeers
   readonly unlinked: UnlinkedPeers
-  /** The current link with each peer, by its node id. */
+  /** The current connection to each peer, by the peer's node id. */
   readonly admitted: Map<string, Link>
   readonly emit: (event: SyncEvent) => void
 }

@@ -5,16 +5,13 @@ import type { SyncEvent } from '../event.ts'
 import type { Link } from './link.ts'
 import type { Channel, Transport } from '../protocol/transport.ts'
 
-/** A link that lasts this long resets the backoff. */
+/** A connection that has lasted this long resets the backoff between reconnects. */
 const STEADY_MS = 10_000
 
 /** The longest time between two attempts to dial, so that a node is linked within 30 s once its network is back. */
 const MAX_ATTEMPT_INTERVAL_MS = 25_000
 
-/**
- * The duration of a failed connection attempt is subtracted from the maximum wait before the next attempt
- * (`MAX_ATTEMPT_INTERVAL_MS`). At most this much is subtracted.
- */
+/** The most time spent on a failed connection attempt that counts as part of the pause before the next attempt. */
 const MAX_ATTEMPT_MS = 10_000
 
 export interface DialerHost {
@@ -34,13 +31,13 @@ export class Dialer {
    * Dialing continues anyway, because the address may be a load balancer that picks another node next time.
    */
   isOwn = false
-  /** The node's addresses, tried in order; a lost link starts again at the first. */
+  /** The addresses of the node to dial, tried in order. After a lost connection, the first is tried first again. */
   urls: readonly string[]
   link: Link | undefined
   failures = 0
   lastError: string | undefined
   readonly #host: DialerHost
-  /** Serial number of the latest attempt; results of earlier ones are ignored. */
+  /** Serial number of the latest connection attempt. The results of earlier attempts are ignored. */
   #attempt = 0
   #cancelTimer: CancelTimer = () => undefined
   #urlIndex = 0
@@ -72,7 +69,7 @@ export class Dialer {
     this.start()
   }
 
-  /** Replaces the addresses. The current link is closed unless its address is among them. */
+  /** Replaces the addresses to dial. Closes the current connection unless its address is among the new ones. */
   readdress(urls: readonly string[]): void {
     const linked = urls.indexOf(this.url)
     if (linked === -1) this.link?.close(skerryError('LINK_CLOSED', 'the address was changed'))

@@ -22,7 +22,7 @@ import { Wire, type WireHost } from './wire.ts'
 
 const HANDSHAKE_LIMIT_MS = 10_000
 
-/** Limit on the messages queued behind one that is being handled. */
+/** Limit on a peer's messages that wait while an earlier one is being handled. Beyond it, the connection is closed. */
 const MAX_WAITING = 1000
 
 /** The services and callbacks that a node provides to its replication connections (links). */
@@ -35,18 +35,17 @@ export interface LinkHost extends WireHost, SessionHost {
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
   /**
-   * Throws if `link` duplicates a connection to the same peer at another address. Must run as soon as the peer's
-   * handshake arrives. If it ran later, the peer would already have replaced the existing connection with the
-   * duplicate.
+   * Throws if this node is already connected to the same peer at another address. Must run as soon as the peer's
+   * handshake arrives, before the peer drops the existing connection in favour of this one.
    */
   assertFirst(link: Link): void
   greeted(link: Link): Promise<void>
-  /** Called after each measurement of the peer's clock, even before admission. */
+  /** Called after each measurement of the peer's clock, even during the handshake. */
   measured(link: Link): void
   /** Accepts a peer's handshake, or throws. Resolves to the peer's saved record from an earlier link, if any. */
   admit(link: Link, hello: Hello): Promise<KnownPeer | undefined>
   opened(link: Link): void
-  /** Handles a message from an admitted peer. Its later messages wait for the result. */
+  /** Handles a peer's message that is not about replicated data. The peer's later messages wait for the result. */
   receive(link: Link, message: NodeMessage): Promise<void> | void
   ended(link: Link, error: SkerryError): void
 }
@@ -59,7 +58,7 @@ export interface TokenHolder {
   readonly nodes?: readonly string[] | undefined
 }
 
-/** The direction of a link and the peer's role. */
+/** Describes a new connection: which side opened it, and what this node offers to replicate over it. */
 export interface LinkOrigin extends TokenHolder {
   /** True if this node opened the link. */
   readonly dialed: boolean
@@ -68,10 +67,7 @@ export interface LinkOrigin extends TokenHolder {
   readonly offer: Offer
 }
 
-/**
- * A connection with one peer. It does the handshake, then passes messages to a {@link Session}, strictly one at a
- * time.
- */
+/** A connection with one peer. Does the handshake, then passes messages to a {@link Session}, one at a time. */
 export class Link {
   /** True if this node opened the link. */
   readonly dialed: boolean
@@ -82,7 +78,7 @@ export class Link {
   readonly epoch: string
   readonly wire: Wire
   peer: Hello | undefined
-  /** The replication over this link; undefined until the peer is admitted. */
+  /** The replication state of this connection; undefined until the peer's handshake is accepted. */
   session: Session | undefined
   readonly #host: LinkHost
   readonly #clock: PeerClock

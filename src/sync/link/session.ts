@@ -30,7 +30,7 @@ import { Handover } from '../tombstones/handover.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { Wire } from './wire.ts'
 
-/** Multiplies the anti-entropy interval on metered connections. The default of 10 minutes becomes 6 hours. */
+/** Anti-entropy repair runs this many times less often on connections that are billed by the byte. */
 const METERED_REPAIR_FACTOR = 36
 
 /** The services and callbacks that a node provides to its replication sessions with peers. */
@@ -59,7 +59,7 @@ export interface Handshake {
   opened(): void
 }
 
-/** Replicates over one link: streams changes in both directions, and repairs the keys without a usable checkpoint. */
+/** Replicates data over one connection: streams changes both ways, and repairs by hash trees what can't resume. */
 export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly host: SessionHost
   readonly store: Store
@@ -79,13 +79,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly repairs: Repairs
   /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  /** The last report sent to the peer. It names the peer's writes that this node holds in quarantine. */
+  /** The count and sample paths of the peer's writes in quarantine on this node, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
   readonly #handshake: Handshake
-  /**
-   * The replicated paths and globs whose anti-entropy repair is almost done. For each, this node is still saving the
-   * timestamp up to which the peer has purged tombstones.
-   */
+  /** The paths and globs at the last step of their initial sync: saving how far the peer has purged tombstones. */
   readonly #adoptingHorizon = new Set<string>()
   readonly #hidden = new HiddenChanges()
   #arrival: Arrival | undefined
@@ -322,8 +319,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Resends versions that the peer once had but has lost. The peer reveals such a loss by sending an older version of
-   * the same path. Normal replication would not send the lost versions a second time.
+   * Resends versions that the peer once had but no longer has, such as purged tombstones. The peer reveals this by
+   * sending an older version of the same path.
    */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
@@ -354,8 +351,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Finishes the anti-entropy repair of `key`, a replicated path or glob. If this was the first repair of `key` on this
-   * connection, also adopts the timestamp up to which the peer has purged tombstones.
+   * Finishes the anti-entropy repair of `key`, a replicated path or glob. After an initial repair, this node also saves
+   * the timestamp up to which the peer has purged tombstones.
    */
   async repaired(key: string): Promise<void> {
     if (this.repairs.open.has(key)) await this.#adoptHorizon(key)

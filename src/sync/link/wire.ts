@@ -17,7 +17,7 @@ export const PING_INTERVAL_MS = 10_000
 /** The minimum delay until the next ping, so that a timer that fires early does not cause two pings. */
 const MIN_TICK_DELAY_MS = 100
 
-/** Silence after which a link is closed. */
+/** A connection is closed once nothing has arrived from the peer for this long. */
 export const SILENCE_LIMIT_MS = 30_000
 
 /** The idle time after which a status request makes this node ping a peer. */
@@ -26,13 +26,13 @@ export const QUIET_BEFORE_PING_MS = 2000
 /** Worst-case time to close a silent peer connection: the silence timeout plus one interval between checks. */
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
 
-/** Ping interval of an idle metered link. Many mobile networks drop a connection after five minutes. */
+/** Ping interval of an idle connection that is billed by the byte. Mobile networks drop one after 5 minutes. */
 const METERED_PING_MS = 240_000
 
-/** The longest time until a silent metered link is closed. */
+/** Worst-case time to close a dead connection that is billed by the byte, and therefore rarely pinged. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
-/** The interval between checkpoint updates on a metered connection, in ping intervals. Equals 12 minutes. */
+/** Interval of checkpoint updates on a connection that is billed by the byte, in ticks of 10 s: 12 minutes. */
 const METERED_PROGRESS_TICKS = 72
 
 /** A peer counts as busy sending if more than this many bytes arrive from it in one ping interval. */
@@ -41,7 +41,7 @@ const BUSY_BYTES = 512
 /** The round-trip time from which a connection counts as slow, meaning congested or outside the local network. */
 const SLOW_ROUND_TRIP_MS = 10
 
-/** Limit on immediate retries of an unusable clock measurement. */
+/** Limit on the pings that are repeated at once because the local clock was set during their round trip. */
 export const MAX_CLOCK_RETRIES = 8
 
 export interface WireListener {
@@ -49,7 +49,10 @@ export interface WireListener {
   measured(): void
   /** Called for each frame sent or received, with its size after compression. */
   carried(way: TrafficDirection, bytes: number, message: Message): void
-  /** Called once per ping interval. `isQuiet` asks the listener to skip its checkpoint update, to save traffic. */
+  /**
+   * Called every 10 s while the connection is open.
+   * @param isQuiet true if the listener should send no checkpoint update this time, to save traffic
+   */
   tick(isQuiet: boolean): void
   /** Called once, whichever side closed the channel. */
   closed(error: SkerryError): void
@@ -69,8 +72,8 @@ export interface WireHost {
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
   /**
-   * True to allow minutes between pings on metered connections. Requires a tombstone lifetime of at least twice the
-   * longest silence on such a connection.
+   * True to allow minutes between pings on connections that are billed by the byte. A dead connection is then detected
+   * late, so tombstones must be kept for at least twice that time.
    */
   readonly mayPingRarely?: boolean
 }
@@ -313,10 +316,7 @@ export class Wire {
     this.#atLastTick = { framesSent: this.#framesSent, channelBytes: this.#channelBytes ?? 0 }
   }
 
-  /**
-   * The peer's idle time, for the connection timeout. Metered connections ping rarely, so
-   * their normal gap between pings is not counted.
-   */
+  /** The time for which the peer has been silent, not counting the long gap between pings on a metered network. */
   get #overdueMs(): number {
     if (!this.#pingsRarely) return this.silentMs
     return Math.max(this.unansweredMs, this.silentMs - METERED_PING_MS - PING_INTERVAL_MS)
@@ -331,9 +331,7 @@ export class Wire {
     return isTime || isInLongFrame || this.#isAwaitingAck
   }
 
-  /**
-   * Schedules the next ping interval. The intervals of all links are aligned, so that the node wakes up once for all.
-   */
+  /** Schedules the next ping. The timers of all connections are aligned, so that the node wakes up once for all. */
   #scheduleTick(): CancelTimer {
     const restMs = PING_INTERVAL_MS - (this.#env.monotonicMs() % PING_INTERVAL_MS)
     const delayMs = restMs < MIN_TICK_DELAY_MS ? restMs + PING_INTERVAL_MS : restMs

@@ -23,8 +23,8 @@ interface PartialText {
 }
 
 /**
- * Keeps the received parts of large values for all links of a node. Parts outlive their link, so none is sent twice.
- * Values are identified by their hash, so any peer can continue a transfer.
+ * Buffers the chunks of large values for all connections of a node. Chunks outlive their connection, so a transfer
+ * resumes where it broke off. Values are identified by their hash, so any peer can continue a transfer.
  */
 export class Partials {
   readonly #hash: Hash
@@ -36,7 +36,7 @@ export class Partials {
   }
 
   /**
-   * Adds a part; returns the number of bytes received so far.
+   * Adds a chunk of a large value. Returns how many bytes of the value have arrived so far.
    * @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID for a wrong size or hash
    */
   take({ id, total, at, bytes }: Part, listener: PartListener): number {

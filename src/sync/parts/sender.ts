@@ -8,7 +8,7 @@ import { SendWindow } from '../protocol/window.ts'
 /** The default size, in characters, from which entry data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** Sets the chunk size for sending large values: the smallest chunked value is split into this many chunks. */
+/** The chunk size for large values is the size threshold for chunking, divided by this number. */
 const PARTS_IN_SMALLEST = 8
 
 const MAX_WINDOW_BYTES = 1024 * 1024
@@ -61,9 +61,9 @@ export class PartSender {
   }
 
   /**
-   * Sends the entries' large values to the peer in chunks. The caller must then send the entries themselves. Other
-   * uploads wait until the caller releases the upload lock.
-   * @returns a promise of the function that releases the lock; undefined if no value is large
+   * Uploads the entries' large values to the peer in chunks. The caller must then send the entries themselves. Other
+   * uploads wait until it has done so.
+   * @returns a promise of a function to call once the entries are sent; undefined if no value is large
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = new Set<string>()

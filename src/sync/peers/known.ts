@@ -12,7 +12,7 @@ const MAX_KNOWN_PEERS = 1000
 
 const PREFIX = 'peer/'
 
-/** The stored record of a current or former peer, or of a node known only from a report of its removal. */
+/** The stored record of a peer, or of any other node that an operator has removed from the fleet. */
 export interface KnownPeer {
   readonly nodeId: string
   /** The epoch (identity) that the peer's change feed had during the last connection to the peer. */
@@ -21,7 +21,7 @@ export interface KnownPeer {
   readonly keys: readonly string[]
   /** The paths and globs that this node receives from the peer but does not send to it. */
   readonly receiveOnlyKeys: readonly string[]
-  /** True if the peer restricts the replicated paths, because this node's access token has limited rights. */
+  /** True if the peer replicates only some paths with this node, since this node's token has limited rights. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
@@ -49,8 +49,8 @@ const PEER = record<Omit<KnownPeer, 'nodeId'>>({
 })
 
 /**
- * The stored records of all peers. A tombstone is kept until every peer that shares its path has acknowledged it,
- * reachable or not. Peers that were declared gone don't count.
+ * The durable list of this node's peers. It decides when a tombstone may be purged: once all peers that replicate its
+ * path have acknowledged it. Unreachable peers count too, unless an operator has removed them.
  */
 export class KnownPeers {
   readonly #store: Store
@@ -87,8 +87,8 @@ export class KnownPeers {
   }
 
   /**
-   * Lists the peers that count towards a quorum, each with the paths and globs that it replicates. A peer with
-   * restricted access rights is treated as replicating everything that this node replicates.
+   * Lists the peers that count towards a quorum, each with the paths and globs for which it counts. A peer that limits
+   * this node's access rights counts for all paths. A write that it won't accept then fails its quorum visibly.
    */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {
@@ -97,8 +97,9 @@ export class KnownPeers {
   }
 
   /**
-   * A test for whether a path's tombstone must be kept forever; undefined if every peer receives deletes. A send-only
-   * peer never receives deletes, so it would resurrect an entry once the tombstone is purged.
+   * A test for tombstones that must never be purged; undefined if there can be none. Some peers send a path to this
+   * node without receiving it back. They never learn of a local delete, and only the tombstone keeps them from undoing
+   * it.
    */
   get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
@@ -116,8 +117,10 @@ export class KnownPeers {
 
   /**
    * Builds the rule that decides which tombstones may be purged.
-   * @param addresses the number of configured peer addresses. Tombstones are kept until that many peers are known.
-   * @param others the peers that replicate over other protocols
+   * @param expired the timestamp before which tombstones need not wait for absent peers
+   * @param addresses the number of nodes at the configured addresses. Tombstones are kept until that many peers are
+   * known.
+   * @param others the peers that replicate by the pivot HTTP protocol
    */
   rule(
     expired: bigint,
@@ -134,7 +137,7 @@ export class KnownPeers {
     return {
       waitFor: [...mine, ...others.waitFor],
       expired,
-      // Peers of other protocols acknowledge nothing.
+      // Peers on the pivot protocol acknowledge nothing.
       isAwaited: (path) => mine.some(({ keys }) => keys.some((key) => matches(key, path))),
       ...(stays && { stays }),
       keys: this.#keys,

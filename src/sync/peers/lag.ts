@@ -10,8 +10,8 @@ export const MAX_LAG_CHANGES = 10_000
 const MAX_SCANNED_CHANGES = 100_000
 
 /**
- * Replication lag is measured by scanning the change feed. This limits the total size, in characters, of the entries
- * scanned in one measurement. Each pair of peer and glob gets an equal share.
+ * Limit on the characters of entries read from the change feed in one measurement of replication lag. Each pair of peer
+ * and glob gets an equal share.
  */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
@@ -48,7 +48,7 @@ export interface ReplicationPosition {
   readonly position: number
 }
 
-/** The changes in the feed that a peer lacks. */
+/** The result of counting the changes that one peer has not acknowledged. */
 interface LagCount {
   readonly epoch: string
   /** The sequence number that the peer had acknowledged when its lag was measured. */

@@ -11,7 +11,7 @@ const DAYS_KEPT = 31
 /** Limit on the path patterns with their own traffic counter, per peer and day. The rest count under `**`. */
 const MAX_KEYS = 32
 
-/** The label for bytes that belong to no key: pings, acknowledgements, reports and digests. */
+/** The label for traffic that carries no entries: pings, acknowledgements, health reports and hashes. */
 const LINK_ITSELF = '(link)'
 const LARGE_VALUES = '(large values)'
 
@@ -24,7 +24,7 @@ export interface PeerTraffic {
   readonly today: readonly ({ readonly key: string } & Readonly<Record<TrafficDirection, number>>)[]
   /** The bytes sent and received on each of the last 31 days, today first. */
   readonly days: readonly number[]
-  /** The daily bytes of each key, in the order of `days`. */
+  /** The bytes per day for each replicated path or glob, today first. */
   readonly keys: readonly { readonly key: string; readonly days: readonly number[] }[]
 }
 

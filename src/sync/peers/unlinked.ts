@@ -1,17 +1,17 @@
 import type { CollectionRule } from '../../store/replication.ts'
 
-/** Tracks peers that replicate over another protocol than Skerry's own. They never acknowledge changes. */
+/** Tracks the peers that replicate by the HTTP protocol of the Go library pivot. They acknowledge no changes. */
 export interface UnlinkedPeers {
   /** Loads the stored records of the peers that use the pivot HTTP protocol. Does nothing once a load has succeeded. */
   load(): Promise<void>
-  /** True if a peer ever replicated by another protocol. Even a removed one may still hold deleted entries. */
+  /** True if this node ever had a peer on the pivot HTTP protocol. Even a former one may hold deleted entries. */
   readonly any: boolean
-  /** True if this node currently replicates any paths with the peer at `address`. */
+  /** True if the peer at `address` currently replicates with this node by the pivot HTTP protocol. */
   sharesAt(address: string): boolean
-  /** Stops keeping tombstones for a peer; false if none were kept. */
+  /** Stops keeping tombstones for the named peer. Returns false if none were being kept for it. */
   drop(name: string): Promise<boolean>
   /**
-   * Lists the peers that must acknowledge a tombstone before it is purged.
+   * Lists the peers for which tombstones are kept until they expire.
    * @param expired the expiry cutoff for tombstones; peers last heard from before this time are omitted
    */
   waitFor(expired: bigint): CollectionRule['waitFor']

@@ -10,13 +10,13 @@ export interface OversizedEntry {
 
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 
-/** The largest entry data that is sent inline, leaving room for the rest of the frame. */
+/** The largest entry data that fits into one frame, with room left for the frame's other contents. */
 const MAX_INLINE_BYTES = MAX_FRAME_BYTES - 1024 * 1024
 
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const CHARACTER_BYTES = 3
 
-/** Limit on the unsendable entries that the status lists. */
+/** Limit on the paths that the status lists as too large or invalid for the peer. */
 const MAX_NAMED = 10
 const MAX_COUNTED = 10_000
 
@@ -32,7 +32,7 @@ export class EntryCarrier {
   readonly #link: CarrierLink
   readonly #takesParts: boolean
   readonly #takesAnyPath: boolean
-  /** Sizes of entries too large for one frame, by path. Only peers that support chunking can receive them. */
+  /** The sizes of unsent entries, by path. They exceed one frame, and the peer is too old to receive chunks. */
   readonly #oversized = new Map<string, number>()
   readonly #unsupported = new Set<string>()
 

@@ -6,7 +6,10 @@ import {
 } from '../../store/store.ts'
 import type { Hello, Resume } from './messages.ts'
 
-/** True if `other` is the current epoch of the peer's change feed, or an earlier one that lost no data. */
+/**
+ * True if the epoch id `other` belongs to the peer's present data history. That holds for its current epoch, and for
+ * earlier ones that ended without data loss.
+ */
 export function isPeerEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
   return epoch === other || previousEpochs.includes(other)
 }
@@ -17,8 +20,8 @@ export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
 }
 
 /**
- * Returns the peer's last saved acknowledgement for the path pattern `key`. Returns undefined if there is none, or if
- * the peer has since lost data. If this node has since lost data, the returned `seq` is 0.
+ * Returns how far the peer has acknowledged this node's changes to the path or glob `key`, as saved on disk. Undefined
+ * if nothing is saved, or if the peer has lost data since. If this node has lost data since, `seq` is 0.
  */
 export function savedAckOf(
   store: Store,
@@ -30,7 +33,7 @@ export function savedAckOf(
   return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
-/** True if the peer has acknowledged changes to `key` up to `seq`. Ignores acks from the peer's earlier epochs. */
+/** True if the peer has acknowledged the changes to a path or glob up to `seq`, since it last reset its feed. */
 export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: number): boolean {
   const ack = savedAckOf(store, peer, key)
   return ack?.epoch === peer.epoch && ack.seq >= seq
@@ -54,9 +57,7 @@ export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Re
   return { kind: 'resume', positions, seen: known(HIGH_WATERMARK) }
 }
 
-/**
- * True if a peer's checkpoint proves that this store was rolled back: it names a change that the store no longer has.
- */
+/** True if a peer's checkpoint names a change that this store no longer has, and so proves a local rollback. */
 export function provesRewind(store: Store, position: Position | undefined): boolean {
   if (position === undefined || store.knows(position)) return false
   return isOwnEpoch(store, position.epoch)

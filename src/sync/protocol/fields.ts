@@ -16,9 +16,7 @@ export type Refer = (data: string) => string | undefined
 /** Looks up, by its id, a large value that was sent ahead of the frame being decoded. */
 export type Resolve = (id: string) => string
 
-/**
- * The encoding of a value in a frame or a stored record. `read` throws SKERRY_CODEC_INVALID with `name` in the message.
- */
+/** The encoding of a value in a frame or stored record. `read` throws SKERRY_CODEC_INVALID, quoting `name`. */
 export interface Field<T> {
   readonly write: (value: T, refer?: Refer) => Packable
   readonly read: (value: unknown, name: string, resolve?: Resolve) => T

@@ -103,7 +103,7 @@ const hello: Field<Body<'hello'>> = {
   },
 }
 
-/** Encodes the path patterns that a node offers to replicate. Omits `keys`, as those are sent separately. */
+/** Encodes the path patterns that a node offers to replicate, except `keys`, which go in a field of their own. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]
@@ -118,7 +118,7 @@ function readOffer(value: unknown, keys: readonly string[]): Offer {
 /** Wire format of the metadata fields that follow the entries in an anti-entropy repair message. */
 const repairMarks = { fresh: counts, seq: nullable(count), had: optional(counts) }
 
-/** The wire format of each message. Its index in this table is its number on the wire: append, and never reorder. */
+/** The wire format of each kind of message. Kinds are numbered by their order here, so add new ones at the end. */
 export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   hello: { rights: 'none', body: hello },
   resume: format('shared', { positions: list(position), seen: position }),

@@ -13,7 +13,7 @@ const MAX_PREVIOUS_EPOCHS = 10
 
 const MAX_KEYS = 1000
 
-/** Builds the hello, the first message that this node sends on a link. */
+/** Builds this node's handshake message, the first that it sends to a peer. */
 export function greeting(
   store: Store,
   { offer, bounded, reports }: { offer: Offer; bounded: boolean; reports: boolean },
@@ -41,7 +41,7 @@ export function greeting(
 }
 
 /**
- * Validates a peer's hello.
+ * Validates a peer's handshake message.
  * @throws SKERRY_LINK_VERSION, SKERRY_NODE_SELF, SKERRY_LINK_PROTOCOL, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function checkGreeting(hello: Hello, nodeId: string): void {

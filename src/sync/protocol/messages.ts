@@ -19,10 +19,10 @@ export const OLDEST_PROTOCOL = 1
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 
-/** The name of a protocol extension. A follower lists it to be told when its leader's address changes. */
+/** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
 export const FOLLOWS = 'relocation'
 
-/** True if the sender of a hello lists the protocol extension. */
+/** True if a peer's handshake message lists the given protocol extension. */
 export function supports(
   hello: Pick<Hello, 'features'>,
   feature: (typeof FEATURES)[number],
@@ -39,7 +39,7 @@ export interface Hello {
   readonly epoch: string
   readonly run: string
   readonly durable: boolean
-  /** The paths and globs that replicate in both directions. Sent for older nodes, which ignore the field `offer`. */
+  /** The paths and globs offered for two-way replication. Older nodes read this field instead of `offer`. */
   readonly keys: readonly string[]
   /** The sender's wall time in nanoseconds, corrected for known clock skew. Older nodes depend on this field. */
   readonly clock: bigint
@@ -61,27 +61,27 @@ export interface Hello {
   readonly first?: readonly string[] | undefined
 }
 
-/**
- * A message that tells the receiver where to resume its change stream. It says how far the sender has applied that
- * stream.
- */
+/** A message with the sender's checkpoints. The receiver resumes sending its changes from there. */
 export interface Resume {
   readonly kind: 'resume'
   /**
-   * The sender's checkpoints in the receiver's change feed, one per replicated path or glob. A checkpoint from before
-   * the feed was reset can't be resumed from. It still helps to detect a rollback.
+   * The sender's checkpoints in the receiver's change feed, one per replicated path or glob; undefined where it has
+   * none. A checkpoint beyond the end of that feed shows the receiver that its disk was rolled back.
    */
   readonly positions: readonly (Position | undefined)[]
   /** The furthest position that the sender has read in the receiver's change feed. Older releases omit it. */
   readonly seen?: Position | undefined
 }
 
-/** Starts a node's stream of changes. `resumed` says for each glob whether anti-entropy repair can be skipped. */
+/**
+ * A message that starts a node's stream of changes. `resumed` has a flag for each replicated path or glob: true if it
+ * continues from a checkpoint, false if it needs anti-entropy repair.
+ */
 export interface Stream {
   readonly kind: 'stream'
   readonly start: number
   readonly resumed: readonly boolean[]
-  /** The sender's GC horizon (the stamp of its newest purged tombstone) for each shared key. */
+  /** For each replicated path or glob, the timestamp of the newest tombstone that the sender has purged. */
   readonly horizons: readonly bigint[]
   /**
    * One flag per replicated path pattern. True means that the receiver may have missed deletes under that pattern. The
@@ -100,11 +100,12 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * The indexes in `entries` of old writes that could undo a delete; omitted if there are none. The sender made these
-   * writes, and another node has already acknowledged them. That node may have deleted the data since.
+   * The indexes in `entries` of the sender's own writes that some node acknowledged before this connection. Such a
+   * write may have been deleted elsewhere since, so the receiver can't assume that it is new. Omitted if there are
+   * none.
    */
   readonly heard?: readonly number[] | undefined
-  /** The highest sequence number sent so far. Set only if it exceeds `upTo`, as when changes go out of order. */
+  /** The sender's highest sequence number so far, if changes were sent out of order and it exceeds `upTo`. */
   readonly reached?: number | undefined
 }
 
@@ -147,7 +148,7 @@ export interface Compare {
   readonly sums: Uint8Array
 }
 
-/** The response to `compare`: the differing tree nodes, each with the responder's number of entries. */
+/** The response to a hash tree comparison: the differing tree nodes, each with the responder's entry count. */
 export interface Compared {
   readonly kind: 'compared'
   readonly id: number
@@ -190,7 +191,7 @@ export interface Entries extends RepairEntries {
   readonly id: number
   /** The path hashes of the versions that the responder lacks. */
   readonly wanted: readonly string[]
-  /** The path hash at which the range covered by this repair response ends. */
+  /** The start of the next page: a path hash after an `items` request, a paging cursor after a `copy` request. */
   readonly upTo: string
 }
 
@@ -201,7 +202,7 @@ export interface Push extends RepairEntries {
   readonly key: number
 }
 
-/** The response to `push`, once the versions are durable. */
+/** The acknowledgement of versions sent during anti-entropy repair, once they are durable. */
 export interface Pushed {
   readonly kind: 'pushed'
   readonly id: number
@@ -214,16 +215,16 @@ export interface Repaired {
 }
 
 /**
- * A message confirming that its sender has learned how far the receiver has purged tombstones. The sender's changes
- * after sequence number `seq` can't bring back deleted entries.
+ * A node's confirmation that it has saved how far its peer has purged tombstones. From sequence number `seq` on, the
+ * node's changes can't undo those deletes.
  */
 export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
   /**
-   * Echoes the timestamp of the tombstone purge being confirmed. The receiver ignores the confirmation if it is waiting
-   * for that of a later purge. Older releases omit this field.
+   * The timestamp of the newest purged tombstone, as confirmed by this message. The receiver ignores the confirmation
+   * if it has announced a later purge since. Older releases omit this field.
    */
   readonly stamp?: bigint | undefined
 }

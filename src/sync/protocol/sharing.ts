@@ -1,9 +1,6 @@
 import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
 
-/**
- * The paths and globs that a node offers to replicate with a peer, by direction. Those listed in both `sends` and
- * `takes` replicate both ways.
- */
+/** The paths and globs that a node offers to replicate with a peer, listed separately for each direction. */
 export interface Offer {
   /** The paths and globs whose changes the node offers to send to the peer. */
   readonly sends: readonly string[]
@@ -27,7 +24,7 @@ export type Directions = ReadonlyMap<string, Direction>
 
 const NONE: Directions = new Map()
 
-/** Makes an offer to send and accept all of the keys. */
+/** Makes a replication offer in which all given paths and globs are both sent and accepted. */
 export function bothWays(keys: readonly string[]): Offer {
   return { sends: keys, takes: keys, follows: [] }
 }
@@ -40,7 +37,10 @@ export function offerToLeader(keys: readonly string[], directions = NONE): Offer
   return { sends, takes: keys.filter((key) => directions.get(key) !== 'push'), follows }
 }
 
-/** Lists the paths to send to and accept from non-leader peers. Pull-only paths are sent, but not accepted. */
+/**
+ * Makes this node's replication offer to a peer that is not its leader. Paths that this node only pulls from its leader
+ * are passed on to the peer, but not accepted from it.
+ */
 export function offerToOthers(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const takes = keys.filter((key) => directions.get(key) !== 'pull')

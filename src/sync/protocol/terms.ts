@@ -5,11 +5,11 @@ import type { Offer } from './sharing.ts'
 /** Maximum number of high-priority path patterns. Each pattern costs one extra scan of the unsent changes. */
 export const MAX_FIRST_KEYS = 16
 
-/** Compression modes. `auto` compresses on metered links, and on slow ones to other machines. */
+/** The compression modes. `auto` compresses if the network is billed by the byte, or is slow and not local. */
 export const COMPRESS_MODES = ['auto', 'always', 'never'] as const
 export type CompressMode = (typeof COMPRESS_MODES)[number]
 
-/** One side's preferred link settings, sent in its hello. */
+/** One node's preferred settings for a connection, sent in its handshake. */
 export interface LinkPreferences {
   readonly compress: CompressMode
   readonly metered: boolean
@@ -47,7 +47,7 @@ export function preferredFeatures({
   ]
 }
 
-/** Filters the high-priority paths `first` to those replicated with a peer. The peer must not learn of others. */
+/** Narrows the high-priority patterns `first` to those offered to a peer, so that it learns no other path names. */
 export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
   return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
 }

@@ -1,4 +1,4 @@
-/** The one listener of a channel. Frames arrive in order. */
+/** Receives the frames of a connection, in order. */
 export interface ChannelListener {
   frame(bytes: Uint8Array): void
   /** Called once, when the connection has closed. No frames are delivered afterwards. */

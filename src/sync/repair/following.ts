@@ -7,8 +7,8 @@ import type { Peering } from '../protocol/peering.ts'
 // one-way. The local version is overwritten; a history keeps it.
 
 /**
- * Overwrites local writes with the leader's data, in cases where a merge has just favoured the local write. Applies
- * only to paths replicated one way, from the leader to this node.
+ * Overwrites local versions that have just won a merge against the leader's. Applies only to paths that replicate one
+ * way from the leader, where the leader must always win.
  */
 export async function adoptBeaten(
   { store, peer, sharing }: Peering,

@@ -11,7 +11,7 @@ import type { HasSeen } from '../stream/outgoing.ts'
 import type { Handover } from '../tombstones/handover.ts'
 import type { Precedence, Ruling } from '../tombstones/precedence.ts'
 
-/** Limit on the refused entries listed in the status; all are counted. */
+/** Limit on the peer's invalid entries that the status lists by path. Further ones are only counted. */
 const MAX_NAMED = 10
 
 export interface RefusedEntry {
@@ -29,7 +29,10 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
-  /** Tests whether the peer has seen a given local change, as of a fixed moment. Used to detect write conflicts. */
+  /**
+   * Tests whether the peer had acknowledged a local change when this property was read. A peer's write made without
+   * that change is a conflict.
+   */
   readonly peerHasSeen: HasSeen
   /** The paths and globs for which this node has asked the peer to resume replication from a checkpoint. */
   readonly checkpointed: readonly string[]

@@ -7,7 +7,7 @@ import type { HashedEntry, SequencedEntry } from '../../store/store.ts'
 
 const ITEM_BYTES = 20
 
-/** The summary of one version, by which a repair compares it with the peer's. */
+/** A short summary of an entry's version. Anti-entropy repair compares summaries to find the versions worth sending. */
 export interface Item {
   readonly stamp: bigint
   readonly print: number
@@ -61,7 +61,10 @@ export function itemOf(hashed: HashedEntry, hash: Hash, isSettled: IsSettled): I
   }
 }
 
-/** Decides which of two nodes must send its version of an entry. Both must if only the contents differ. */
+/**
+ * Decides which of two nodes must send its version of an entry: the one with the later timestamp. If the timestamps are
+ * equal and the contents differ, both send.
+ */
 export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; theirs: boolean } {
   if (theirs === undefined) return { mine: !mine.settled, theirs: false }
   if (mine.stamp !== theirs.stamp) {

@@ -21,7 +21,7 @@ import {
   settledUnder,
 } from './target.ts'
 
-/** A differing tree node with at most this many entries is compared entry by entry. */
+/** A differing hash tree node with at most this many local entries is not descended, but compared by entry. */
 const FEW_ITEMS = 16
 
 /** Number of the peer's entries above which a hash range is split, so that the pieces are fetched in parallel. */
@@ -39,7 +39,7 @@ const CONCURRENCY_WITH_FIRST_KEYS = 2
 export type Request = Compare | Items | Copy | Push
 export type Response = Compared | Entries | Pushed
 
-/** Sends the requests of a repair, and receives its progress. */
+/** Connects an anti-entropy repair to the peer: sends its requests, and is told of its progress. */
 export interface RepairDriver {
   /** Sends a request under a new id, and resolves to the response of the given kind. */
   request<K extends Response['kind']>(
@@ -67,7 +67,10 @@ export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /** The digest scope. Only a connection's first repair compares tombstones, since nodes purge at different times. */
+  /**
+   * The versions to compare: `all` includes tombstones, `live` does not. Periodic repairs use `live`, since nodes purge
+   * tombstones at different times.
+   */
   readonly #scope: DigestScope
   #total = 0
 
@@ -174,10 +177,7 @@ export class Repair {
     }
   }
 
-  /**
-   * Reports the repair's progress by comparing the local entry count with `total`, the peer's entry count. Caps the
-   * local count at `total`, since this node may have extra entries.
-   */
+  /** Reports progress as the local entry count out of the peer's `total`. Extra local entries don't count. */
   #report(digest: Digest, total: number): void {
     const done = Math.min(digest.count(0, 0, this.#scope), total)
     this.#driver.progressed(this.#target.key, done, total)

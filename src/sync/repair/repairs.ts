@@ -37,9 +37,9 @@ interface PendingRequest {
   readonly reject: (error: SkerryError) => void
 }
 
-/** Runs the repairs of one link: drives them on the dialing side, and responds on the other. */
+/** Runs the anti-entropy repairs of one connection. The node that dialed sends requests, and the other responds. */
 export class Repairs implements RepairDriver {
-  /** The paths and globs that have not yet finished their first anti-entropy repair on this connection. */
+  /** The paths and globs that could not resume from a checkpoint, until their anti-entropy repair has finished. */
   readonly open = new Set<string>()
   /** The progress of this connection's running anti-entropy repair, whether this node or the peer started it. */
   progress: RepairProgress | undefined
@@ -65,8 +65,8 @@ export class Repairs implements RepairDriver {
   }
 
   /**
-   * Runs anti-entropy repair for `keys` (default: those not yet repaired on this connection). Then repairs all
-   * replicated keys every `intervalMs`, with ±50% jitter.
+   * Runs anti-entropy repair for the paths and globs in `keys`; by default for those that could not resume from a
+   * checkpoint. Then repairs all replicated data every `intervalMs`, with ±50% jitter.
    */
   drive(intervalMs: number, keys: readonly string[] = [...this.open]): void {
     const { env, sharing, fail } = this.#link

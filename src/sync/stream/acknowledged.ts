@@ -7,9 +7,10 @@ interface Ack {
 }
 
 /**
- * Tracks a peer's acknowledgements, to decide when tombstones may be purged. An acknowledgement counts only after this
- * node has merged all of the peer's earlier changes. It is then called "settled". Purging sooner would let an old
- * version in flight undo the delete.
+ * Tracks a peer's acknowledgements, to decide when tombstones may be purged.
+ *
+ * When a peer acknowledges a delete, its older version of that entry may still be on the way here. So an
+ * acknowledgement counts only once all of the peer's earlier changes are merged. It is then called "settled".
  */
 export class Acknowledged {
   #latest: Ack
@@ -17,7 +18,7 @@ export class Acknowledged {
   #settled: number
   #saved = { settled: 0, latest: 0 }
 
-  /** @param start the peer's position at the start of the stream */
+  /** @param start the sequence number up to which the peer already has this node's changes */
   constructor(start: number) {
     this.#latest = { upTo: start, seq: 0 }
     this.#settled = start

@@ -6,9 +6,12 @@ const MAX_PATHS = 1000
  * or may undo a delete. Hidden changes don't count towards a quorum.
  */
 export class HiddenChanges {
-  /** Paths stored by the peer but not yet readable there, oldest first. Values are acknowledged sequence numbers. */
+  /**
+   * The paths that the peer has stored but hides from its readers, oldest first. Each maps to the sequence number of
+   * the acknowledgement that said so.
+   */
   readonly #paths = new Map<string, number>()
-  /** Changes up to this sequence number count as possibly unreadable on the peer, as they are no longer tracked. */
+  /** All changes up to this sequence number count as hidden on the peer. Their paths were dropped to save memory. */
   #hiddenUpTo = 0
 
   /** Records that the peer acknowledged changes up to `upTo`, but does not yet show those at `paths` to readers. */

@@ -40,8 +40,8 @@ export class Incoming {
   }
 
   /**
-   * Records a sequence number seen in the peer's change feed. Returns the highest number seen so far, as a checkpoint
-   * for the caller to save. A saved checkpoint can later reveal that the peer was rolled back.
+   * Records a sequence number seen in the peer's change feed, and returns the highest so far as a checkpoint to save.
+   * If the peer later has a shorter feed, its disk was rolled back.
    */
   saw(seq: number): Checkpoint {
     this.#highWatermark = Math.max(this.#highWatermark, seq)

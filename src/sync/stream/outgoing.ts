@@ -24,8 +24,8 @@ export interface OutgoingLink extends Peering {
   /** The paths and globs that need anti-entropy repair, because the peer may have missed earlier changes. */
   readonly unrepaired: readonly string[]
   /**
-   * The paths and globs where this node may have missed deletes, because the peer has already purged the tombstones. If
-   * there are any, this node must send its changes strictly in sequence order.
+   * The paths and globs for which the peer suspects this node of having missed deletes. The suspicion ends at a certain
+   * sequence number, so until then all changes must be sent in order.
    */
   readonly doubted: readonly string[]
 }
@@ -33,17 +33,17 @@ export interface OutgoingLink extends Peering {
 /** A function that tells whether a peer has seen the change to `path` with sequence number `seq`. */
 export type HasSeen = (path: string, seq: number) => boolean
 
-/** A frame that the peer has yet to acknowledge. */
+/** A message of changes that the peer has yet to acknowledge. */
 interface SentFrame {
   readonly upTo: number
-  /** The change-feed position read when this frame was sent. Large entries before it may have been postponed. */
+  /** The change feed's read position for this frame. It exceeds `upTo` while a large entry is still unsent. */
   readonly reached: number
-  readonly feedEnd: number
+  readonly caughtUpAt: number
   readonly bytes: number
-  /** The versions in this frame whose paths were held back earlier. They stay pending until the frame is acked. */
+  /** The versions in this frame whose paths were postponed or skipped earlier, and are still owed to the peer. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** The time of sending, to estimate bandwidth. Set only if the frame filled the flow-control window. */
+  /** The time of sending, if this frame filled the flow-control window. Its round trip then resizes the window. */
   readonly filledMs: number | undefined
 }
 
@@ -70,14 +70,14 @@ export class Outgoing {
   /** The paths to send to the peer again, because the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The sequence number at which this stream last caught up with the change feed. The feed keeps only each path's
-   * newest change. So a stream that has not caught up may still lack some paths entirely.
+   * The sequence number at which this stream last reached the end of the change feed. Only at such a point does the
+   * peer get every changed path, since the feed omits a change that a later one has replaced.
    */
-  #feedEnd: number
-  /** The last sequence number at which this stream had caught up with the change feed, as of the last frame sent. */
-  #feedEndSent: number
+  #caughtUpAt: number
+  /** The last sequence number at which this stream reached the end of the change feed and then sent a frame. */
+  #caughtUpSent: number
   /** The sequence number at which the peer was last known to have all of this node's changes. */
-  #feedEndAcked: number
+  #caughtUpAcked: number
   #reachedAcked = 0
   #inFlight: SentFrame[] = []
   readonly #postponed = new PostponedEntries()
@@ -88,7 +88,7 @@ export class Outgoing {
   #isSending = false
   #closed = false
 
-  /** @param floors the starting change-feed position for each replicated path or glob; the lowest is read first */
+  /** @param floors for each replicated path or glob, the sequence number after which its changes are sent */
   constructor(link: OutgoingLink, floors: readonly number[]) {
     const { store } = link
     const { window } = link.peer
@@ -101,9 +101,9 @@ export class Outgoing {
     this.#cursor = Math.min(...floors, store.seq)
     this.#sent = this.#cursor
     this.acknowledged = new Acknowledged(this.#cursor)
-    this.#feedEnd = this.#cursor === store.seq ? this.#cursor : 0
-    this.#feedEndSent = this.#feedEnd
-    this.#feedEndAcked = this.#feedEnd
+    this.#caughtUpAt = this.#cursor === store.seq ? this.#cursor : 0
+    this.#caughtUpSent = this.#caughtUpAt
+    this.#caughtUpAcked = this.#caughtUpAt
   }
 
   /** The change-feed position at which this replication stream starts. Read it before sending any frame. */
@@ -127,7 +127,7 @@ export class Outgoing {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].upTo <= upTo) {
       const frame = this.#inFlight.shift()!
       this.#bytesInFlight -= frame.bytes
-      this.#feedEndAcked = frame.feedEnd
+      this.#caughtUpAcked = frame.caughtUpAt
       this.#reachedAcked = Math.max(frame.reached, this.#reachedAcked)
       this.#postponed.acknowledged(frame.outstanding)
       if (frame.ahead) this.#lanes.acknowledge(frame.ahead)
@@ -143,8 +143,8 @@ export class Outgoing {
   }
 
   /**
-   * Tells the store right away which changes the peer has acknowledged. The store needs this after a clock correction,
-   * since it may change the timestamps of unacknowledged writes only.
+   * Tells the store right away which changes the peer has acknowledged. After a clock correction, the store may give
+   * new timestamps only to writes that no peer has.
    */
   recordAcks(): void {
     const { sharing, unrepaired } = this.#link
@@ -176,7 +176,7 @@ export class Outgoing {
    * @param seq the highest sequence number in `changes`
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
-    if (seq > this.#feedEndAcked) return false
+    if (seq > this.#caughtUpAcked) return false
     // This stream can vouch only for changes that it carried itself.
     for (const [path, number] of changes) {
       if (!this.#link.carrier.takes(path)) return false
@@ -185,7 +185,7 @@ export class Outgoing {
     return true
   }
 
-  /** Asks the peer to acknowledge changes up to `seq` promptly. Sends an empty frame for that if necessary. */
+  /** Makes the peer acknowledge the changes up to `seq` promptly, by sending an empty frame if necessary. */
   ask(seq: number): void {
     this.#ackRequested = Math.max(this.#ackRequested, seq)
     this.#sendRequestedFrame()
@@ -210,7 +210,7 @@ export class Outgoing {
   }
 
   #sendRequestedFrame(): void {
-    if (this.#feedEndSent >= this.#ackRequested || this.#feedEnd < this.#ackRequested) return
+    if (this.#caughtUpSent >= this.#ackRequested || this.#caughtUpAt < this.#ackRequested) return
     if (this.#inFlight.length === 0) this.#send([], this.#cursor)
   }
 
@@ -223,10 +223,7 @@ export class Outgoing {
     return this.#bytesInFlight < this.#window.bytes
   }
 
-  /**
-   * True if the stream must first send the large entries that it has postponed. This is so if too many are postponed,
-   * or if the peer needs all changes in order.
-   */
+  /** True if postponed large entries must be sent next: there are too many, or the peer needs changes in order. */
   get #mustWait(): boolean {
     return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.doubted.length > 0)
   }
@@ -259,10 +256,7 @@ export class Outgoing {
     }
   }
 
-  /**
-   * True if changes to high-priority paths should be sent ahead of the backlog. Always false while the peer must
-   * receive changes in order.
-   */
+  /** True if high-priority changes should overtake the backlog. Never while the peer needs all changes in order. */
   get #sendsPriorityFirst(): boolean {
     const backlog = this.#store.seq - this.#cursor
     return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && this.#link.doubted.length === 0
@@ -382,7 +376,7 @@ export class Outgoing {
       characters += sizeOf(entry)
     }
     this.#cursor = end
-    if (end === this.#store.seq) this.#feedEnd = end
+    if (end === this.#store.seq) this.#caughtUpAt = end
     if (entries.size > 0 || hasSkipped) this.#sendVersions([...entries.values()], end)
   }
 
@@ -429,10 +423,10 @@ export class Outgoing {
     })
     const outstanding = this.#postponed.outstandingAmong(placed)
     this.#sent = upTo
-    this.#feedEndSent = this.#feedEnd
+    this.#caughtUpSent = this.#caughtUpAt
     this.#bytesInFlight += bytes
     const filledMs = this.#hasRoom ? undefined : this.#link.env.monotonicMs()
-    const feedEnd = this.#feedEnd
-    this.#inFlight.push({ upTo, reached, feedEnd, bytes, outstanding, ahead, filledMs })
+    const caughtUpAt = this.#caughtUpAt
+    this.#inFlight.push({ upTo, reached, caughtUpAt, bytes, outstanding, ahead, filledMs })
   }
 }

@@ -17,10 +17,7 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
 export class PostponedEntries {
   /** The sequence number of each large entry that still waits to be sent, by path. */
   readonly #unsent = new Map<string, number>()
-  /**
-   * Maps each path to the sequence number of a version that was skipped during replication. A version is skipped if it
-   * is too large or the peer can't accept it. It stays listed until acknowledged.
-   */
+  /** The sequence number of each path's postponed or skipped version, until the peer acknowledges it or a later one. */
   readonly #unacknowledged = new Map<string, number>()
 
   /** True if no large entry is waiting to be sent. The replication checkpoint may advance only while this holds. */
@@ -37,7 +34,7 @@ export class PostponedEntries {
     this.#unacknowledged.set(path, seq)
   }
 
-  /** Skips sending a version that the peer can't accept. The version's path stays unacknowledged. */
+  /** Records a version that is too large to send. Its path stays unacknowledged until the peer has a later one. */
   skip(path: string, seq: number): void {
     this.#unsent.delete(path)
     this.#unacknowledged.set(path, seq)

@@ -13,11 +13,14 @@ export interface ResumptionFacts {
    */
   readonly isRemembered: boolean
   readonly acknowledged: number | undefined
-  /** The epoch (id) of the peer's change feed when it sent `acknowledged`: the present epoch, or a former one. */
+  /**
+   * Tells whether the peer sent its last acknowledgement in its present epoch or a former one. A peer starts a new
+   * epoch when it resets its change feed.
+   */
   readonly acknowledgedIn: 'present' | 'former' | undefined
   /**
-   * The epoch (identity) of the peer's change feed in which this node saved its checkpoint: the current epoch or a
-   * former one. Undefined if it is neither.
+   * Tells whether this node's checkpoint in the peer's change feed is from the peer's present epoch (feed id) or a
+   * former one. Undefined if there is no checkpoint from either.
    */
   readonly mergedOf: 'present' | 'former' | undefined
   /** The highest sequence number of any tombstone that this node has purged for the path or glob in question. */

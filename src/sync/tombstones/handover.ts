@@ -3,9 +3,8 @@ import type { HorizonRaised } from '../protocol/messages.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
 
 /**
- * Tells a peer how far this node has purged tombstones, and learns the same from the peer. The progress is a "horizon"
- * per replicated path or glob: the timestamp of the newest purged tombstone. If a node may have missed the purged
- * deletes, it adopts the peer's horizon.
+ * Exchanges GC horizons with one peer. A GC horizon is the timestamp of the newest purged tombstone under a replicated
+ * path or glob. A node that may have missed those deletes adopts the peer's horizon.
  */
 export class Handover {
   /** The replicated path patterns where the peer may have missed deletes. This node has purged those tombstones. */
@@ -56,7 +55,10 @@ export class Handover {
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the timestamp up to which the peer has purged tombstones under `key`. Avoids echoing it to the peer. */
+  /**
+   * Returns the timestamp up to which the peer has purged tombstones under `key`, for this node to adopt. Also marks it
+   * as known to the peer, so that it is not announced back.
+   */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n
@@ -65,11 +67,10 @@ export class Handover {
   }
 
   /**
-   * Lists the messages that warn the peer of tombstones purged before it received them. There is at most one message
-   * per replicated path or glob. Until the peer confirms a warning, this node hides old versions received from that
-   * peer.
-   * @param has returns how far the peer has received this node's change feed for a path or glob; undefined until
-   * anti-entropy repair ends
+   * Lists the messages that warn the peer of tombstones purged before it received them. Until the peer confirms such a
+   * warning, this node quarantines old versions from it.
+   * @param has returns how far the peer has acknowledged this node's changes to a path or glob; undefined during the
+   * initial sync
    */
   due(has: (key: string) => number | undefined): HorizonRaised[] {
     const horizons = this.#store.horizons()

@@ -50,9 +50,10 @@ export class StaleKeys {
   }
 
   /**
-   * Stops suspecting the peer of having missed deletes under the path pattern `key`, from sequence number `seq` on.
-   * @param stamp the timestamp up to which the peer knows of purged tombstones. If this node has purged newer ones, the
-   * call does nothing. Older releases omit it.
+   * Records that a node has learned of the purged tombstones under `key`. Its changes after sequence number `seq` are
+   * trusted again.
+   * @param stamp the timestamp up to which the node knows of purged tombstones. The call does nothing if newer ones
+   * were purged since. Older releases omit it.
    */
   end(key: string, seq: number, stamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
@@ -83,7 +84,7 @@ export class StaleKeys {
     })
   }
 
-  /** Lists the paths and globs where a node may still have missed deletes, as of its sequence number `since`. */
+  /** Lists the paths and globs where a node's changes after sequence number `since` could still undo a delete. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]

@@ -6,7 +6,7 @@ import { skerryError } from '../../core/errors.ts'
 
 const KEY_BYTES = 32
 const CIPHER_NONCE_BYTES = 12
-/** Size of the counter that precedes a sealed frame. */
+/** Size of the frame counter that precedes each encrypted frame. */
 const COUNT_BYTES = 8
 const TAG_BYTES = 16
 

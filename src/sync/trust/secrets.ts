@@ -13,7 +13,7 @@ export interface Secret {
 /** Returns the current secrets, the preferred one first; there are two during a rotation. */
 export type Secrets = () => readonly Secret[]
 
-/** Minimum length in characters, against guessing. */
+/** Minimum length of a cluster secret in characters, so that it can't be guessed. */
 const MIN_SECRET_LENGTH = 32
 
 const MAX_SECRETS = 4

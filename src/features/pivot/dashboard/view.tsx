@@ -15,10 +15,7 @@ interface PivotNode {
 
 interface PivotLeader {
   readonly leader: string
-  /**
-   * False if this leader is reached over Skerry's own WebSocket link instead of the pivot HTTP
-   * protocol.
-   */
+  /** False if this leader is reached over Skerry's own WebSocket link instead of the pivot HTTP protocol. */
   readonly active: boolean
   readonly failures: number
   readonly lastError: string | null

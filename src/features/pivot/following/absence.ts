@@ -1,6 +1,6 @@
 /**
- * A follower's record of its last successful pull. The next pull is compared with it, to detect
- * data loss at the leader.
+ * A follower's record of its last successful pull. The next pull is compared with it, to detect data loss at the
+ * leader.
  */
 export interface PullRecord {
   /** The time at which the leader last changed the replicated data, as learned in this follower's last pull. */
@@ -21,13 +21,13 @@ export interface PullFindings {
   readonly incarnation: string | undefined
   readonly listed: number
   /**
-   * True if the leader still has at least one entry exactly as in the previous pull. This suggests that the leader has
-   * not lost its data.
+   * True if the leader still has at least one entry exactly as in the previous pull. This suggests that it has not lost
+   * its data.
    */
   readonly hasUnchangedEntry: boolean
   /**
-   * The newest timestamp among the entries missing from the leader. Only entries once acknowledged by the leader count.
-   * Undefined if none is missing.
+   * The newest timestamp among the entries that the leader once acknowledged but no longer lists; undefined if there
+   * are none.
    */
   readonly missing: bigint | undefined
 }
@@ -42,13 +42,13 @@ export interface PullFindings {
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Decides whether entries missing from the leader's list were deleted on purpose or lost in a leader restart. If the
- * leader's process id is unchanged since the previous pull, they were deleted.
+ * Decides whether entries missing from the leader's list were deleted on purpose or lost in a restart. If the leader's
+ * process id is the same as at the previous pull, they were deleted.
  *
- * Some leaders send no process id. Missing entries then count as deleted only if two checks pass:
- * - The leader's last-change time has not gone backwards.
- * - At least one listed entry is unchanged. For an empty list, the last-change time must instead be later than all
- * missing entries.
+ * Without a process id, they count as deleted only if the leader's last-change time has not gone backwards, and one of
+ * these holds:
+ * - A listed entry is unchanged since the previous pull.
+ * - The list is empty, and the last-change time has advanced beyond all missing entries.
  */
 export function judgeAbsence(record: PullRecord | undefined, findings: PullFindings): Verdict {
   const { lastEntry, listed, hasUnchangedEntry, missing, incarnation } = findings

@@ -48,16 +48,19 @@ export interface FollowedKey {
   readonly rewound: boolean
   /** Number of times the leader was found to have lost entries, since startup. */
   readonly rewinds: number
-  /** Local writes not yet delivered to the leader, as last measured. */
+  /** The number and age of the local writes that the leader has yet to receive, as last measured. */
   readonly lag: KeyLag
-  /** The number of invalid entries that this follower skipped in the leader's last response. */
+  /** The number of invalid entries that this follower skipped in the leader's last full list. */
   readonly refused: number
   readonly undeliverable: { readonly count: number; readonly named: readonly Undeliverable[] }
 }
 
 export interface FollowerStatus {
   readonly leader: string
-  /** False while all keys replicate over a WebSocket link instead of this HTTP protocol. */
+  /**
+   * False if this follower does not use HTTP replication at the moment, because a WebSocket connection carries all its
+   * data.
+   */
   readonly active: boolean
   /** True if the last sync with the leader succeeded. */
   readonly healthy: boolean
@@ -75,8 +78,8 @@ interface Followed {
   /** True if the follower must pull the leader's changes before it pushes its own. */
   behind: boolean
   /**
-   * True if the leader may have new changes. Normally, this follower skips fetching entries if the leader's last-change
-   * time shows nothing new. This flag forces the next fetch.
+   * True if the next pull was caused by a notification or a poll, rather than by a local read. Such a pull always
+   * fetches a Go leader's entries, since its last-change time can miss late writes.
    */
   notified: boolean
   /** The leader's entries as of the last pull, by path. The follower does not push these versions back. */
@@ -89,8 +92,8 @@ interface Waiter {
 }
 
 /**
- * Replicates keys with one leader over the pivot HTTP protocol: pulls its changes, and pushes local
- * ones. Local reads and writes never wait for it.
+ * Replicates data with one leader over the pivot HTTP protocol: pulls its changes, and pushes local ones. Local reads
+ * and writes never wait for it.
  */
 export class Follower {
   readonly url: string
@@ -104,9 +107,7 @@ export class Follower {
   #running: Promise<void> | undefined
   #isActive = false
   #isOpen = false
-  /**
-   * True if the next push must first correct timestamps that were taken from a clock running ahead.
-   */
+  /** True if the next push must first correct timestamps that were taken from a clock running ahead. */
   #needsRestamp = true
   #failures = 0
   #lastError: string | undefined
@@ -187,7 +188,7 @@ export class Follower {
   }
 
   /**
-   * Pulls one key from the leader, or all keys if `path` is omitted. Resolves once the changes are
+   * Pulls the leader's changes to one replicated path or glob, or to all if `path` is omitted. Resolves once they are
    * merged.
    */
   async pull(path?: string): Promise<void> {
@@ -223,7 +224,7 @@ export class Follower {
     this.#wake()
   }
 
-  /** Retries the versions that the leader refused. */
+  /** Pushes the local writes again that the leader has refused. */
   retry(): void {
     for (const { outbox } of this.#followed) outbox.retry()
     this.#wake()
@@ -329,9 +330,7 @@ export class Follower {
     return isBesideLink ? Math.min(pollIntervalMs, BESIDE_LINK_POLL_MS) : pollIntervalMs
   }
 
-  /**
-   * Records the leader as a peer before any data is exchanged, so that tombstones are kept for it.
-   */
+  /** Records the leader as a peer before any data is exchanged, so that tombstones are kept for it. */
   async #recordPeer(): Promise<void> {
     const keys = this.#followed.map(({ key }) => key)
     await this.#options.peers.recordContact(peerName(this.url), keys)
@@ -348,10 +347,7 @@ export class Follower {
     this.#needsRestamp = true
   }
 
-  /**
-   * Corrects the timestamps of writes made while the local clock was far ahead, before they are
-   * pushed.
-   */
+  /** Corrects the timestamps of writes made while the local clock was far ahead, before they are pushed. */
   async #restampIfDue(): Promise<void> {
     if (!this.#needsRestamp) return
     this.#needsRestamp = false

@@ -24,8 +24,8 @@ export interface Undeliverable {
 }
 
 /**
- * The result of pushing a version to the leader. `hidden`: stored there, but not yet visible to
- * readers. `refused`: a permanent error.
+ * The result of pushing a write to the leader. `hidden`: the leader stored it, but does not show it to readers yet.
+ * `refused`: the leader rejected it, and a retry would not help.
  */
 export type Pushed =
   /**
@@ -37,8 +37,7 @@ export type Pushed =
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
 
 /**
- * Limit on the leader-refused writes that a follower tracks. Beyond the limit, the follower stops pushing changes to
- * the leader.
+ * Limit on the refused writes that a follower keeps track of. At the limit, one more refusal blocks all later pushes.
  */
 const MAX_UNDELIVERABLE = 10_000
 
@@ -126,8 +125,8 @@ export class Outbox {
   }
 
   /**
-   * Queues a change for pushing to the leader, if it lies behind this outbox's change-feed cursor. That happens when a
-   * future-dated version finally becomes visible.
+   * Queues a change for pushing if the outbox has already read past it in the change feed. That happens when a
+   * future-dated write finally becomes visible.
    */
   note(change: SequencedEntry): void {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
@@ -138,7 +137,7 @@ export class Outbox {
     this.#retries.set(path, ++this.#retrySerial)
   }
 
-  /** Queues all undeliverable versions for another push. */
+  /** Queues all writes that the leader has refused or hidden for another push. */
   retry(): void {
     for (const path of this.#undeliverable.keys()) this.pushAgain(path)
   }
@@ -203,8 +202,9 @@ export class Outbox {
   }
 
   /**
-   * Sends local changes to the leader in parallel. Returns the failure of the oldest change that failed, if any.
-   * A refusal by the leader does not count as a failure: the change is queued for a retry, up to a limit.
+   * Pushes local changes to the leader in parallel. If the leader fails only a few of them, those are set aside for
+   * later retries, so that they block no others.
+   * @returns the oldest failed change, if the leader seems to be down as a whole
    */
   async #pushAll(
     due: readonly SequencedEntry[],
@@ -232,7 +232,7 @@ export class Outbox {
     return failures.sort((a, b) => a.placed.seq - b.placed.seq)[0]
   }
 
-  /** Records a version as undeliverable after a server error, to be retried periodically. */
+  /** Sets aside a write that the leader answered with a server error. It is retried at each poll. */
   async #recordFailure({ placed, error }: Failure): Promise<void> {
     const { entry, seq } = placed
     await this.#recordUndeliverable({

@@ -23,8 +23,8 @@ export interface PullerOptions {
 }
 
 /**
- * The trigger of a pull. `read`: a local read. `notified`: a notification or the poll timer.
- * `behind`: catching up before a push.
+ * The reason for a pull from the leader. `read`: a client has read local data. `notified`: the leader sent a
+ * notification, or the poll timer fired. `behind`: the follower must catch up before it pushes.
  */
 export type PullReason = 'read' | 'notified' | 'behind'
 
@@ -34,9 +34,7 @@ interface ListFingerprint {
   readonly seq: number
 }
 
-/**
- * The replication state captured at the start of a pull, before the leader's entries are requested.
- */
+/** The replication state captured at the start of a pull, before the leader's entries are requested. */
 interface PullStart {
   readonly lastEntry: bigint
   readonly cursor: number
@@ -49,8 +47,8 @@ export class Puller {
   readonly #noteName: string
   #record: PullRecord | undefined
   /**
-   * The position in the leader's change feed that the last pull reached; undefined if the next pull
-   * must fetch everything.
+   * The position in the leader's change feed that the last pull reached; undefined if the next pull must fetch
+   * everything.
    */
   #position: string | undefined
   /** The number of full pulls requested. A full pull is due while this differs from the number completed. */
@@ -108,8 +106,8 @@ export class Puller {
   /**
    * Fetches and merges the leader's changes, as a delta if possible and otherwise as a full list.
    *
-   * The fetch is skipped if the leader's last-change time has not moved. The Go server does not move that time for late
-   * writes. So with a Go leader, only pulls triggered by a local read are skipped.
+   * The fetch is normally skipped if the leader's last-change time has not moved. A Go leader does not move that time
+   * for writes with old timestamps, so notifications and polls always fetch from it.
    * @returns the leader's entries, if the full list was fetched
    */
   async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
@@ -205,8 +203,9 @@ export class Puller {
   }
 
   /**
-   * Returns the paths of writes that the leader acknowledged and later lost.
-   * @param lost the leader's outdated versions. Each is checked for a newer write that the leader has acknowledged.
+   * Returns the paths of writes that the leader acknowledged and later lost. Also restores entries that this follower
+   * deleted only because the leader had lost them.
+   * @param lost the leader's versions that are older than the local ones
    */
   async #findLostWrites(lost: readonly Entry[], cursor: number): Promise<string[]> {
     const { key, outbox, removed } = this.#options

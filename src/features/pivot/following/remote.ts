@@ -46,9 +46,8 @@ export class Remote {
   readonly #ownAddress: () => string | undefined
 
   /**
-   * Creates an HTTP client for the leader at `url`.
-   * @param own returns this node's `host:port`, if known, so that the leader does not notify this node of its own
-   * writes
+   * @param own returns this node's `host:port`, if known. The leader uses it to avoid notifying this node of its own
+   * writes.
    */
   constructor(http: HttpClient, url: string, own: () => string | undefined) {
     this.#http = http
@@ -71,17 +70,14 @@ export class Remote {
     return this.#parse(answer, parseActivity)
   }
 
-  /**
-   * Returns an id of the Go leader's process, to detect restarts; undefined if it can't be
-   * determined.
-   */
+  /** Returns an id of the Go leader's process, to detect restarts; undefined if it can't be determined. */
   async process(): Promise<string | undefined> {
     return this.#http.processAt?.(this.url)
   }
 
   /**
-   * Fetches a key's entries from the leader: only the changes after the feed position `since` if
-   * possible, else all.
+   * Fetches the entries under a replicated path or glob from the leader. Returns only the changes after the cursor
+   * `since` if the leader can tell them, and otherwise all entries.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
   async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | Delta> {

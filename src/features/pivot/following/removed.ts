@@ -33,10 +33,7 @@ export class RemovedEntries {
     this.#keepMs = keepMs
   }
 
-  /**
-   * Loads the saved copies of deleted entries. Before calling this, start passing each commit of the store to {@link
-   * follow}.
-   */
+  /** Loads the saved copies of deleted entries. The caller must already be passing each commit to {@link follow}. */
   async open(): Promise<void> {
     for (const { name, value } of await this.#store.notes(PREFIX)) {
       const { entry } = read(value)

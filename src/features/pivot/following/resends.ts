@@ -7,8 +7,8 @@ interface Resend {
 }
 
 /**
- * Delays repeated pushes of entries that the leader accepts but never lists. The first resend is
- * immediate; later ones back off exponentially.
+ * Delays repeated pushes of entries that the leader accepts but never lists. The first resend is immediate; later ones
+ * back off exponentially.
  */
 export class Resends {
   readonly #env: Env
@@ -37,7 +37,6 @@ export class Resends {
     return due
   }
 
-  /** True if this follower is tracking no entries for resending to its leader. */
   get isEmpty(): boolean {
     return this.#sent.size === 0
   }

@@ -1,10 +1,7 @@
 import type { Env } from '../../../core/env.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 
-/**
- * The longest time for which a leader refuses polls from its followers. It refuses polls while it is fetching writes
- * that a follower has not pushed yet.
- */
+/** The longest time for which a leader refuses its followers' polls while it fetches one follower's unsent writes. */
 export const HOLD_LIMIT_MS = 5000
 
 /** After refusing a follower's poll, the leader waits this long and then tells all followers to poll again. */
@@ -16,9 +13,9 @@ interface Hold {
 }
 
 /**
- * Briefly refuses followers' polls while the leader fetches missing writes from a follower that runs the Go library
- * pivot. Such a follower deletes all entries that the leader lacks, so an early poll would destroy those writes.
- * Followers are notified when they may poll again.
+ * Briefly refuses followers' polls while the leader fetches unsent writes from a follower that runs the Go library
+ * pivot. After a poll, such a follower deletes every entry that the leader lacks, including those writes. Refused
+ * followers are told when to poll again.
  */
 export class Holds {
   readonly #env: Env

@@ -15,8 +15,8 @@ import type { Registrars } from './registrars.ts'
 export const MAX_NODES = 1024
 
 /**
- * Before answering a pull, the leader fetches unsent writes from the legacy Go followers at the requester's IP address.
- * This is the maximum number of followers that it contacts.
+ * Limit on the Go followers at one IP address whose unsent writes the leader fetches before it answers a pull from that
+ * address.
  */
 const MAX_COLLECTED_NODES = 8
 
@@ -32,10 +32,7 @@ export interface LeaderOptions {
   readonly peers: PivotPeers
   /** The path pattern and the store of the entries in which followers register their addresses. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
-  /**
-   * Restricts each registered follower to the write permissions of whoever registered it. Default:
-   * no restriction.
-   */
+  /** Restricts each registered follower to the write permissions of whoever registered it. Default: no restriction. */
   readonly registrars?: Registrars | undefined
   /**
    * Statically configured followers, as `host:port`. This node notifies them of changes to all replicated paths,
@@ -52,10 +49,7 @@ export interface LeaderOptions {
   readonly changed: () => void
 }
 
-/**
- * The leader's side of the pivot HTTP protocol: tracks followers, checks their health and notifies
- * them of changes.
- */
+/** The leader's side of the pivot HTTP protocol: tracks followers, checks their health and notifies them of changes. */
 export class Leader {
   readonly #options: LeaderOptions
   readonly #ledKeys: readonly PivotKey[]
@@ -63,8 +57,8 @@ export class Leader {
   readonly #nodes = new Map<string, NodePeer>()
   readonly #registered = new Map<string, string>()
   /**
-   * The addresses of followers that this leader never contacts, though its status lists them. The users who registered
-   * these followers may not write any replicated path.
+   * The addresses of registered followers that this leader lists in its status but never contacts. The users who
+   * registered them have no right to write any replicated path.
    */
   #barred: readonly string[] = []
   #ignored = 0
@@ -134,9 +128,9 @@ export class Leader {
   }
 
   /**
-   * Collects the unsent writes of a follower running the legacy Go server. Runs before the leader answers that
-   * follower's pull, because the follower deletes any entry missing from the answer. Refusing the pull instead could
-   * deadlock a Go follower with a large backlog.
+   * Fetches a Go follower's unsent writes before the leader answers its pull. The follower deletes every entry that is
+   * missing from the answer, so the answer must include them. The pull is delayed and not refused, since a refusal can
+   * deadlock a Go follower.
    */
   async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
@@ -195,8 +189,8 @@ export class Leader {
   }
 
   /**
-   * Applies a change to a follower's registration. Returns true if its address or permissions may
-   * have changed.
+   * Applies a write to the entry in which a follower registers its address. Returns true if the follower's address or
+   * permissions may have changed.
    */
   #register(change: Change): boolean {
     const { registrars } = this.#options

@@ -54,8 +54,8 @@ export interface NodePeerOptions {
 const NOTIFY_PAUSE_MS = 200
 
 /**
- * Multiplier of the health check interval for followers that don't poll this leader over HTTP, such as those connected
- * by WebSocket.
+ * Followers that don't poll over HTTP get health checks this many times less often. They usually replicate over a
+ * WebSocket instead.
  */
 const IDLE_CHECK_FACTOR = 10
 const MAX_IDLE_CHECK_MS = 30_000
@@ -64,10 +64,7 @@ const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/**
- * Allowance for clock skew. A follower's write counts as concurrent with a change notification sent to that follower up
- * to this long before the write.
- */
+/** The clock skew allowed for when the leader checks whether a follower made a write during a change notification. */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Backlog {
@@ -79,8 +76,8 @@ interface Backlog {
 const NO_BACKLOG: Backlog = { entries: 0, sinceMs: 0, more: false }
 
 /**
- * A leader's connection to one follower. Notifies it of changed keys, one request at a time. An
- * unhealthy follower gets only health checks, and is notified of every key once it is back.
+ * A leader's HTTP client for one follower. Notifies the follower of changes, one request at a time. An unhealthy
+ * follower gets only health checks, and is told to pull everything once it is back.
  */
 export class NodePeer {
   readonly address: string
@@ -94,15 +91,14 @@ export class NodePeer {
   /** The health check in progress; resolves to true if the follower responds. */
   #healthCheck: Promise<boolean> | undefined
   #nextCheckMs = 0
-  /**
-   * True once the leader has fetched the writes that the follower made while it was disconnected.
-   */
+  /** True once the leader has fetched the writes that the follower made while it was disconnected. */
   #isCollected = false
   /**
-   * True if the follower may have polled this leader before the leader fetched the follower's offline writes. The poll
-   * is attributed to the follower by its IP address only.
+   * True once the leader has refused a poll from this follower's IP address, to fetch the follower's unsent writes
+   * first. Later polls are refused only if the follower responds, since they may come from another process at that
+   * address.
    */
-  #hostHasPolled = false
+  #hasRefusedPoll = false
   /** The replicated paths and globs for which the follower has ignored a change notification from this leader. */
   readonly #ignoredKeys = new Set<PivotKey>()
   /** True if a poll, possibly from this follower, has arrived since the leader last notified it of a change. */
@@ -113,7 +109,7 @@ export class NodePeer {
   #isRecorded = false
   #lastCheck = 0n
   #reason = 'it has not been checked yet'
-  /** The key that the follower is being notified of right now, if any. */
+  /** The path or glob whose change notification the follower is handling right now, if any. */
   #notifying: PivotKey | undefined
   #inFlight: Backlog = NO_BACKLOG
   readonly #notifiedAt = new Map<PivotKey, bigint>()
@@ -170,28 +166,31 @@ export class NodePeer {
   }
 
   /**
-   * Called when this follower's IP address polls the leader for changes. The follower may still hold writes that never
-   * reached the leader. If so, the leader starts fetching those writes.
-   * @returns true if the leader must refuse the poll until it has fetched the writes
+   * Handles a poll from this follower's IP address. If the follower may hold writes that never reached the leader,
+   * starts fetching them.
+   * @returns true if the leader must refuse the poll until it has those writes
    */
   async needsCollecting(): Promise<boolean> {
     if (this.#isCollected || this.#stopped) return false
     const answers = this.#check()
-    if (this.#hostHasPolled) return answers
-    this.#hostHasPolled = true
+    if (this.#hasRefusedPoll) return answers
+    this.#hasRefusedPoll = true
     return true
   }
 
-  /** Fetches this follower's unsent writes under `key` before it pulls. Applies only to healthy Go followers. */
+  /**
+   * Fetches this follower's unsent writes under the path or glob `key`, before the leader answers its pull. Does so
+   * only for a healthy follower that runs the Go server.
+   */
   async collectBefore(key: PivotKey): Promise<void> {
     if (!this.#isCollected || this.#isSkerry || !this.#healthy || this.#stopped) return
     await this.#options.collect(this.address, key, true)
   }
 
   /**
-   * Handles writes that claim to come from this follower. The claim is unverified, so the follower is still notified of
-   * them, normally at the next health check. If the writes overlapped an earlier notification, the follower may have
-   * ignored that one. It is then notified at once.
+   * Handles writes that name this follower as their sender. The name is unverified, so the follower is still notified
+   * of them at the next health check. A follower ignores notifications while it writes, so it is notified at once if
+   * one may have been ignored.
    */
   recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n
@@ -215,10 +214,7 @@ export class NodePeer {
     this.#stopped = true
   }
 
-  /**
-   * Runs a health check, or joins the one in progress. Resolves to true as soon as the follower
-   * responds.
-   */
+  /** Runs a health check, or joins the one in progress. Resolves to true as soon as the follower responds. */
   #check(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false)
     this.#healthCheck ??= new Promise((answers) => void this.#runCheck(answers))
@@ -351,7 +347,7 @@ export class NodePeer {
         await this.#options.collect(this.address, key, false)
       }
       this.#isCollected = true
-      this.#hostHasPolled = false
+      this.#hasRefusedPoll = false
       this.#markLagUnknown()
     } else if (!isSkerry) await this.#collectUnsent()
     for (const key of this.#backlogs.keys()) this.#keysToNotify.add(key)
@@ -390,9 +386,7 @@ export class NodePeer {
     else await peers.recordContact(peerName(this.address), keys)
   }
 
-  /**
-   * Fetches the follower's protocol version as JSON. Returns `{}` if it is too old to report one.
-   */
+  /** Fetches the follower's protocol version as JSON. Returns `{}` if it is too old to report one. */
   async #version(): Promise<string> {
     try {
       return await this.#get(`${PIVOT_ROUTE}/version`)

@@ -9,8 +9,8 @@ import { serial } from '../../../core/serial.ts'
 const NOTES = 'pivot/registrar/'
 
 /**
- * The name of a stored flag, set when this leader starts recording its followers' write permissions. Followers
- * registered before then keep full permissions.
+ * The name of a stored flag that marks when this node began to record the permissions of followers. Followers
+ * registered by an earlier release have no record, and keep full permissions.
  */
 const RECORDING_MARKER = 'pivot/registrars'
 

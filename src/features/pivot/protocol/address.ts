@@ -5,8 +5,8 @@ const PORT = /^[1-9]\d{0,4}$/
 const MAX_PORT = 65_535
 
 /**
- * Parses a follower's registration entry into `host:port`; undefined if it is invalid. The JSON has
- * `ip` and `port`, or `IP` and `Port`.
+ * Parses a follower's registration entry into `host:port`; undefined if it is invalid. The JSON has `ip` and `port`, or
+ * `IP` and `Port`.
  */
 export function nodeAddress(data: string): string | undefined {
   const value = JSON.parse(data) as unknown
@@ -26,8 +26,7 @@ function portOf(value: unknown): number | undefined {
 }
 
 /**
- * Returns the name under which a pivot peer is recorded: `pivot:host:port`. The prefix keeps it
- * apart from node ids.
+ * Returns the name under which a pivot peer is recorded: `pivot:host:port`. The prefix keeps it apart from node ids.
  */
 export function peerName(address: string): string {
   return `pivot:${address.replace(/^https?:\/\//, '')}`

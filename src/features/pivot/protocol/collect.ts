@@ -13,10 +13,9 @@ import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './w
 const BATCH = 500
 
 /**
- * Fetches a follower's entries for one path pattern, and merges them into this leader. Entries missing on the follower
- * are not deleted. This protects writes on legacy Go followers. They never retry a failed push, and their next pull
- * would delete the unsent entry.
- * @returns true if the follower lacks a write or a delete
+ * Fetches a follower's entries under one path or glob, and merges them into this leader. This rescues the writes of a
+ * Go follower: it never retries a failed push, and its next pull would delete the unsent entry.
+ * @returns true if the follower lacks one of the leader's writes or deletes
  */
 export async function collectFrom(
   http: HttpClient,

@@ -6,7 +6,10 @@ import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
 import { feedPages } from '../../../store/reading.ts'
 
-/** Limit on the changes in a delta. Beyond it, or beyond the size limit, the full list is sent. */
+/**
+ * Limit on the changes in an incremental response to a follower. With more changes, the leader sends all entries
+ * instead.
+ */
 export const MAX_DELTA_CHANGES = 10_000
 const MAX_DELTA_CHARACTERS = 16 * 1024 * 1024
 
@@ -26,8 +29,8 @@ export class DeltaFeed {
   readonly #key: PivotKey
   #seq: number
   /**
-   * Part of every change feed cursor given to followers, so incrementing it invalidates all earlier cursors. It is
-   * incremented when a change becomes visible out of order, such as a future-dated write whose time has come.
+   * A counter in every cursor given to followers; incrementing it invalidates them all. That is necessary when a change
+   * behind those cursors becomes visible, such as a future-dated write whose time has come.
    */
   #generation = 0
 

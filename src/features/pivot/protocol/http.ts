@@ -56,8 +56,8 @@ export const LOCAL_CALLER: Caller = { address: '', isSkerry: true }
 export const SKERRY_AGENT = 'skerry'
 
 /**
- * True if a request comes from Skerry, judged by its User-Agent. Older Skerry releases send none;
- * Go servers always send one.
+ * True if a request comes from Skerry, judged by its User-Agent. Older Skerry releases send none; Go servers always
+ * send one.
  */
 export function isSkerryAgent(userAgent: string | undefined): boolean {
   return userAgent === undefined || userAgent === SKERRY_AGENT

@@ -1,10 +1,7 @@
 import { depthOf, isGlob } from '../../../core/path.ts'
 import type { Store } from '../../../store/store.ts'
 
-/**
- * A set of entries replicated by the pivot protocol: one path, or all paths directly below a
- * prefix.
- */
+/** A set of entries replicated by the pivot protocol: one path, or all paths directly below a prefix. */
 export interface PivotKey {
   /** The path or glob, such as `settings` or `users/*`. */
   readonly path: string
@@ -15,10 +12,7 @@ export interface PivotKey {
   readonly leader: string | undefined
 }
 
-/**
- * True if the pivot protocol can replicate this pattern: a plain path, or one with a single
- * trailing `/*`.
- */
+/** True if the pivot protocol can replicate this pattern: a plain path, or one with a single trailing `/*`. */
 export function isPivotPath(path: string): boolean {
   if (!isGlob(path)) return true
   return path.endsWith('/*') && !path.slice(0, -2).includes('*')

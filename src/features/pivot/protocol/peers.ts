@@ -71,15 +71,17 @@ export class PivotPeers implements UnlinkedPeers {
     await this.#record(name, keys, () => false)
   }
 
-  /** Records a contact with a peer. Call it before exchanging data. */
+  /**
+   * Records that a peer is active, so that tombstones are kept for it. Call it before exchanging data with the peer.
+   */
   async recordContact(name: string, keys: readonly PivotKey[]): Promise<void> {
     const now = this.#store.time()
     await this.#record(name, keys, ({ since }) => now - since > CONTACT_NS)
   }
 
   /**
-   * Records that an unidentified peer has pulled the path or glob `key`. Tombstones under `key` are then kept for that
-   * peer. Does nothing if an identified peer already replicates `key`.
+   * Records that a peer has pulled the path or glob `key` without naming itself, so that tombstones are kept for it.
+   * Does nothing if a known peer replicates `key`, since tombstones are then kept anyway.
    */
   async read(key: PivotKey): Promise<void> {
     await this.load()

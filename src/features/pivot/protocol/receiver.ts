@@ -10,8 +10,8 @@ export interface Target {
   /** The sender's peer name. */
   readonly from: string
   /**
-   * True if the sender is a Skerry node rather than a Go server. It may deliver a write long after
-   * it was made.
+   * True if the sender is a Skerry node rather than a Go server. A Skerry node may deliver a write long after it was
+   * made, so the write must keep its timestamp.
    */
   readonly isSkerry?: boolean
   /** The writer's identity and permissions; omitted for a fully trusted peer. */
@@ -21,15 +21,13 @@ export interface Target {
 export interface PostResult {
   /** Set if the peer's write lost to a newer delete on this node. The value is the timestamp of that delete. */
   readonly deleted?: bigint
-  /**
-   * Set if the version was stored but is not yet visible to readers. The sender must keep its copy.
-   */
+  /** Set if the version was stored but is not yet visible to readers. The sender must keep its copy. */
   readonly hidden?: true
 }
 
 /**
- * Applies writes and deletes pushed by peers, using last-writer-wins. A local version that wins gets a new timestamp,
- * so that the peer will pull it.
+ * Applies writes and deletes pushed by peers, by last-writer-wins. If the local version wins, its timestamp is raised
+ * slightly, so that the peer notices a change and pulls it.
  */
 export class Receiver {
   readonly #peers: PivotPeers

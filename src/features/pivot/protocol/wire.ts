@@ -28,8 +28,8 @@ const LONG_EXPONENT = /[eE](?<=\d.)\+?\d{3}/
 const LONG_DIGITS = 309
 
 /**
- * True if a Go server can accept the entry: its path uses only the allowed characters, and no
- * number overflows a float64.
+ * True if a Go server can accept the entry: its path uses only the allowed characters, and no number overflows a
+ * float64.
  */
 export function isForGo({ path, data }: Entry): boolean {
   if (!isNarrow(path)) return false
@@ -38,8 +38,8 @@ export function isForGo({ path, data }: Entry): boolean {
 }
 
 /**
- * True if the text has a run of digits long enough to overflow a float64. Skips most characters, as
- * Boyer-Moore does.
+ * True if the text has a run of digits long enough to overflow a float64. Checks each possible run from its end, so
+ * most characters are never read.
  */
 function hasLongDigits(text: string): boolean {
   for (let start = 0; start + LONG_DIGITS <= text.length;) {
@@ -135,8 +135,8 @@ export function parseVersion(text: string): PeerVersion {
 }
 
 /**
- * True if two versions have the same timestamp and JSON value. Other fields are ignored, since Go
- * servers change or drop them.
+ * True if two versions have the same timestamp and JSON value. Other fields are ignored, since Go servers change or
+ * drop them.
  */
 export function isSameWrite(a: Entry, b: Entry): boolean {
   if (stampOf(a) !== stampOf(b)) return false

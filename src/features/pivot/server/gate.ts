@@ -22,8 +22,8 @@ export interface PivotGateOptions {
 export type Filtering = Pick<State, 'assertUnfiltered' | 'admitted' | 'assertDeletable'>
 
 /**
- * Authenticates requests of the pivot protocol. Trusted nodes exchange data unfiltered; all other
- * callers pass the user-defined filters.
+ * Authenticates requests of the pivot protocol. Trusted nodes exchange data unfiltered; all other callers pass the
+ * user-defined filters.
  */
 export class PivotGate {
   readonly #options: PivotGateOptions

@@ -1,7 +1,7 @@
 import { JSON_BODY, type Operation, listOf, ref } from '../../../server/operation.ts'
 import { ORIGINATOR_HEADER } from '../protocol/http.ts'
 
-/** The OpenAPI description of the routes that make a follower pull. Errors are plain text. */
+/** The OpenAPI description of the routes that make a follower pull from its leader. Their errors are plain text. */
 const PIVOT_PULL: Operation = {
   summary: 'Has a node fetch from its leader.',
   answers: { 200: null, 400: 'text/plain' },

@@ -11,10 +11,7 @@ export type PivotOptions = Checked<
   Pick<OptionTable, keyof typeof pivotOptions | 'advertise' | 'allowedPeerNetworks'>
 >
 
-/**
- * Default interval between a leader's health checks of its followers, the same as in the Go library
- * pivot.
- */
+/** Default interval between a leader's health checks of its followers, the same as in the Go library pivot. */
 const DEFAULT_CHECK_INTERVAL_MS = 3000
 const DEFAULT_POLL_INTERVAL_MS = 30_000
 
@@ -33,9 +30,9 @@ export function resolvePivot(options: ResolvedOptions) {
 }
 
 /**
- * Returns the options with one more replicated path: `nodesKey`, where followers register their addresses.
- * @throws SKERRY_OPTION_INVALID if a path or glob needs the legacy HTTP protocol (pivot), but that protocol can't carry
- * it
+ * Adds `nodesKey` to the replicated paths. It is the glob under which followers register their addresses.
+ * @throws SKERRY_OPTION_INVALID if a path or glob must replicate by the pivot HTTP protocol, but that protocol can't
+ * express it
  */
 export function withNodesKey(options: AllOptions): AllOptions {
   const { keys, nodesKey, nativeLink } = options

@@ -6,14 +6,14 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 const ANSWER_LIMIT_MS = 2000
 
 /**
- * An unused path on a legacy Go server, watched to detect that server's restarts. Nothing writes to this path, so only
- * a restart changes its version.
+ * A path that nobody writes on a Go server. The version number that the server reports for it changes only with a
+ * restart, so it identifies the process.
  */
 const QUIET_PATH = '/skerry/process'
 
 /**
- * The WebSocket path at which a legacy Go server streams its time. This node keeps a subscription open to detect
- * restarts of that server. It subscribes to this path only if the server refuses `QUIET_PATH`.
+ * The WebSocket path at which a Go server streams its time. It is the fallback for detecting restarts: while a
+ * subscription stays open, the server has not restarted.
  */
 const CLOCK_PATH = '/'
 
@@ -33,8 +33,9 @@ interface Contact {
 }
 
 /**
- * Detects restarts of Go servers by giving each server process an id. Subscribes to an unused path over WebSocket, and
- * uses the version in the server's reply as the id. Without a version, a random id is used until the WebSocket closes.
+ * Detects restarts of Go servers by giving each server process an id. The id is the version number that the server
+ * reports for a path that never changes. If it reports none, the id is random, and lasts as long as a WebSocket to the
+ * server stays open.
  */
 export class ProcessNames {
   readonly #credentials: SocketCredentials
@@ -44,10 +45,7 @@ export class ProcessNames {
     this.#credentials = credentials
   }
 
-  /**
-   * Returns an id of the server process at this URL, which changes with each restart; undefined if
-   * unknown.
-   */
+  /** Returns an id of the server process at this URL, which changes with each restart; undefined if unknown. */
   async nameOf(url: string): Promise<string | undefined> {
     const known = this.#contacts.get(url)
     if (known !== undefined && (await answers(known.socket))) return known.name

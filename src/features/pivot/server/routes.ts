@@ -25,15 +25,12 @@ const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
 /**
- * The longest time that a follower takes to answer the leader's change notification. The follower pulls the changes
- * first, but answers at this limit even if still pulling. The leader waits only 5 s.
+ * The longest time that a follower pulls changes before it answers the leader's notification. The pull may go on after
+ * that. The leader gives up waiting after 5 s.
  */
 const PULL_ANSWER_MS = 4000
 
-/**
- * Adds the routes of the pivot protocol, below `/_pivot`. Go servers treat any status but 200 as
- * failure.
- */
+/** Adds the routes of the pivot protocol, below `/_pivot`. Go servers treat any status but 200 as failure. */
 export function pivotRoutes(options: PivotRoutesOptions) {
   return async function pivot(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
@@ -46,8 +43,8 @@ export function pivotRoutes(options: PivotRoutesOptions) {
 }
 
 /**
- * Adds the routes that report the protocol version and trigger pulls. They need credentials only if
- * a cluster secret is set.
+ * Adds the routes that report the protocol version and trigger pulls. They need credentials only if a cluster secret is
+ * set.
  */
 function controlRoutes(app: FastifyInstance, options: PivotRoutesOptions): void {
   const { pivot, gate, nodeId, offersLink } = options
@@ -120,8 +117,8 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
 }
 
 /**
- * Returns the Fastify options for a route that requires the rights in `access`. The route skips standard
- * authentication, because pivot-protocol peers may be admitted by IP address.
+ * Returns the Fastify options for a route that requires the rights in `access`. The route skips the node's standard
+ * authentication, since `PivotGate` also admits peers by IP address.
  */
 function asks(access: Access) {
   return { config: { open: true, access } }

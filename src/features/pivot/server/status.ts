@@ -45,7 +45,7 @@ export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, pe
   }
 }
 
-/** Limit on the lagging keys shown in the status for one linked peer. */
+/** Limit on the paths and globs whose replication lag the status shows for one peer. */
 const MAX_SHOWN_LAGS = 100
 
 function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number]) {
@@ -58,8 +58,8 @@ function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number
 const PUBLISH_INTERVAL_MS = 100
 
 /**
- * Publishes the replication status as an entry, so that clients can read and watch it like other
- * data. It lives in a separate in-memory store, and is not replicated.
+ * Publishes the replication status as an entry, so that clients can read and watch it like other data. It lives in a
+ * separate in-memory store, and is not replicated.
  */
 export class StatusBoard {
   readonly state: State
