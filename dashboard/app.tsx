@@ -22,7 +22,10 @@ import { views } from './views.ts'
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** The entry list reloads after this many polls if the user lacks access to the status, which signals changes. */
+/**
+ * The number of polls between reloads of the entry list. Used only if the user may not read the node's status, which
+ * would otherwise signal changes.
+ */
 const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
@@ -144,7 +147,7 @@ function Tabs({ tabs, tab, verdict }: TabsProps) {
   )
 }
 
-/** Shows the number of the fleet's open problems beside the tab's name. */
+/** Shows the number of unresolved problems of all nodes beside a tab's name. */
 function Badge({ verdict }: { verdict: Verdict | undefined }) {
   const items = verdict?.items ?? []
   if (items.length === 0) return null

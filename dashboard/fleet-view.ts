@@ -12,7 +12,10 @@ export interface FleetView {
   readonly nodes: readonly FleetNode[]
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /** The leaders that this node can't reach. If it has no leader and is isolated: all the nodes it can't reach. */
+  /**
+   * The nodes that the "cut off" banner names: any unreachable leaders. Without those, an isolated node names all its
+   * lost peers.
+   */
   readonly cutOffFrom: readonly FleetNode[]
 }
 

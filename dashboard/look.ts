@@ -4,7 +4,7 @@ import { RequestError, type Session } from './session.ts'
 import type { Status } from './status.ts'
 import { shortMoment } from './time.ts'
 
-/** The result of one poll. The status is missing without the right to see it. */
+/** The result of one poll of the node. `status` is undefined if the user may not read it. */
 export interface PolledStatus {
   readonly status: Status | undefined
   readonly turn: number

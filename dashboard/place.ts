@@ -9,7 +9,7 @@ export interface Place {
   /** The first segment of the paths that are listed; empty for all. */
   readonly group: string
   readonly filter: string
-  /** The order of the entries, as `GET /?api=browse` takes it. */
+  /** The sort column of the entry list: `path`, `changed` or `data.FIELD`. A leading `-` reverses the order. */
   readonly sort: string
   /** A flag in the dashboard's URL. If it is non-empty and a search finds exactly one entry, that entry opens. */
   readonly jump: string

@@ -33,7 +33,10 @@ export class Rights {
   }
 }
 
-/** Loads the visitor's rights. @throws RequestError with status 401 if the token is missing or refused */
+/**
+ * Loads the visitor's rights.
+ * @throws RequestError with status 401 if the token is missing or refused
+ */
 export async function rightsOf(session: Session): Promise<RightsAnswer | undefined> {
   try {
     // Uses a separate session, so that a refusal does not make the page ask for the rights again.

@@ -68,7 +68,7 @@ export class Session {
     return (await bodyOf(response, () => response.json())) as T
   }
 
-  /** Reads a response as text, which keeps all digits of numbers. */
+  /** Fetches a response as text, so that no JSON parser rounds its numbers. */
   async text(path: string): Promise<string> {
     const response = await this.request(path)
     return bodyOf(response, () => response.text())

@@ -82,7 +82,7 @@ export interface SyncStatus {
   readonly waitingCommits?: number
 }
 
-/** The status of the node. Each feature's view adds its own member. */
+/** The node's status response. Optional features add their own fields to this interface. */
 export interface Status extends FleetStatus {
   readonly id: string
   readonly version: string

@@ -66,7 +66,7 @@ function Refused({ refused: { count, named } }: { refused: NonNullable<Status['r
 
 const HEADS = ['Node', 'State', 'Shares', 'Lacks', 'Clock', 'Sent', 'Received']
 
-/** Lists the known peers, each with its link if it has one. */
+/** Lists the known peers, each with the state of its replication connection. */
 function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
   const strangers = links.filter(({ peer }) => peers.every((known) => known.peer !== peer))
   return (
@@ -264,7 +264,7 @@ export function Lags({ lags }: { lags: readonly KeyLag[] }) {
   )
 }
 
-/** Formats a lag, distinguishing "not counted yet" from zero. */
+/** Formats a replication lag. `more` means that `entries` is only a lower bound. */
 function lagWords(entries: number, more: boolean): string {
   if (entries === 0 && more) return 'not counted yet'
   return `${more ? 'at least ' : ''}${counted(entries, 'change')}`

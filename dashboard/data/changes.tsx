@@ -38,7 +38,7 @@ export function signatureOf(written: Written): string {
   return `${authorOf(written)}, ${dayAndTime(written.atMs)}`
 }
 
-/** Lists the members that differ between two JSON texts. Long values are cut to show the first difference. */
+/** Lists the fields that differ between two JSON texts. Long values are cut to show the first difference. */
 export function changesOf(before: string | undefined, after: string | undefined) {
   const empty = (other = '') => (other.trimStart().startsWith('{') ? '{}' : undefined)
   const [old, fresh] = [before ?? empty(after), after ?? empty(before)]
@@ -57,7 +57,7 @@ export function changesOf(before: string | undefined, after: string | undefined)
   })
 }
 
-/** Shows each member that differs between two JSON texts, such as `price 8.12 → 5.25`. */
+/** Shows each field that differs between two JSON texts, such as `price 8.12 → 5.25`. */
 export function Changes({ before, after }: { before: string; after: string }) {
   const changes = useMemo(() => changesOf(before, after), [before, after])
   const [most, setMost] = useState(FIRST_CHANGES)

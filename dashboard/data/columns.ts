@@ -10,7 +10,7 @@ export interface Column {
   readonly cells: ReadonlyMap<string, string>
 }
 
-/** The fraction of entries that must have a member for it to get a column. */
+/** The fraction of the listed entries that must have a JSON field for that field to get a table column. */
 const MOST = 0.8
 
 /** Limit on the length of a cell; longer values are left out. */
@@ -44,7 +44,7 @@ export function columnsOf(
   return found
 }
 
-/** Parses the members of an entry; undefined if it is not an object or was truncated. */
+/** Parses the JSON fields of an entry; undefined if it is not an object or was truncated. */
 function membersIn({ text = '', characters }: Line): ReadonlyMap<string, string> | undefined {
   return text.startsWith('{') && text.length === characters ? membersOf(text) : undefined
 }

@@ -16,7 +16,7 @@ export interface ComposerProps {
 
 const INITIAL_TEXT = '{}'
 
-/** Writes a new entry, or pushes one to a list. */
+/** A form that creates an entry. If its path ends in `*`, the node generates the last segment. */
 export function Composer({ session, path: first, done }: ComposerProps) {
   const { path, text, type, isChanged } = useNewEntry(first)
   const [error, setError] = useState<RequestError>()

@@ -22,7 +22,7 @@ interface Conflict {
   readonly path: string
   readonly winner: ConflictSide
   readonly loser: ConflictSide
-  /** The path's current version. */
+  /** The id of the entry's current version. A restore succeeds only if the entry still has it. */
   readonly current?: string
   /** True if only some JSON members were in conflict. Winner and loser then show only those members. */
   readonly partial: boolean

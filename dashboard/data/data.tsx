@@ -56,7 +56,7 @@ function pathPrefixOf({ filter, group }: Place): string {
   return termsOf(filter).globs[0] ?? (group === '' ? '' : `${group}/`)
 }
 
-/** Closes the entry, and focuses its row in the list. */
+/** Closes the pane of the open entry, and focuses that entry's row in the list. */
 function leave(place: Place): void {
   go({ ...place, open: '' })
   requestAnimationFrame(() => {

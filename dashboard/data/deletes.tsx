@@ -12,7 +12,7 @@ import { type ListProps, useListing } from './listing.ts'
 import { Preview, type Previewed } from './preview.tsx'
 import { Restore, restoreVersion } from './restore.tsx'
 
-/** The largest page size that a node allows. */
+/** Number of deleted entries to fetch per request for a bulk restore. The node allows no more. */
 const RESTORE_PAGE_ROWS = 100
 
 /** Number of concurrent restore requests. */

@@ -11,7 +11,7 @@ export interface Draft {
 
 export const NEW_ENTRY = ''
 
-/** Drafts by path. They last until the page is closed. */
+/** Unsaved edits by path. They last until the page is closed. */
 const drafts = new Map<string, Draft>()
 const listeners = new Set<() => void>()
 

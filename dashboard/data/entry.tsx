@@ -183,7 +183,10 @@ function Byline({ entry, current }: { entry: VersionedEntry; current: Version | 
   )
 }
 
-/** Deletes the entry only if it still has this version. @throws RequestError */
+/**
+ * Deletes the entry only if it still has this version.
+ * @throws RequestError
+ */
 async function remove(session: Session, path: string, version: string): Promise<void> {
   const headers = { 'if-match': `"${version}"` }
   await session.request(encodePath(path), { method: 'DELETE', headers })

@@ -49,7 +49,10 @@ export function History({ path, loaded: { value, error }, loadOlder, restore }: 
   )
 }
 
-/** Finds the version that a write replaced. Skips conflict losers from other nodes: the writer never saw them. */
+/**
+ * Finds the earlier version that a write was based on. Skips versions that lost a conflict, unless both lost on the
+ * same node: other writers never saw them.
+ */
 function baseOf({ origin, kind }: Version, older: readonly Version[]): Version | undefined {
   return older.find(
     (one) => one.kind !== 'overruled' || (kind === 'overruled' && one.origin === origin),

@@ -1,8 +1,8 @@
 import { compact, membersOf } from '../json.ts'
 
-/** A member that differs between two concurrent edits. */
+/** A JSON field that differs between two concurrent edits. */
 export interface Difference {
-  /** The member's dotted name, such as `address.city`; empty for the whole value. */
+  /** The field's dotted name, such as `address.city`; empty for the whole value. */
   readonly name: string
   /** The field's JSON text before either of the two concurrent edits; undefined if the field did not exist. */
   readonly before: string | undefined
@@ -19,7 +19,7 @@ export interface Comparison {
 
 export type Choice = 'theirs' | 'mine'
 
-/** True if both edits changed the member. */
+/** True if both concurrent edits changed the JSON field. */
 export function isContested({ before, theirs, mine }: Difference): boolean {
   return before !== theirs && before !== mine
 }

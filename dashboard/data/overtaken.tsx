@@ -11,7 +11,7 @@ const CELL_CHARACTERS = 120
 const MAX_DIFFERENCES = 50
 
 export interface OvertakenProps {
-  /** The entry when the edit began. */
+  /** The entry as it was when the edit began; null if it did not exist. */
   readonly base: VersionedEntry | null
   readonly entry: VersionedEntry | null
   /** The version that someone else saved while the user was editing. Used to show its author and time. */

@@ -27,11 +27,11 @@ export function Marked({ text, words }: { text: string; words: readonly string[]
 export interface PreviewProps {
   readonly value: Previewed
   readonly words?: readonly string[]
-  /** True to show only the members that match a search word. */
+  /** True to show only the JSON fields that match a search word. */
   readonly hitsOnly?: boolean
 }
 
-/** Shows the first members of a value, and the members that match a search word. */
+/** Shows the first JSON fields of a value, and any others that match a search word. */
 export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
   const members = partsOf(value).filter(([name, text], at) => {
     const isHit = words.some((word) => `${name} ${text}`.toLowerCase().includes(word))

@@ -4,7 +4,7 @@ const MAX_MEMBERS = 20
 
 const TITLES = ['Won', 'Overruled']
 
-/** The two versions of a conflict side by side, with the members in which they differ. */
+/** Shows the two versions of a write conflict side by side, with the JSON fields in which they differ. */
 export function Sides({ sides }: { sides: readonly [winner: Side, loser: Side] }) {
   const [left, right] = sides.map(({ text }) => text ?? undefined)
   const changes = changesOf(left, right)

@@ -7,13 +7,16 @@ const PAGE_VERSIONS = 20
 /** A current or earlier version of a path. */
 export interface Version extends Written {
   readonly version: string
-  /** `current` (stored now), `superseded` (by a later write) or `overruled` (lost to a concurrent write). */
+  /** The version's fate: `current`, `superseded` by a later write, or `overruled` by a concurrent one. */
   readonly kind: string
   /** True if this write created the entry. */
   readonly isFirst: boolean
   /** The JSON text; null for a delete. */
   readonly data: string | null
-  /** The author and time of each JSON field's last change. The map key is the JSON text describing that change. */
+  /**
+   * The author and time of each JSON field's last change. The keys serve only to recognise the same change in other
+   * versions.
+   */
   readonly memberChanges: ReadonlyMap<string, Written>
 }
 
@@ -23,7 +26,10 @@ export interface Versions {
   readonly hasOlder: boolean
 }
 
-/** Reads the first pages of a path's history. @throws RequestError */
+/**
+ * Reads the first pages of a path's history.
+ * @throws RequestError
+ */
 export async function versionsOf(session: Session, path: string, pages: number): Promise<Versions> {
   const versions: Version[] = []
   let next: string | undefined

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { type ExactEntry, exactEntry } from '../json.ts'
 import { encodePath, bodyOf, RequestError, requestErrorOf, type Session } from '../session.ts'
 
-/** An entry with its version, as the ETag gives it. */
+/** An entry with its version id, taken from the response's ETag. */
 export interface VersionedEntry extends ExactEntry {
   readonly version: string
 }
@@ -142,7 +142,7 @@ export async function entryAt(
   throw new RequestError('NO_ENTRY', 200, 'What is there is no entry.')
 }
 
-/** The ETag without its quotes, and without the `W/` of a compressing proxy. */
+/** Reads the version id from a response's ETag. Ignores the prefix `W/`, which a compressing proxy may add. */
 function versionOf(response: Response): string | undefined {
   return /^(?:W\/)?"([^"]*)"$/.exec(response.headers.get('etag') ?? '')?.[1]
 }

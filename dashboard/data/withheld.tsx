@@ -22,7 +22,7 @@ type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<voi
 
 export interface WithheldProps {
   readonly session: Session
-  /** A value that triggers a reload. It changes whenever the list of quarantined entry versions changes. */
+  /** A value that changes with the list of withheld (quarantined) entry versions, so that the list reloads. */
   readonly change: unknown
 }
 

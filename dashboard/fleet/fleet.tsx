@@ -13,7 +13,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** The most open problems that still leave room for the list of recent incidents in the same panel. */
+/** The list of recent incidents is shown beside the current problems only if there are at most this many problems. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6

@@ -121,5 +121,5 @@ export function CopyEvents({ session, action }: { session: Session; action: stri
   )
 }
 
-/** Timeout of a repair, which reads all events on all nodes. */
+/** Timeout of a request to repair under-replicated events. It is long, since all nodes scan all their events. */
 const REPAIR_TIMEOUT_MS = 600_000

@@ -5,7 +5,7 @@ import { isFlat, type Spot, spotsOf } from './layout.ts'
 import { Icon, MARK_WORDS, markClass, markOf } from './marks.tsx'
 import { type Shape, shapeOf } from './shape.ts'
 
-/** Maps of up to this many nodes show all names and all links. */
+/** The most nodes for which the topology drawing shows every name and every link. */
 const MAX_NAMED = 12
 
 export interface MapProps {

@@ -3,8 +3,10 @@ import { type Group, groupOf } from '../../src/features/status/verdict.ts'
 import type { FleetNode } from '../../src/features/status/survey.ts'
 
 /**
- * The shape of a status icon. `look`: the node has a problem. `far`: its state is unknown, because the node that relays
- * its reports is unreachable. `well`: the whole fleet is healthy.
+ * The shape of a status icon:
+ * - `look`: the node has a problem.
+ * - `far`: its state is unknown, because the node that relays its reports is unreachable.
+ * - `well`: all nodes are healthy.
  */
 export type Mark = 'ok' | 'behind' | 'look' | 'away' | 'far' | 'well'
 

@@ -161,7 +161,7 @@ function compare(a: string | number, b: string | number): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Keeps the order of rows while the table has the pointer or the focus. */
+/** Freezes the order of rows while the table has the pointer or the focus, so that no row moves under a click. */
 function useStableOrder(rows: readonly FleetNode[], sorting: Sorting | undefined) {
   const table = useRef<HTMLTableElement>(null)
   const last = useRef({ order: [] as readonly string[], sorting })

@@ -24,7 +24,10 @@ function isFullyLinked(nodes: readonly FleetNode[], links: Survey['links']): boo
   return there > 2 && up === (there * (there - 1)) / 2
 }
 
-/** Builds a spanning tree of working links, rooted at the leader or else this node. Unreachable nodes keep their last parent. */
+/**
+ * Builds a spanning tree of working links, rooted at the leader or else this node. An unreachable node stays under the
+ * node through which it was last reached.
+ */
 function parentsOf(nodes: readonly FleetNode[], links: Survey['links']) {
   const near = new Map<string, string[]>(nodes.map(({ id }) => [id, []]))
   for (const [a, b, isUp] of links) {

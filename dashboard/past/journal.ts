@@ -3,11 +3,11 @@ import { type Loaded, useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import { useFleet } from '../fleet-view.ts'
 
-/** Interval between reloads of the journal. It is also reloaded when a node changes its state. */
+/** Interval between reloads of the history of outages and metrics. It also reloads when a node changes its state. */
 const REFRESH_MS = 10_000
 
 /**
- * Loads the node's journal.
+ * Loads the node's history of outages, metrics and write conflicts.
  * @param range `&from=…&to=…`; empty for the last 24 hours, undefined to load nothing
  */
 export function useJournal(

@@ -83,7 +83,10 @@ export function Timeline({
   )
 }
 
-/** Finds the outages of all nodes through which the dashboard reaches `node`, including the dashboard's own. */
+/**
+ * Finds the periods in which nothing is known about `node`. These are the outages of this node, and of any node that
+ * relays reports from `node`.
+ */
 function upstreamOutagesOf(
   node: FleetNode,
   nodes: readonly FleetNode[],

@@ -8,8 +8,8 @@ const ENTRY = JSON.stringify({ created: 1, updated: 0, index: '1', path: 'a/1', 
 const SNAPSHOT = '{"snapshot":true,"version":"0","data":[]}'
 
 /**
- * Starts the baseline server and returns its port: plain `node:http` and `ws`, storing nothing, with fixed responses
- * and a broadcast of each body.
+ * Starts the baseline server of the benchmark, and returns its port. The server stores nothing: it sends fixed
+ * responses, and broadcasts each request body over WebSockets.
  */
 export async function serveBare(): Promise<number> {
   const server = createServer((request, response) => void answer(request, response, sockets))

@@ -19,7 +19,7 @@ const WARMUP = 0.25
 
 const TIMEOUT_MS = 30_000
 
-/** Matches one change in a frame of either server. */
+/** Matches one delivered change in a WebSocket message, from Skerry or from the baseline server. */
 const CHANGE = /"path":"\/\d+\/data"/g
 
 export interface Target {
@@ -31,7 +31,9 @@ export interface Target {
 
 export interface Figures {
   readonly perSecond: number
-  /** 99th percentile of request latency; for deliveries, that of the writes. */
+  /**
+   * The 99th percentile of request latency. When deliveries to subscribers are measured, the requests are the writes.
+   */
   readonly p99Ms: number
 }
 
@@ -69,7 +71,7 @@ export class Load {
     return this.#run(CONNECTIONS, (n) => this.ask('GET', `writes/${n % PATHS}`))
   }
 
-  /** Measures changes delivered a second, summed over all subscribers. */
+  /** Measures the changes delivered per second, summed over all subscribers. */
   async deliveries(): Promise<Figures> {
     for (let n = 0; n < WRITERS; n++) await this.ask('POST', `live/${n}`, '0')
     let seen = 0

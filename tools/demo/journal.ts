@@ -5,7 +5,10 @@ export interface Write {
   /** The node that acknowledged the write. */
   readonly by: string
   readonly kind: 'created' | 'edited' | 'deleted'
-  /** Bounds of the stamp, in nanoseconds. They are equal except for a deletion, whose stamp can't be read back. */
+  /**
+   * The earliest and latest possible timestamp of the write, in nanoseconds. They differ only for a delete, whose
+   * timestamp can't be read back.
+   */
   readonly stamp: readonly [bigint, bigint]
   /** The value as JSON; undefined in a deletion. */
   readonly data?: string
@@ -50,7 +53,7 @@ export class Journal {
   }
 }
 
-/** Returns the newest write; several only if their stamp ranges overlap. */
+/** Returns the newest write. Returns several if their timestamps are too imprecise to order them. */
 function newest(writes: readonly Write[]): Write[] {
   const latest = writes.map(({ stamp: [from] }) => from).reduce((a, b) => (a > b ? a : b))
   return writes.filter(({ stamp: [, to] }) => to >= latest)

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 
 export interface ListedEntry {
   readonly path: string
-  /** The later of the entry's two times, in nanoseconds. */
+  /** The time of the entry's last write, in nanoseconds. */
   readonly stamp: bigint
   readonly data: unknown
 }
@@ -14,8 +14,8 @@ export interface Listing {
 }
 
 /**
- * Parses a list. Order and JSON text are the same on every node, so converged nodes have the same
- * digest.
+ * Parses a node's list of entries, and hashes the response. Nodes with the same data send identical responses, so their
+ * hashes match.
  */
 export function readListing(body: string): Listing {
   const wire = JSON.parse(quoteTimes(body)) as WireEntry[]
@@ -40,7 +40,8 @@ function listed({ path, created, updated, data }: WireEntry): ListedEntry {
 }
 
 /**
- * Quotes the int64 times in a JSON list, since `JSON.parse` would round them. No country has members of these names.
+ * Quotes the 64-bit timestamps in a JSON text, since `JSON.parse` would round them. The demo's own data has no fields
+ * named `created` or `updated`.
  */
 function quoteTimes(body: string): string {
   return body.replace(/"(created|updated)":(\d+)/g, '"$1":"$2"')

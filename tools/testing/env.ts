@@ -44,7 +44,7 @@ export class VirtualEnv implements Env {
     return () => this.#timers.delete(timer)
   }
 
-  /** Returns the next seeded random number, from 0 to below 1. After: mulberry32 by Tommy Ettinger. */
+  /** Returns the next seeded random number, from 0 to below 1. Uses mulberry32 by Tommy Ettinger. */
   random(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1)

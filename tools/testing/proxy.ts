@@ -16,7 +16,7 @@ export class LinkProxy {
   #cut = false
   #refused = 0
 
-  /** Use {@link open}. */
+  /** Wraps a TCP server. Call {@link open} instead, which also starts the server. */
   constructor(server: Server, target: URL) {
     this.#server = server
     this.#target = target
@@ -76,7 +76,7 @@ export class LinkProxy {
     socket.pipe(onward).pipe(socket)
   }
 
-  /** Tracks a socket, and destroys the other one when it closes. */
+  /** Tracks one side of a proxied connection, and destroys the other side when it closes. */
   #follow(socket: Socket, other: Socket): void {
     this.#sockets.add(socket)
     socket.on('error', () => other.destroy())

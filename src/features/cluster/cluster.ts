@@ -26,8 +26,8 @@ export interface ClusterParts {
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
   /**
-   * Creates the error that cluster methods throw until the registry is connected. If this function is given, `worker()`
-   * may be called before the registry is connected.
+   * Creates the error that methods throw while the cluster is still connecting. If set, `worker()` is allowed during
+   * that time.
    */
   readonly waiting?: (() => Error) | undefined
 }
@@ -70,13 +70,13 @@ export class Cluster extends EventStream<ClusterEvent> {
     this.#monitor = options.monitor ? this.#newMonitor() : undefined
   }
 
-  /** The options of this cluster, with defaults. */
+  /** The options of this cluster, with defaults filled in. */
   get options(): ResolvedClusterOptions {
     return this.#parts.options
   }
 
   /**
-   * Connects to the registry and loads members and owners.
+   * Connects to the registry (the cluster's shared state), and loads the members and their assigned work.
    * @throws SKERRY_REGISTRY_UNAVAILABLE, SKERRY_CLUSTER_MISMATCH
    */
   async start(): Promise<void> {
@@ -89,7 +89,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     }
   }
 
-  /** Connects to the registry. Unlike {@link start}, it may be called again after a failure. */
+  /** Connects to the cluster's shared state. Unlike {@link start}, it may be called again after a failure. */
   async connect(): Promise<void> {
     if (this.#state !== 'new') throw skerryError('CLUSTER_CLOSED')
     this.#state = 'starting'
@@ -123,8 +123,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Adds a member, or updates the member with this id. It starts as alive, and gets its share of
-   * slots at once.
+   * Adds a member, or updates the member with this id. The member starts as alive, and is assigned work at once.
    * @throws SKERRY_MEMBER_INVALID naming what is wrong
    */
   async join(input: MemberInput): Promise<Member> {
@@ -141,7 +140,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Removes a member. Its worker finishes, and its slots go to the other members.
+   * Removes a member, and reassigns its work to the other members.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async leave(id: string): Promise<void> {
@@ -152,9 +151,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Moves all work off a member. The member takes no work until it joins again. Resolves once its
-   * worker, if any, has handed over the last slot.
-   *
+   * Moves all work off a member, and resolves once the handover is complete. The member takes no work until it joins
+   * again.
    * @throws SKERRY_MEMBER_UNKNOWN
    * @throws SKERRY_DRAIN_IMPOSSIBLE if no other member can take over
    */
@@ -190,7 +188,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Adds work keys. Each key is assigned to exactly one member.
+   * Adds work keys (names of jobs). Each key is assigned to exactly one member.
    * @returns the number of new keys
    * @throws SKERRY_WORK_KEY_INVALID
    */
@@ -202,7 +200,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Removes work keys.
+   * Removes work keys (names of jobs), which ends their jobs.
    * @returns the number of keys removed
    * @throws SKERRY_WORK_KEY_INVALID
    */
@@ -214,7 +212,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * The distributed keys that are assigned to a member.
+   * Lists the work keys (names of jobs) that are assigned to a member.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async getNodeKeys(id: string): Promise<string[]> {
@@ -224,10 +222,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     return this.#workload.of(id, this.#replica.view.owners)
   }
 
-  /**
-   * Returns the id of the member responsible for `key`, from the local slot table; undefined if
-   * there is no member.
-   */
+  /** Returns the id of the member responsible for `key`, without a request; undefined if no member is. */
   getKeyNode(key: string): string | undefined {
     this.#assertNotWaiting()
     return this.#replica.view.owners[this.#slotOf(key)] || undefined
@@ -286,8 +281,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Returns this process's worker for a member. Creates one if there is none or the last has
-   * stopped.
+   * Returns the worker that runs the jobs of member `id` in this process. Creates it on first use, and again after a
+   * stop.
    * @throws SKERRY_MEMBER_INVALID
    */
   worker(id: string): Worker {
@@ -301,7 +296,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     return worker
   }
 
-  /** The cluster's leader, and its members with their slot counts. */
+  /** Returns the cluster's leader, and each member with its number of hash slots. */
   status(): ClusterStatus {
     return statusOf(this.#parts.options.id, this.#replica.view, this.#replica.head)
   }
@@ -337,8 +332,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Returns a member's next incarnation number. It is at least the current time, so that it stays
-   * unique if a removed member rejoins.
+   * Returns a member's next incarnation number, which tells its joins apart. Uses at least the current time, so that
+   * the number also grows if the member was removed in between.
    */
   #nextIncarnation(incarnation: number): number {
     return Math.max(incarnation, this.#nowMs)
@@ -349,8 +344,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Rebalances slots after work keys were added or removed, and notifies the workers. Errors are
-   * reported but not thrown, since the keys are already stored.
+   * Rebalances the work after keys were added or removed. Reports a failure as an event, since the caller's change of
+   * keys has already succeeded.
    */
   async #rebalanceKeys(): Promise<void> {
     try {

@@ -1,14 +1,14 @@
 import { type Env, throwLater } from '../../core/env.ts'
 
-/** An event listener. A returned promise is awaited only where the event documents it. */
+/** An event listener. A returned promise is not awaited, unless the event's documentation says so. */
 export type Listener<Args extends readonly unknown[]> = (...args: Args) => unknown
 
-/** The wrapper made by `once`, with the original listener. */
+/** The wrapper that `once` registers. It keeps the original listener, so that `off` can find it. */
 type OnceListener<Args extends readonly unknown[]> = Listener<Args> & { listener?: Listener<Args> }
 
 /**
- * A typed `EventEmitter` without the dependency on Node. Listeners can't delay or fail the emitter: their promises
- * are not awaited, and their errors are reported separately.
+ * A typed `EventEmitter` that does not depend on Node. A slow or failing listener never affects the code that emits the
+ * event.
  */
 export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
   readonly #env: Pick<Env, 'setTimer'>

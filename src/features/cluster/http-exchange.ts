@@ -4,7 +4,7 @@ import type { LookupFunction } from 'node:net'
 import type { SecureContextOptions } from 'node:tls'
 import { skerryError } from '../../core/errors.ts'
 
-/** Restricts the addresses that may be called. */
+/** An allowlist for the network addresses of outgoing requests. */
 export interface Reach {
   /** @throws if `hostname` is a forbidden IP address. DNS names are checked later, by `lookup`. */
   assertAllowed(hostname: string): void
@@ -48,7 +48,7 @@ export interface Reply {
   readonly body: string
 }
 
-/** Sends one request. Rejects without a complete response in time. */
+/** Sends one HTTP request. Rejects if the complete response does not arrive within the timeout. */
 export function exchange(spec: Exchange): Promise<Reply> {
   const { url, method, body, agents, reach, timeoutMs, maxBytes } = spec
   const isSecure = url.protocol === 'https:'

@@ -24,7 +24,7 @@ export interface MemberInput {
   meta?: unknown
 }
 
-/** A member as all processes of the cluster see it. */
+/** A member of a cluster, with its address and health. All processes of the cluster see the same record. */
 export interface Member extends Readonly<Required<MemberInput>> {
   readonly status: MemberStatus
   /** False while the member's health check returns 503: alive, but not accepting work. */
@@ -43,7 +43,7 @@ export interface Member extends Readonly<Required<MemberInput>> {
    * it is restarting.
    */
   readonly restartGraceMs?: number
-  /** True once the member runs a worker. */
+  /** True if the member runs a worker, the part of a process that executes jobs. */
   readonly hasWorker?: boolean
   /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
@@ -85,7 +85,7 @@ export function isRestarting({ restartGraceMs = 0 }: Member): boolean {
   return restartGraceMs > 0
 }
 
-/** True if the member can take work, whatever its weight. */
+/** True if the member is alive, ready and not draining. Its weight is not considered. */
 export function isReady(member: Member): boolean {
   return member.status !== 'dead' && member.ready && !member.draining
 }
@@ -188,7 +188,7 @@ function assertText(field: string, value: unknown): void {
 
 const META_MAX = 16_384
 
-/** Passes `meta` through JSON, so that every process sees the same value. */
+/** Serialises and parses a member's metadata, so that this process sees the same value as all others. */
 function json(meta: unknown): unknown {
   try {
     const text = JSON.stringify(meta)

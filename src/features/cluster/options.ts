@@ -21,14 +21,16 @@ export interface ClusterOptions {
   heartbeatConcurrency?: number
   /** Number of consecutive failed health checks after which a member is dead; default 3. */
   heartbeatMaxFailures?: number
-  /** Lease period of leaders and workers, in milliseconds. A new leader takes over within two periods. Default 10,000. */
+  /**
+   * Lease period in milliseconds: a leader or worker keeps its role for this long without a heartbeat. Default 10,000.
+   */
   leaseMs?: number
   /**
    * The hashing algorithm that assigns work to members. The default `slots` moves the fewest keys
    * when members change.
    */
   ring?: RingAlgorithm
-  /** Ring points per node, for `ketama` and `crc32`; default 160. */
+  /** Virtual nodes per member on the hash rings `ketama` and `crc32`; default 160. */
   virtualNodes?: number
   /** Number of hash slots for keys; use at least 20 per member. Can't be changed later; default 4,096. */
   slots?: number
@@ -37,12 +39,9 @@ export interface ClusterOptions {
    * rebalanced; default 1.05.
    */
   balanceFactor?: number
-  /** Maximum number of slots that a worker hands over to other workers at a time; default 64. */
+  /** Maximum number of hash slots that a worker hands over to other workers at a time; default 64. */
   moveConcurrency?: number
-  /**
-   * Maximum wait for running jobs before their slots move to another worker, in milliseconds;
-   * default 30,000.
-   */
+  /** Maximum wait for a job to end before it moves to another worker anyway, in milliseconds; default 30,000. */
   handoverTimeoutMs?: number
   /**
    * Time for which a member keeps its work after a graceful shutdown, to allow a restart, in

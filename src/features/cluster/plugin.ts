@@ -6,7 +6,7 @@ import { clusterOptions } from './server/table.ts'
 
 export type { ServerClusterOptions } from './server/options.ts'
 
-/** Makes a node a member of a cluster. The code is loaded only if the option is set. */
+/** The plug-in that makes a node a member of a cluster. It loads its code only if the option `cluster` is set. */
 export const cluster: Plugin = {
   fromCommand: (given) =>
     given.cluster ? { ...given, cluster: { advertise: given.advertise, ...given.cluster } } : given,
@@ -33,9 +33,8 @@ const withoutCluster = {
 declare module '../../server/feature.ts' {
   interface FeatureNode {
     /**
-     * The cluster of this node; see `createCluster`. Until the node has reached the registry, only
-     * `worker` works; other calls fail with SKERRY_CLUSTER_JOINING.
-     *
+     * The cluster of this node; see `createCluster`. Until the node has connected to the cluster, every method except
+     * `worker` fails with SKERRY_CLUSTER_JOINING.
      * @throws SKERRY_OPTION_INVALID if the node was made without the option `cluster`
      */
     readonly cluster: Cluster
@@ -54,7 +53,7 @@ declare module '../../server/feature.ts' {
 
 declare module '../../server/health/health.ts' {
   interface NodeStatus {
-    /** The cluster of this node, if it has one. */
+    /** The node's cluster membership; absent if the option `cluster` is not set. */
     readonly cluster?: MembershipStatus
   }
 }

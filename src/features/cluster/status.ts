@@ -21,7 +21,7 @@ export interface ClusterStatus {
   readonly term: number
   readonly version: number
   /**
-   * True for one lease period after the registry restarts. Workers can't claim slots during that
+   * True for a little over one lease period after the cluster's registry restarts. Workers get no new work during that
    * time.
    */
   readonly recovering: boolean

@@ -8,9 +8,11 @@ export const SAMPLES_KEPT_MS = 3 * 86_400_000
 /** An outage, restart or disk problem of a node. */
 export interface Incident {
   /**
-   * The type of incident. `away`: a peer was unreachable. `stopped`, `crashed`: this node was down, after a clean or an
-   * unclean shutdown. `restarted`: another node restarted. `left`: a node was removed from the fleet. `restarted` and
-   * `left` have no duration.
+   * The type of incident:
+   * - `away`: a peer was unreachable.
+   * - `stopped`, `crashed`: this node was down, after a clean or an unclean shutdown.
+   * - `restarted`: another node restarted.
+   * - `left`: a node was removed from the fleet.
    */
   readonly kind: 'away' | 'stopped' | 'crashed' | 'restarted' | 'left' | 'disk-full' | 'disk-failed'
   readonly node: string
@@ -35,7 +37,7 @@ export interface Sample {
   /** The start time of the sampled interval, in milliseconds; a multiple of {@link SAMPLE_MS}. */
   readonly fromMs: number
   readonly nodes: readonly Figures[]
-  /** The number of events that this node acknowledged during the sample. */
+  /** The number of writes to the event log that this node acknowledged in the sampled interval. */
   readonly events: number
 }
 
@@ -47,6 +49,6 @@ export interface JournalPage {
   readonly nodes: readonly (readonly [node: string, sinceMs: number])[]
   readonly incidents: readonly Incident[]
   readonly samples: readonly Sample[]
-  /** The conflicts of the period. A path is left out if the caller may not read it. */
+  /** The write conflicts of the period. A path is left out if the caller may not read it. */
   readonly conflicts: readonly { readonly atMs: number; readonly path?: string }[]
 }

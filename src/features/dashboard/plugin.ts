@@ -5,8 +5,8 @@ import type { SortedPaths } from './server/sorted-paths.ts'
 export type { DeletedPath }
 
 /**
- * The directory of the built dashboard, beside `dist/src`. The relative URL also works in the bundled CLI, whose files
- * are at the same directory depth as this one.
+ * The directory of the built dashboard, `dist/dashboard`. The relative URL also works from the bundled CLI, whose files
+ * are nested as deeply as this one.
  */
 const BUNDLE = new URL('../../../dashboard/', import.meta.url)
 
@@ -23,8 +23,8 @@ declare module '../../state/state.ts' {
      */
     paths(): Promise<SortedPaths | undefined>
     /**
-     * Lists recent deletes, newest first. Entries that a read filter hid are left out.
-     * @param isAsked selects the paths
+     * Lists recent deletes, newest first. Leaves out entries that a read filter would hide.
+     * @param isAsked returns true for the paths to include
      * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
      */
     deletes(limit: number, isAsked?: (path: string) => boolean): Promise<DeletedPath[]>

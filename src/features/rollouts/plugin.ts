@@ -20,7 +20,7 @@ declare module '../../server/feature.ts' {
      */
     applied(path: string, report?: Applied): Promise<void>
     /**
-     * Shows which peers have applied the entry at a path. Waits up to 4 s for quiet peers to answer a ping.
+     * Reports which peers have applied the setting stored at `path`. Waits up to 4 s for idle peers to answer a ping.
      * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID
      */
     rollout(path: string): Promise<Rollout>

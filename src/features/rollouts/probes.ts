@@ -9,8 +9,8 @@ const QUIET_MS = 20_000
 const PROBE_MS = UNANSWERED_MS + 100
 
 /**
- * Maximum burst of pings to one peer, enough for an hour of dashboard polling. The allowance refills by one ping every
- * 30 minutes. That rate limits the traffic to 0.5 MB a month.
+ * Size of the token bucket that limits the pings to one peer. It suffices for an hour of dashboard polling. One token
+ * is added every 30 minutes, which keeps the traffic below 0.5 MB a month.
  */
 const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000

@@ -24,7 +24,10 @@ function labelOf({ data }: Entry): string | undefined {
   return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
 }
 
-/** Resolves the setting version that an app says it applied or refused. The id is empty unless it is current. */
+/**
+ * Looks up the version of a setting that a program names in its report. Any version but the current one gets an empty
+ * id, so it never counts as up to date.
+ */
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
@@ -71,8 +74,8 @@ export function amended(
 }
 
 /**
- * Returns whether a node has refused, applied or is using one version of a setting. Reads this from the node's report,
- * `receipt`. Returns undefined if the report does not mention the version.
+ * Reads from a node's report, `receipt`, whether it has refused, applied or is using a version of a setting. Returns
+ * undefined if the report is about another version.
  */
 export function stateOf(
   receipt: Receipt | undefined,
@@ -84,7 +87,8 @@ export function stateOf(
 }
 
 /**
- * Parses a program's report. A timestamp in nanoseconds as `version` is kept as text, since it exceeds a safe integer.
+ * Parses a program's report that it has applied a setting. Keeps a very large numeric `version` as text, so that no
+ * digit is lost.
  * @throws SKERRY_REQUEST_INVALID
  */
 export function readApplied(json: string): Applied {

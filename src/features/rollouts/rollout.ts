@@ -5,12 +5,12 @@
 export const ROLLOUT_STATES = ['waiting', 'received', 'refused', 'applied', 'in use'] as const
 export type RolloutState = (typeof ROLLOUT_STATES)[number]
 
-/** One node in a rollout. Times are milliseconds since the epoch. */
+/** The progress of one node in applying a setting. Times are milliseconds since the epoch. */
 export interface RolloutNode {
   readonly node: string
-  /** The rollout progress of a configuration entry's current version on this node. */
+  /** The stage that the setting's current version has reached on this node. */
   readonly state: RolloutState
-  /** The version of the configuration entry that the node applied last, at the time `sinceMs` by its own clock. */
+  /** The version of the setting that the node applied last. `sinceMs` is the time of that, by the node's own clock. */
   readonly version?: string | undefined
   readonly sinceMs?: number | undefined
   readonly error?: string | undefined

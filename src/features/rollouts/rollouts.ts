@@ -28,8 +28,8 @@ import { Trials } from './trials.ts'
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
- * Tracks which version of a setting each node has applied. A node reports its own versions to all peers except its
- * followers. Reports are not forwarded.
+ * Tracks which version of a setting each node has applied. Each node reports directly to its leader and to peers of
+ * equal rank. Reports are not forwarded.
  */
 export class Rollouts implements SyncExtension {
   readonly #context: SyncContext
@@ -79,8 +79,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Tells a newly connected peer which configuration versions this node has applied or refused. Even an empty list is
-   * sent: this node may have lost its disk, and the peer must then discard the previous list.
+   * Tells a newly connected peer which settings this node has applied or refused. Sends even an empty list, so that the
+   * peer discards stale reports after this node has lost its disk.
    */
   async opened(link: Link): Promise<void> {
     await this.#load()
@@ -93,7 +93,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Starts a trial (a canary release): the named nodes get the data first, and all others once those have applied it.
+   * Starts a canary release of new data for a setting. The named nodes get it first, and all others once those have
+   * applied it.
    * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
    */
   beginTrial(path: string, data: string, nodes: readonly string[]): Promise<void> {
@@ -140,7 +141,9 @@ export class Rollouts implements SyncExtension {
     return this.#rollout(path)
   }
 
-  /** The paths of up to 100 settings reported as applied or refused by any node. Excludes canary copies of them. */
+  /**
+   * The paths of up to 100 settings that any node has reported on. Leaves out the temporary entries of canary releases.
+   */
   get #reportedPaths(): string[] {
     const isOfTrial = (path: string) =>
       path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
@@ -208,7 +211,7 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Lists the peers that replicate the path from this node, except this node's leader. For `APP_PATH`, lists the peers
+   * Lists the peers that replicate `path`, except this node's leader. For the special path `APP_PATH`, lists the peers
    * that serve a web app.
    */
   #peersOf(path: string): string[] {

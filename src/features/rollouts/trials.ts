@@ -15,8 +15,8 @@ interface Plan {
 }
 
 /**
- * Runs canary releases of settings. Each canary node gets the new data in a temporary entry. A release stays marked as
- * running until its temporary entries are deleted. This allows cleanup after a crash.
+ * Runs canary releases of settings. Each canary node gets the new data in a temporary entry. A release is marked as
+ * finished only after those entries are deleted, so a crash can't leave any behind.
  */
 export class Trials {
   readonly #store: Store

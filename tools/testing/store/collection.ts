@@ -13,7 +13,8 @@ import {
 } from './scene.ts'
 
 /**
- * Tests the garbage collection of tombstones, and the withholding of old versions that might undo a collected delete.
+ * Tests the garbage collection of tombstones. Also tests that old versions are quarantined if they might undo such a
+ * forgotten delete.
  */
 export function collectionSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)

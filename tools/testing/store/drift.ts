@@ -18,7 +18,7 @@ import {
 
 const HOUR_MS = 3_600_000
 
-/** Tests versions deferred for stamps from a fast clock. */
+/** Tests that a store hides versions with future timestamps until their time has come. */
 export function driftSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   keptAside(test)
@@ -159,7 +159,7 @@ function release(test: Test): void {
     const sooner = merge(store, version('b', 2 * HOUR_MS + 60_000, '2'))
     await first
     await sooner
-    // The review that released the first may still be under way; it must not forget the sooner one.
+    // The check that revealed the first version may still be running. It must not lose track of the second.
     for (let turn = 0; turn < 50; turn++) await store.aside(10)
     const second = shown(store, 'b')
     scene.env.advance(HOUR_MS + 1)

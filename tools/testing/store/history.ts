@@ -13,7 +13,10 @@ import {
   version,
 } from './scene.ts'
 
-/** Tests identity, positions, checkpoints and notes across restarts, copies and rollbacks. */
+/**
+ * Tests that a store's identity, replication progress and local metadata stay correct across restarts, copies and
+ * rollbacks.
+ */
 export function historySuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   identity(test)

@@ -17,7 +17,7 @@ import {
 
 const HOUR_MS = 3_600_000
 
-/** Tests restamping of writes made while the local clock was ahead. */
+/** Tests that a store corrects the timestamps of writes made while its clock was ahead. */
 export function restampingSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   restamping(test)

@@ -102,7 +102,7 @@ export async function set(store: Store, path: string, data: string | null): Prom
   return written
 }
 
-/** A version as a peer would send it, stamped `ms` milliseconds after the start of virtual time. */
+/** Builds an entry version as a peer would send it, dated `ms` milliseconds after the start of virtual time. */
 export function version(path: string, ms: number, data: string | null, origin = 'there'): Entry {
   const stamp = new VirtualEnv().now() + BigInt(ms) * NS_PER_MS
   if (data === null) return { path, created: 0n, updated: stamp, origin, data }
@@ -114,7 +114,7 @@ export async function merge(store: Store, ...entries: Entry[]): Promise<number> 
   return (await store.merge(entries, { peer: 'peer' })).changed
 }
 
-/** Makes a peer's acknowledgement of this store's feed. */
+/** Builds a peer's acknowledgement of this store's changes up to sequence number `seq`, for the path or glob `key`. */
 export function said(peer: string, key: string, seq: number, epoch = 'e'): Acknowledgement {
   return { peer, key, epoch, seq, ever: seq, ownEpoch: 'own' }
 }
@@ -125,7 +125,7 @@ export function seen({ entries }: Listing): Record<string, string | null> {
   return Object.fromEntries(sorted.map(({ path, data }) => [path, data]))
 }
 
-/** The data that readers see at the path. */
+/** Returns the data that readers see at the path. Also asserts that a synchronous read agrees. */
 export async function dataAt(store: Store, path: string): Promise<string | null | undefined> {
   const now = store.readNow?.(path)
   const entry = await store.read(path)

@@ -59,10 +59,7 @@ export function addCluster(program: Command): void {
   )
 }
 
-/**
- * Wraps a cluster command as a Commander action, which receives the arguments first and then the
- * flags.
- */
+/** Wraps a command as a Commander action. Connects to the node or registry first, and disconnects afterwards. */
 function act<F extends ClusterFlags>(
   command: (control: ClusterControl, flags: F, first?: string, second?: string) => Promise<void>,
 ) {
@@ -119,10 +116,8 @@ async function join(
 }
 
 /**
- * Describes the member to add to the cluster. Uses the address `at` if given; otherwise looks up `id` in the member
- * list.
- * @returns undefined if `id` is not in the member list and is the id of the node that the CLI is talking to. That node
- * can rejoin without a description.
+ * Builds the request of `cluster join`. Without an address `at`, reuses the settings of the known member `id`.
+ * @returns undefined if `id` is the contacted node and has left the cluster; that node knows its own settings
  */
 async function memberToJoin(
   control: ClusterControl,

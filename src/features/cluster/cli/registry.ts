@@ -2,7 +2,7 @@ import { type Cluster, type MemberInput, createCluster } from '../../../cluster.
 import { skerryError } from '../../../core/errors.ts'
 import type { ClusterControl } from './control.ts'
 
-/** Runs cluster commands directly against the registry, which works even if all members are down. */
+/** Runs commands directly against the registry (the cluster's shared state), so that no member needs to be up. */
 export async function registryControl(
   registry: string,
   { name, slots }: { readonly name?: string; readonly slots?: number },

@@ -10,7 +10,7 @@ import type { Member } from './status.ts'
 
 const MAX_KEYS = 200
 
-/** Filters the members that can be assigned work. If any member runs a worker, only such members qualify. */
+/** Selects the members that can be assigned work. If any live member runs a worker, only such members qualify. */
 export function workforceOf(members: readonly Member[]): Member[] {
   const living = members.filter(({ status, weight }) => status !== 'dead' && weight > 0)
   const working = living.filter(({ hasWorker }) => hasWorker)
@@ -51,7 +51,7 @@ interface RowProps {
   readonly session: Session
   readonly member: Member
   readonly share: number
-  /** The share of slots that the member should have by its weight. */
+  /** The fraction of all work that the member should have according to its weight. */
   readonly fair: number
   readonly isOpen: boolean
   readonly toggle: () => void
@@ -86,7 +86,7 @@ function Row({ session, member, share, fair, isOpen, toggle }: RowProps) {
   )
 }
 
-/** Shows how many keys a draining member has yet to hand over. */
+/** Shows how many jobs a draining member has yet to hand over. */
 function HandingOver({ session, member }: { session: Session; member: Member }) {
   const { value } = useLoaded(() => keysOf(session, member.id), [session, member])
   if (value === undefined || value.length === 0) return <>drained</>

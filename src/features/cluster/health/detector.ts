@@ -4,12 +4,15 @@ import type { Member, MemberStatus } from '../member.ts'
 export interface DetectorOptions {
   readonly intervalMs: number
   readonly timeoutMs: number
-  /** Limit on concurrent health checks. Slow checks don't count, so dead members can't hold up other checks. */
+  /**
+   * Limit on concurrent health checks. Slow checks are exempt, so that hanging members can't delay the checks of
+   * others.
+   */
   readonly concurrency: number
   readonly maxFailures: number
 }
 
-/** The result of a probe. `unready`: the member answered 503, so it is alive but takes no work. */
+/** The result of a health check. `unready` means HTTP 503: the member is alive but takes no work. */
 export type ProbeOutcome = 'alive' | 'unready' | 'missed'
 
 /** An action for the detector's caller to perform. */
@@ -32,8 +35,8 @@ export interface Health {
  */
 const SCORE_MAX = 7
 /**
- * The number of rounds that a monitor waits before declaring members dead when most health checks fail. The monitor's
- * own network may be at fault.
+ * The number of check intervals for which no member is declared dead when most checks fail at once. Such a mass failure
+ * may come from the checking process's own network.
  */
 const SELF_SUSPICION_ROUNDS = 3
 /** If this fraction of the members fails health checks, the failure detector suspects its own network. */
@@ -45,8 +48,8 @@ const WIDESPREAD_MEMBERS_MIN = 4
  */
 const HANGING_SHARE = 0.1
 /**
- * The wait before declaring a member dead if it has failed a health check and also stopped its heartbeats. Given as a
- * fraction of the health check timeout. Other suspect members get the full timeout.
+ * The wait for other monitors to confirm a death, as a fraction of the health check timeout. This shortened wait
+ * applies only if the member's worker has stopped its heartbeats too.
  */
 const SILENT_SHARE = 0.3
 /** The event loop counts as stalled if a timer is late by this fraction of the health check timeout. */
@@ -76,8 +79,7 @@ export class Detector {
   }
 
   /**
-   * A score of how unreliable this failure detector itself is, from 0 (healthy) to 7. With a higher score, it checks
-   * the members less often.
+   * The failure detector's distrust of its own results, from 0 (none) to 7. A higher score makes it check less often.
    */
   get score(): number {
     return this.#score
@@ -98,7 +100,10 @@ export class Detector {
     for (const id of gone) this.#targets.delete(id)
   }
 
-  /** Returns the due actions. Call it many times per interval, so that probes are spread evenly. */
+  /**
+   * Returns the actions that are due, such as health checks to send. Call it many times per check interval, to spread
+   * the checks evenly.
+   */
   tick(now: number): DetectorEffect[] {
     this.#endRound(now)
     const due: Target[] = []
@@ -226,8 +231,8 @@ export class Detector {
   }
 
   /**
-   * Updates this monitor's rating of its own health, once per check interval. The rating worsens if the event loop
-   * stalled or many members failed their checks.
+   * Updates the detector's self-distrust score, once per check interval. The score rises after an event loop stall or a
+   * mass failure of checks, and falls otherwise.
    */
   #endRound(now: number): void {
     this.#roundEndsAt ??= now + this.#options.intervalMs

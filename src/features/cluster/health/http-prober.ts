@@ -14,8 +14,8 @@ export interface ProbeOptions {
   /** Headers for every health check of every member, such as `authorization`. */
   readonly headers?: Readonly<Record<string, string>>
   /**
-   * TLS for `https://` addresses: a client's `cert` and `key`, and trusted authorities as `ca`.
-   * Default: no client certificate, and Node's authorities.
+   * TLS options for `https://` addresses: the client's `cert` and `key`, and trusted authorities as `ca`. By default,
+   * Node's authorities are trusted.
    */
   readonly tls?: SecureContextOptions
   /**
@@ -25,7 +25,7 @@ export interface ProbeOptions {
   readonly fetch?: ProbeFetch
 }
 
-/** A function like `fetch`. */
+/** The part of `fetch` that a health check uses. */
 export type ProbeFetch = (
   url: string,
   request: { readonly headers: Record<string, string>; readonly signal: AbortSignal },
@@ -42,8 +42,8 @@ export interface NodeProbeOptions {
 }
 
 /**
- * Probes members by GET: 2xx means alive, 503 alive but not ready, anything else or no answer a miss.
- * Each probe opens a new connection, to see that the member still accepts them.
+ * Checks members by HTTP GET. Status 2xx means alive, 503 means alive but not ready, and anything else is a failure.
+ * Each check opens a new connection, to see that the member still accepts them.
  */
 export class HttpProber implements Prober {
   readonly #inFlight = new Set<AbortController>()

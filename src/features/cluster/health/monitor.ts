@@ -24,7 +24,7 @@ export interface MonitorParts {
   readonly onError: (error: unknown) => void
 }
 
-/** Number of registry polls per lease period. */
+/** Number of times per lease period that a monitor polls the cluster's shared state. */
 const POLLS_PER_LEASE = 15
 /**
  * Fraction of the lease period without heartbeats after which a worker is suspected of having
@@ -32,11 +32,11 @@ const POLLS_PER_LEASE = 15
  */
 const SILENT_SHARE = 0.5
 /**
- * The leader's heartbeat timeout, as a fraction of the lease period. After it, another monitor takes over.
- * Taking over before the lease ends is safe, since writes with the old leader's term are rejected.
+ * The time without the leader's heartbeat after which another monitor takes over, as a fraction of the lease period. An
+ * early takeover is safe: the old leader's writes are then rejected.
  */
 const TAKEOVER_SHARE = 0.5
-/** A member is marked as having no worker after this many lease periods without a worker session. */
+/** A member loses its work to others once its worker has been gone for this many lease periods. */
 const ABSENT_LEASES = 3
 /** Safety factor when waiting out another process's lease, since clocks run at different rates. */
 export const LEASE_MARGIN = 1.25
@@ -45,16 +45,15 @@ const TICKS_PER_INTERVAL = 200
 const TICK_MIN_MS = 5
 const TICK_MAX_MS = 100
 /**
- * The most health checks that a monitor runs at once on behalf of the leader. The leader requests these checks to
- * confirm that a member has failed.
+ * Limit on concurrent second-opinion health checks. The leader asks other monitors for these before it declares a
+ * member dead.
  */
 const SUSPECT_CHECKS_MAX = 64
 
 /**
- * Monitors the health of a cluster's members. One monitor is elected leader: it runs the health
- * checks and ends the sessions of unresponsive workers. The others double-check suspects on
- * request, and take over when the leader's lease expires. Each write of a leader carries its term,
- * so a deposed leader can do no harm.
+ * Monitors the health of a cluster's members. One monitor is elected leader: it runs the health checks and ends the
+ * sessions of unresponsive workers. The others double-check suspects on request, and take over when the leader's
+ * heartbeats stop. Each write of a leader carries its election term, so that writes of a deposed leader are rejected.
  */
 export class Monitor {
   readonly id: string
@@ -173,7 +172,7 @@ export class Monitor {
   }
 }
 
-/** Does the work of the health monitor that is elected leader, for the length of one election term. */
+/** The duties of the leading health monitor during one election term: health checks, and expiry of worker leases. */
 class LeaderTerm {
   readonly term: number
   readonly detector: Detector

@@ -10,7 +10,10 @@ export interface ProbeResult {
 
 /** Runs health checks. The simulator has its own implementation. */
 export interface Prober {
-  /** Runs one health check. Resolves within `timeoutMs`, and never rejects. Gives `missed` if the prober closes. */
+  /**
+   * Runs one health check. Resolves within `timeoutMs`, and never rejects. A check interrupted by `close` counts as
+   * failed.
+   */
   probe(url: string, timeoutMs: number): Promise<ProbeResult>
   close(): void
 }

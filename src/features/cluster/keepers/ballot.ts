@@ -5,7 +5,7 @@ export interface Electorate {
   readonly needed: number
 }
 
-/** Counts the votes of one election, that of the candidate included. */
+/** Counts the votes of one Raft election, including the candidate's own. */
 export class Ballot {
   /**
    * Resolves to undefined if the election is lost. If it is won, resolves to the milliseconds since any voter last

@@ -4,7 +4,7 @@ import { comparePositions } from './messages.ts'
 import type { KeeperMessage, KeeperReply, LogEntry, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
-/** Length of the in-memory log. A follower that needs older changes gets a snapshot. */
+/** Number of Raft log entries kept in memory. A follower that needs older ones gets a snapshot. */
 const RECENT_MAX = 200
 
 export interface FollowersParts {
@@ -72,7 +72,7 @@ export class Followers {
     for (const { reject } of this.#waiters.splice(0)) reject(error)
   }
 
-  /** Replicates a change that is durable on the leader. */
+  /** Sends a Raft log entry to the followers. The leader must have stored it already. */
   append(change: LogEntry): void {
     this.#recent.push(change)
     if (this.#recent.length > RECENT_MAX) this.#recent.shift()

@@ -28,12 +28,11 @@ const ELECTION_MAX_MS = 2_000
 const HEARTBEAT_MS = 250
 
 /**
- * One of the nodes that replicate a registry, using Raft with pre-vote (Ongaro and Ousterhout, "In Search of an
- * Understandable Consensus Algorithm", 2014). A change commits once a majority has it on disk. A reply is valid once
- * a majority has confirmed the leader.
+ * A Raft node that replicates the cluster's registry (its members and leases). It uses pre-vote (Ongaro and Ousterhout,
+ * "In Search of an Understandable Consensus Algorithm", 2014). A change commits once a majority has it on disk.
  *
- * The log is compacted after each entry, so a node stores only the state at a {@link Position}. A follower that is
- * too far behind receives a snapshot.
+ * No log is kept on disk, only the current state and its log {@link Position}. A follower that is too far behind
+ * receives a snapshot.
  */
 export class Keeper {
   readonly #parts: KeeperParts
@@ -41,7 +40,7 @@ export class Keeper {
   #record: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
   #role: 'following' | 'leading' = 'following'
   #leader = ''
-  /** Time of the last message from a leader, or of this node's start. */
+  /** Time of the last message from a Raft leader. Until the first one, the time at which this node started. */
   #lastContactAt: number
   #hasLeaderResigned = false
   #cancelTimer: CancelTimer = () => {}

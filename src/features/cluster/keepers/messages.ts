@@ -37,7 +37,7 @@ export type KeeperMessage =
       readonly position: Position
       readonly rows: readonly Row[]
     }
-  /** Announces that the leader stops. */
+  /** Announces the Raft leader's shutdown, so that the followers hold an election at once. */
   | { readonly type: 'resign'; readonly term: number; readonly from: string }
 
 export interface KeeperReply {

@@ -19,8 +19,8 @@ export interface KeptRegistryParts {
 }
 
 /**
- * One node of a registry replicated by Raft. The leader serves all calls from memory, and replies
- * once a majority has stored the change and confirmed its leadership.
+ * One node of the cluster's Raft-replicated registry. Only the Raft leader serves calls. It replies once a majority has
+ * stored the change and confirmed its leadership.
  */
 export class KeptRegistry extends ForwardingRegistry {
   readonly #parts: KeptRegistryParts

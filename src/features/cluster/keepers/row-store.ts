@@ -17,7 +17,9 @@ const EMPTY: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 }
  */
 const SINGLE_NODE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
-/** Stores the Raft state with the registry's rows. Each write is atomic, and durable when it resolves. */
+/**
+ * Stores a node's Raft state together with the replicated records. Each write is atomic, and durable when it resolves.
+ */
 export class RowStore {
   readonly store: RegistryStore
 

@@ -40,8 +40,8 @@ export class RedisRegistry implements Registry {
   readonly #closing = new AbortController()
   #slots = 0
   /**
-   * True after a request to add or remove work keys (job names) has failed. Redis may have applied it anyway. The retry
-   * must then announce a change, even if it finds nothing left to change.
+   * True if the last change of work keys (job names) failed, although Redis may have applied it. The next change then
+   * notifies the workers, even if it alters nothing itself.
    */
   #hasUncountedChange = false
   #settingFaults: readonly Error[] = []
@@ -354,7 +354,7 @@ export class RedisRegistry implements Registry {
 }
 
 /**
- * Parses log records. Returns undefined if one is unreadable, so that the caller reads a snapshot.
+ * Parses records of the change log. Returns undefined if one is unreadable, so that the caller reloads the full state.
  */
 function changesIn(records: readonly string[]): Change[] | undefined {
   try {

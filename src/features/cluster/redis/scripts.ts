@@ -61,8 +61,8 @@ end
 
 const verbs = {
   /**
-   * Lua script that returns the cluster registry's version, leader and recovery state. Processes poll this to detect
-   * changes. Argument: the number of hash slots, to store again if Redis was emptied.
+   * Returns the cluster's version, leader and recovery state. Processes poll this script to detect changes.
+   * Argument: the number of hash slots, which is stored again if Redis was emptied.
    */
   skerryHead: `
 redis.call('HSETNX', head, 'slots', ARGV[1])
@@ -70,16 +70,16 @@ local leads = { field('monitor'), field('term'), field('beat') }
 return { run, field('version'), field('recovering'), leads[1], leads[2], leads[3], life, field('keyChanges') }
 `,
 
-  /** Stores the given slot count unless one is set, and returns the stored count. */
+  /** Stores the number of hash slots unless it is set already. Returns the stored number. */
   skerryOpen: `
 redis.call('HSETNX', head, 'slots', ARGV[1])
 return field('slots')
 `,
 
   /**
-   * Lua script that updates the cluster's members and hash slot owners by compare-and-set.
-   * Arguments, in order: expected registry version; leader term or ''; slot table or ''; change log record; number of
-   * removed members; their ids; pairs of member id and member record.
+   * Updates the cluster's members and hash slot owners by compare-and-set.
+   * Arguments: expected version, leader term or '', slot table or '', change log record, number of removed members,
+   * their ids, then pairs of member id and member record.
    */
   skerryCommit: `
 if recovering and field('fresh') ~= '1' then return 'recovering' end
@@ -140,7 +140,10 @@ if number('term') == tonumber(ARGV[1]) then redis.call('HSET', head, 'monitor', 
 return 1
 `,
 
-  /** Ends the registry's recovery, so that slots can be claimed again. Arguments: term, run id. */
+  /**
+   * Ends the recovery period after a Redis restart, so that workers can claim hash slots again.
+   * Arguments: the leader's term, and the id of this run of Redis.
+   */
   skerryEndRecovery: `
 if number('term') ~= tonumber(ARGV[1]) or run ~= ARGV[2] then return 0 end
 redis.call('HSET', head, 'recovering', '', 'fresh', '')
@@ -163,7 +166,7 @@ return 'held'
 `,
 
   /**
-   * Lua script that ends a worker's session if its heartbeat count is unchanged. Returns 1 if the session was ended.
+   * Ends a worker's session if its heartbeat count is unchanged. Returns 1 if the session was ended.
    * Arguments: the leader's term, session id, heartbeat count last seen.
    */
   skerryFence: `

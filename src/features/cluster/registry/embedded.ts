@@ -27,15 +27,15 @@ const CHECKPOINTS = 'cluster/checkpoints'
 export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 const WRITES_MAX = 500
 /**
- * The number of fencing tokens to reserve per disk write. A restarted registry continues after the reserved range, so
- * it never reuses a token, even if the clock goes back.
+ * The number of fencing tokens to reserve per disk write. After a restart, counting resumes above the reserved range,
+ * so no token is reused even if the clock went back.
  */
 const EPOCHS_RESERVED = 3_600_000
 
 export type RegistryStore = Pick<Store, 'newest' | 'list' | 'write' | 'close'> &
   Partial<Pick<Store, 'backup' | 'disk'>>
 
-/** A record of the registry. A null text deletes it. */
+/** A stored record of the cluster's state. A null text deletes the record. */
 export type Row = readonly [path: string, text: string | null]
 
 export interface EmbeddedOptions {
@@ -44,15 +44,15 @@ export interface EmbeddedOptions {
   /** Persists rows atomically and durably. Default: the store's own `write`. */
   readonly write?: ((rows: readonly Row[]) => Promise<void>) | undefined
   /**
-   * True if other processes use this registry. They may still hold work leases when the registry restarts. The registry
-   * then waits for those leases to expire before assigning work. Default false.
+   * True if other processes use this registry. After a restart, it then grants no leases until their old ones have
+   * expired. Default false.
    */
   readonly shared?: boolean
 }
 
 /**
- * A registry inside this process, needing no other server. With a store, each change is durable when its call
- * resolves.
+ * A cluster registry (members, work and leases) that runs inside this process. If it has a store, each change is
+ * durable when its call resolves.
  */
 export class EmbeddedRegistry extends RegistryProxy {
   readonly #env: Env
@@ -301,9 +301,8 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Prepares a cluster registry for use after a restore from backup. Advances the time-based fencing tokens by `aheadMs`,
- * so that they exceed all tokens issued since the backup. Also flags the registry as restored. The flag makes running
- * processes upload their newer cluster state.
+ * Prepares a cluster registry that was restored from a backup. Raises its fencing tokens by `aheadMs`, above all tokens
+ * issued since the backup. Also marks it as outdated, so that running processes upload their newer state.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)
@@ -338,7 +337,7 @@ function memberPath(id: string): string {
   return `${MEMBERS}/${toHex(id)}`
 }
 
-/** Encodes any string one to one, as four hex digits per UTF-16 unit. */
+/** Encodes a string as four hex digits per UTF-16 unit, so that any id is a valid path segment. */
 function toHex(text: string): string {
   const units = Array.from({ length: text.length }, (_, at) => text.charCodeAt(at))
   return units.map((unit) => unit.toString(16).padStart(4, '0')).join('')

@@ -15,8 +15,8 @@ export class NoticeListeners {
   }
 
   /**
-   * Delivers a notice from another process. Unknown notices are ignored: that process may run
-   * another version, and the next poll finds the change anyway.
+   * Passes a broadcast message from another process to the listeners. Ignores unknown messages, which may come from
+   * another version. Losing one is harmless, since processes also poll for changes.
    */
   receive(text: string): void {
     const notice = noticeIn(text)

@@ -17,11 +17,11 @@ import type { SlotMove } from '../ring/table.ts'
  */
 export interface Registry extends Partial<Checkpoints> {
   /**
-   * Connects, and stores or checks the number of slots.
+   * Connects to the registry. The first process stores the number of hash slots; later ones must pass the same number.
    * @throws SKERRY_CLUSTER_MISMATCH
    */
   open(slots: number): Promise<void>
-  /** Fails all pending calls, including `open`. Is idempotent. */
+  /** Disconnects, and fails all pending calls, including `open`. May be called more than once. */
   close(): Promise<void>
 
   head(): Promise<Head>
@@ -40,16 +40,16 @@ export interface Registry extends Partial<Checkpoints> {
   restore(snapshot: Snapshot): Promise<void>
 
   /**
-   * Adds work keys, grouped by slot.
+   * Adds work keys (names of jobs), grouped by hash slot.
    * @returns the number of new keys
    */
   addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
   /**
-   * Removes work keys.
+   * Removes work keys (names of jobs), and the saved progress of their jobs.
    * @returns the number of keys removed
    */
   removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
-  /** Lists the keys of these slots. Empty slots may be left out. */
+  /** Lists the work keys (names of jobs) in these hash slots. Empty slots may be left out. */
   keysIn(slots: readonly number[]): Promise<Map<number, string[]>>
 
   /**
@@ -85,8 +85,8 @@ export interface Registry extends Partial<Checkpoints> {
    */
   claim(session: string, version: number, slots: readonly number[]): Promise<ClaimAnswer>
   /**
-   * Releases the session's slots, if the slot table is unchanged since `version`. Ignores slots of other sessions.
-   * @returns false if the table has changed
+   * Gives up a worker's leases on hash slots. Does nothing if slots were reassigned after `version`.
+   * @returns false if slots were reassigned
    */
   release(session: string, version: number, slots: readonly number[]): Promise<boolean>
   /**
@@ -96,9 +96,7 @@ export interface Registry extends Partial<Checkpoints> {
    */
   reassert(session: Omit<Session, 'beat'>, rights: readonly Right[]): Promise<number[] | 'closed'>
 
-  /**
-   * Returns the session that holds each slot. The read is not atomic, so use it only for display.
-   */
+  /** Maps each leased hash slot to the worker session that holds it. The result is not an atomic snapshot. */
   rights(): Promise<Map<number, string>>
 
   /** Broadcasts a notice to all processes of the cluster, with at-most-once delivery. */
@@ -135,17 +133,17 @@ export interface Head {
   readonly version: number
   readonly recovering: boolean
   /**
-   * True if the cluster registry kept all its data through a restart, except for the workers' leases. The registry then
-   * accepts membership changes even during its recovery period, but grants no new leases.
+   * True if a restart lost only the workers' leases. Members can then join and leave even while the registry is
+   * `recovering`.
    */
   readonly isWhole?: boolean
   /**
-   * A random id that changes whenever the registry has lost all its data. Absent if the registry
-   * runs Skerry 0.1.
+   * A random id that changes whenever the registry has lost all its data. Absent if the registry's server runs Skerry
+   * 0.1.
    */
   readonly life?: string
   /**
-   * A token that changes whenever work keys are added or removed. Absent if the registry runs
+   * A value that changes whenever work keys (names of jobs) are added or removed. Absent if the registry's server runs
    * Skerry 0.1.
    */
   readonly keysStamp?: string
@@ -166,7 +164,7 @@ export interface Snapshot {
   readonly run: string
   readonly version: number
   readonly members: readonly Member[]
-  /** The owner's id for each slot; `''` if unassigned. */
+  /** The id of the member that owns each hash slot; `''` if unassigned. */
   readonly owners: readonly string[]
   /**
    * One error for each record that could not be parsed. Such records stay in the registry
@@ -175,7 +173,7 @@ export interface Snapshot {
   readonly faults: readonly Error[]
 }
 
-/** A committed change of members and slot table. */
+/** One entry of the cluster's change log: updated members, removed members, and the hash slots that moved. */
 export interface Change {
   readonly version: number
   readonly members: readonly Member[]

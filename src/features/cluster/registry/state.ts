@@ -45,8 +45,8 @@ export class RegistryState implements StateVerbs {
   readonly #nowMs: () => number
   #recovering: boolean
   /**
-   * True if the registry accepts changes while it is still recovering from a restart. This is allowed if the registry
-   * started empty, or if it lost only its leases.
+   * True if members may join and leave during the recovery after a restart. That is allowed if the registry started
+   * empty, or lost only its leases.
    */
   #writable = false
   readonly #isWhole: boolean
@@ -58,10 +58,10 @@ export class RegistryState implements StateVerbs {
   readonly #rights = new Map<number, { session: string; epoch: number }>()
 
   /**
-   * Creates the state of a membership registry.
+   * Creates the in-memory state of a cluster registry.
    * @param nowMs reads the wall clock. Fencing tokens are at least the current time, so they rise even after data loss.
-   * @param recovering false on a first start. True after a restart, when workers may still hold old leases. `whole`
-   * after a restart that lost only the leases.
+   * @param recovering true if workers may still hold leases from before a restart; `whole` if, in addition, all other
+   * data survived
    */
   constructor(
     run: string,

@@ -33,7 +33,7 @@ const defaults = {
 } as const
 
 /**
- * A consistent hash ring on its own, without members, probes or a registry.
+ * Creates a standalone consistent hash ring, which needs no cluster.
  *
  * | algorithm    | balance                | moves on a change | made for                    |
  * | ------------ | ---------------------- | ----------------- | --------------------------- |

@@ -3,7 +3,7 @@ import { crc32, utf8 } from './hash.ts'
 import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
 
-/** The hash functions of a ring. Points are unsigned 32-bit integers. */
+/** The hash functions that place nodes and keys on a consistent hash ring. Positions are unsigned 32-bit integers. */
 interface PointRule {
   points(id: string, count: number): number[]
   hash(key: string): number
@@ -18,7 +18,7 @@ export const crc32Rule: PointRule = {
   hash: crc32,
 }
 
-/** The rule of libketama (Richard Jones, last.fm): four points from each MD5 of `"<id>-<i>"`. */
+/** Hashes like libketama (Richard Jones, last.fm): each MD5 of `"<id>-<i>"` gives a node four ring positions. */
 export const ketamaRule: PointRule = { points: digestPoints, hash: keyPoint }
 
 const POINTS_PER_DIGEST = 4
@@ -116,7 +116,7 @@ export class PointRing extends NodeRing {
 interface Circle {
   readonly members: readonly RingMember[]
   readonly points: Uint32Array
-  /** The owner of each point, as a position in `members`. */
+  /** The node that owns each ring position, as an index into `members`. */
   readonly owners: Uint32Array
   /** A lookup table to speed up searches. Maps the top bits of a hash to the starting position in `points`. */
   readonly index: Uint32Array

@@ -21,8 +21,7 @@ export interface Ring {
   /** The owner of `key`; undefined while no node is available. */
   getNode(key: string): string | undefined
   /**
-   * Up to `n` distinct nodes for `key`, its owner first. Every zone gets one before any zone gets a
-   * second.
+   * Returns up to `n` distinct nodes for `key`, its owner first. No zone appears twice until every zone appears once.
    */
   getNodes(key: string, n: number): string[]
   /** Excludes a node from lookups, or includes it again, without removing it. */
@@ -48,10 +47,7 @@ export function assertWeight(weight: unknown): asserts weight is number {
   throw skerryError('MEMBER_INVALID', 'weight', weight, `give a number from 0 to ${WEIGHT_MAX}`)
 }
 
-/**
- * The nodes of a ring, sorted by id so that the order of adding does not matter. Lookup tables are rebuilt lazily
- * after a change.
- */
+/** Base class of hash rings. It keeps the nodes sorted by id, so that the order of adding does not matter. */
 export abstract class NodeRing implements Ring {
   readonly #members = new Map<string, RingMember>()
   #sorted: readonly RingMember[] | undefined
@@ -81,7 +77,7 @@ export abstract class NodeRing implements Ring {
     return spread(this.candidates(key), n)
   }
 
-  /** The available nodes: the owner of `key`, then the others in takeover order. */
+  /** Lists the available nodes in order of preference for `key`, starting with its owner. */
   protected abstract candidates(key: string): Iterable<RingMember>
 
   protected abstract reset(): void

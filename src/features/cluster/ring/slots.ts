@@ -30,7 +30,7 @@ export class SlotRing extends NodeRing {
     return this.#owners[slotOf(key, this.#owners.length)] || undefined
   }
 
-  /** The owner's id for each slot; `''` while there is no node. */
+  /** The id of the node that owns each hash slot; `''` while there is no node. */
   get table(): readonly string[] {
     if (this.#stale) this.#rebalance()
     return this.#owners

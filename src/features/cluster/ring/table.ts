@@ -139,7 +139,7 @@ export interface SlotMove {
   readonly slots: readonly number[]
 }
 
-/** Diffs two slot tables into one move for each pair of owners. */
+/** Lists the hash slots that differ between two assignments, grouped by old and new owner. */
 export function movesBetween(before: readonly string[], after: readonly string[]): SlotMove[] {
   const moves = new Map<string, { from: string; to: string; slots: number[] }>()
   after.forEach((to, slot) => {
@@ -181,7 +181,7 @@ export function parseSlots(text: string, end: number): number[] {
   return slots
 }
 
-/** Formats a slot table as one compact text: `[["node-1","0-40,55"]]`. */
+/** Formats the owners of all hash slots as compact JSON: `[["node-1","0-40,55"]]`. */
 export function formatTable(owners: readonly string[]): string {
   const slots = new Map<string, number[]>()
   owners.forEach((id, slot) => {

@@ -25,7 +25,7 @@ export interface MembershipParts {
   readonly env: Env
   readonly logger: Logger
   readonly options: ResolvedServerCluster
-  /** Directory of the node's own registry; undefined for one in memory. */
+  /** The directory for the cluster's state, if this node hosts it; undefined to keep it in memory. */
   readonly directory: string | undefined
   readonly headers: PeerHeaders
   readonly tls: PeerTls | undefined
@@ -36,7 +36,7 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly name: string
   /** The address of the cluster's registry, without its password; the word `own` if this node hosts the registry. */
   readonly registry: string
-  /** `joining`: the node has not reached the registry yet, and keeps retrying. */
+  /** The state of this node's membership. While `joining`, it has not reached the cluster yet, and keeps retrying. */
   readonly state: 'joining' | 'joined' | 'left'
   /** The latest error, such as the reason for a failed join. */
   readonly lastError?: string
@@ -87,10 +87,7 @@ export class Membership {
     throw this.#joiningError()
   }
 
-  /**
-   * The `Cluster` object, without a check that this node has joined the cluster. Before the node has joined, only the
-   * method `worker()` may be called.
-   */
+  /** The cluster, even if this node has not joined it yet. Until then, only its method `worker()` may be called. */
   get uncheckedCluster(): Cluster {
     return this.#cluster
   }
@@ -108,7 +105,8 @@ export class Membership {
   }
 
   /**
-   * Returns the membership registry hosted by this node, after checking that this node's cluster is called `name`.
+   * Returns the cluster registry that this node hosts, for a request from another node. `name` must be the cluster's
+   * name.
    * @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH, SKERRY_CLUSTER_JOINING
    */
   registryFor(name: string): Registry {

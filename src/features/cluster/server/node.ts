@@ -19,8 +19,8 @@ import { clusterRoutes, operations } from './routes.ts'
 const JOIN_MS = 5000
 
 /**
- * The amount added to fencing tokens when the cluster registry is restored from a backup: one year. Fencing tokens are
- * timestamps, so this jump puts new tokens above all tokens issued since the backup.
+ * The amount added to fencing tokens after a restore from backup: one year. Tokens are timestamps, so this puts new
+ * ones above all that were issued since the backup.
  */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 

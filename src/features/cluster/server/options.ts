@@ -8,11 +8,14 @@ import { assertRegistryUrl } from './registries.ts'
 /** The cluster options of a server node. They extend those of `createCluster`. */
 export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   /**
-   * The cluster's registry: `http://host:port` of its node, three or five such addresses separated
-   * by commas, a Redis URL, or {@link RedisOptions}. Default: this node hosts it.
+   * The location of the cluster's shared state. Give the `http://host:port` of one node, three or five such addresses
+   * separated by commas, a Redis URL, or {@link RedisOptions}. Default: this node hosts it.
    */
   readonly registry?: string | RedisOptions
-  /** The address for other nodes: `host:port`, or `http(s)://host:port`. Default: the listening address. */
+  /**
+   * The address at which other nodes reach this one: `host:port` or `http(s)://host:port`. Default: the listening
+   * address.
+   */
   readonly advertise?: string
   /** The zone of this node within its region. Default none. */
   readonly zone?: string
@@ -62,7 +65,7 @@ export function resolveServerCluster(
 }
 
 /**
- * Parses an advertised address.
+ * Splits the option `advertise` into host and port.
  * @throws SKERRY_OPTION_INVALID
  */
 export function addressOf(advertise: string): { address: string; port: number } {

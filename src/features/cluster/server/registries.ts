@@ -42,7 +42,7 @@ export function distantRegistry(
   return new RedisRegistry({ url: place }, prefix, name)
 }
 
-/** Timeout of a call to a replicated registry. After this long, another node may have been elected leader. */
+/** Timeout of a call to the Raft leader. It equals the longest election timeout, so a successor may exist by then. */
 const KEEPER_TIMEOUT_MS = 2_000
 
 /** Splits the option `registry` into the addresses of the registry's nodes. */

@@ -6,7 +6,7 @@ import { perform } from '../registry/verbs.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { Streams } from '../../../server/streams.ts'
 
-/** Body limit that fits a batch of 20,000 long keys. */
+/** Limit on a request body. It fits the largest batch that a client sends: 20,000 long job names. */
 const BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 export interface RegistryHost {
@@ -24,8 +24,8 @@ interface Named {
 }
 
 /**
- * Serves this node's registry to other nodes. `POST /_skerry/cluster/registry?name=` executes one call, and `GET
- * …/registry/notices?name=` streams notifications. The client is `RemoteRegistry`.
+ * Adds the two routes by which other nodes use the cluster registry hosted here. One executes a call, and the other
+ * streams change notifications. Their client is `RemoteRegistry`.
  */
 export function registryRoutes(app: FastifyInstance, host: RegistryHost, streams: Streams): void {
   app.post<Named & { Body: unknown }>(

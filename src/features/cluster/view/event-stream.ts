@@ -15,8 +15,8 @@ type OfType<E extends Typed, T extends E['type']> = E extends { readonly type: i
 type ByType<E extends Typed> = { readonly [T in E['type']]: [event: OfType<E, T>] }
 
 /**
- * Emits typed events to listeners and `for await` loops. An exception of a listener becomes an `error` event,
- * which is dropped without a listener.
+ * Emits typed events to listeners and `for await` loops. If a listener throws, the error is emitted as an `error`
+ * event. Unlike in Node, an unheard `error` event is ignored.
  */
 export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   readonly #asError: (error: unknown) => E
@@ -59,7 +59,7 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
     else this.publish(this.#asError(error))
   }
 
-  /** Ends every `for await` after its buffered events. */
+  /** Ends every `for await` loop once it has read its buffered events. */
   protected close(): void {
     for (const reader of this.#readers) reader.end()
   }

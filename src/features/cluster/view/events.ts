@@ -40,7 +40,9 @@ export function errorEvent(nodeId: string, error: unknown): ErrorEvent {
   return { type: 'error', nodeId, error: thrown }
 }
 
-/** Derives the events between two views. It is pure, so that all processes emit the same events. */
+/**
+ * Derives the events between two snapshots of a cluster. It is a pure function, so all processes emit the same events.
+ */
 export function eventsBetween(before: View, after: View): ClusterEvent[] {
   const { version } = after
   const events: ClusterEvent[] = []

@@ -10,12 +10,12 @@ import { movesBetween } from '../ring/table.ts'
 import { advance, planFor, viewOf } from './view.ts'
 import type { Draft, View } from './view.ts'
 
-/** Limit of attempts at one change, under contention. */
+/** Limit on the compare-and-set attempts for one membership change. */
 const ATTEMPTS_MAX = 100
 const BACKOFF_MAX_MS = 200
 /**
- * The fraction of an attempt that one retry counts as while the cluster registry recovers from a restart. Recovery may
- * take two lease periods. If retries counted in full, they would reach the attempt limit too early.
+ * The weight of a retry towards the attempt limit while the cluster's registry recovers from a restart. It is low,
+ * since recovery can last two lease periods.
  */
 const RECOVERY_COST = 0.2
 
@@ -25,7 +25,9 @@ export class Replica {
   readonly #assigner: SlotAssigner
   readonly #onEvent: (event: ClusterEvent) => void
   readonly #onView: (view: View) => void
-  /** Error messages from the latest registry snapshot, kept so that each is reported once. */
+  /**
+   * The messages about damaged records in the last snapshot that was read. They are kept so that each is reported once.
+   */
   #faults: ReadonlySet<string> = new Set()
   #view: View = { run: '', version: 0, members: new Map(), owners: [] }
   #head: Head | undefined

@@ -67,8 +67,8 @@ export async function planFor(
 }
 
 /**
- * True if a slot has no usable owner although a member could take it, as after damage to the
- * registry.
+ * True if a hash slot has no usable owner although a member could take it. This happens if the stored assignment was
+ * damaged.
  */
 export function hasOrphans({ members, owners }: View): boolean {
   const takers = new Set(workforceOf(members.values()).map(({ id }) => id))
@@ -81,7 +81,7 @@ function sameShares(before: readonly Share[], after: readonly Share[]): boolean 
   return after.every(({ id, weight }) => weights.get(id) === weight)
 }
 
-/** Builds the rendezvous hash that chooses the fallback members of each slot. */
+/** Builds the rendezvous hash that ranks the fallback members for each key. */
 export function rendezvousOf({ members }: View): Rendezvous {
   const candidates = workforceOf(members.values()).map(({ id, weight, zone, region }) => {
     // Zones of the same name in different regions are different zones.

@@ -23,14 +23,14 @@ export interface JobCheckpoint {
   set(value: unknown): Promise<void>
 }
 
-/** The parts of a worker that checkpoints use. */
+/** The worker's services that a job needs to save its progress. */
 export interface CheckpointContext {
   readonly env: Env
   readonly registry: Registry
   readonly leaseMs: number
   /** Returns the worker's session id, or undefined if the worker has lost `right`, its lease on a hash slot. */
   sessionFor(right: Right): string | undefined
-  /** Sends the worker's heartbeat at once. After a cluster registry restart, this reclaims its hash slots. */
+  /** Sends the worker's heartbeat at once, so that it quickly restores a session lost in a registry restart. */
   beatNow(): void
 }
 

@@ -10,7 +10,10 @@ interface Keys {
   readonly names: readonly string[]
 }
 
-/** Caches the keys in a worker's slots, so that work continues while the registry is unreachable. */
+/**
+ * Caches the work keys (job names) assigned to a worker, so that it continues while the cluster's registry is
+ * unreachable.
+ */
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
@@ -56,7 +59,7 @@ export class HeldKeys {
     }
   }
 
-  /** Reloads the keys of these slots. Keeps the cached keys after a timeout or failure. */
+  /** Reloads the work keys (job names) in these hash slots. Keeps the cached keys after a timeout or failure. */
   async renew(slots: readonly number[]): Promise<void> {
     const settled = new AbortController()
     const end = (): void => settled.abort()

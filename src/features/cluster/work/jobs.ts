@@ -18,7 +18,7 @@ export interface Job {
   readonly checkpoint: JobCheckpoint
 }
 
-/** Works on one key until `job.signal` is aborted. */
+/** The application's function for one job. `key` names the job. It should return soon after `job.signal` is aborted. */
 export type JobFunction = (key: string, job: Job) => unknown
 
 interface JobContext extends CheckpointContext {
@@ -70,8 +70,8 @@ export class Jobs {
   }
 
   /**
-   * Runs a job, and retries it after errors. Even after success, the promise stays pending until the job is aborted.
-   * This keeps a finished job from being started again.
+   * Runs a job, and retries it after errors. Resolves only once the job is aborted, so that a finished job is not
+   * started again.
    */
   async #run(key: string, { right, abort }: Running): Promise<void> {
     const { signal } = abort

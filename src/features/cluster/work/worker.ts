@@ -11,7 +11,7 @@ import { HeldKeys } from './held-keys.ts'
 import { type JobFunction, Jobs } from './jobs.ts'
 import { Workforce, workersOf } from './workforce.ts'
 
-/** A slot newly granted to this worker, with its current keys. */
+/** A hash slot that was newly leased to this worker, with the work keys (job names) in it. */
 export interface Assignment extends Right {
   readonly keys: readonly string[]
 }
@@ -25,7 +25,7 @@ export type WorkerEvent =
   | {
       readonly type: 'revoked'
       readonly nodeId: string
-      /** The reason: `moved` if another worker gets the slots next, `lost` if the lease expired. */
+      /** The reason why the worker must stop: `moved` for an orderly handover, `lost` if its lease has ended. */
       readonly reason: 'moved' | 'lost'
       readonly slots: readonly Right[]
       /** Lets a listener delay handing the revoked slots to another worker until `done` settles. */
@@ -37,7 +37,7 @@ export interface WorkerOptions {
   readonly slots: number
   readonly leaseMs: number
   readonly moveConcurrency: number
-  /** Time limit for a listener to delay a slot handover with `waitUntil`. The slots are then released anyway. */
+  /** Time limit for jobs and listeners to finish before their hash slots move. The slots are then released anyway. */
   readonly handoverTimeoutMs: number
 }
 
@@ -74,11 +74,11 @@ export class Worker extends EventStream<WorkerEvent> {
   readonly #parts: WorkerParts
   readonly #task: PeriodicTask
   readonly #held = new Map<number, number>()
-  /** Revoked slots whose jobs are still finishing, with their epochs. */
+  /** The hash slots being handed over, each with its fencing token. Their jobs are still finishing. */
   readonly #leaving = new Map<number, number>()
   /**
-   * Unused slots that the cluster registry may still list as held by this worker. This happens, for example, when the
-   * reply to a claim is lost.
+   * Hash slots that this worker does not use, but may still hold a lease on. For example, the reply to its claim was
+   * lost.
    */
   readonly #unreleased = new Set<number>()
   readonly #workforce: Workforce
@@ -104,12 +104,12 @@ export class Worker extends EventStream<WorkerEvent> {
     return this.#stopping
   }
 
-  /** True while the worker has a registry session and is not stopping. */
+  /** True once the worker has registered with the cluster, until it stops or loses its session. */
   get started(): boolean {
     return this.#session !== undefined && !this.#stopping
   }
 
-  /** Starts claiming slots. Add listeners first. */
+  /** Starts acquiring the work assigned to this member. Add listeners first, so that they miss no event. */
   async start(): Promise<void> {
     await this.#parts.started
     if (this.#stopping) throw skerryError('CLUSTER_CLOSED')
@@ -170,20 +170,20 @@ export class Worker extends EventStream<WorkerEvent> {
     return this.epochOfSlot(slotOf(key, this.#parts.options.slots))
   }
 
-  /** The fencing token for a slot; undefined if this worker does not hold the slot now. */
+  /** Returns the fencing token for a hash slot; undefined if this worker holds no valid lease on it. */
   epochOfSlot(slot: number): number | undefined {
     return this.#isLeaseValid() ? this.#held.get(slot) : undefined
   }
 
-  /** The slots that this worker holds now, with their fencing tokens. */
+  /** Lists the hash slots on which this worker holds a valid lease, with their fencing tokens. */
   rights(): Right[] {
     if (!this.#isLeaseValid()) return []
     return Array.from(this.#held, ([slot, epoch]) => ({ slot, epoch }))
   }
 
   /**
-   * Fetches the keys that this worker owns, each with its fencing epoch. Returns the cached keys while the registry
-   * is unreachable.
+   * Fetches the work keys (job names) that this worker owns, each with its fencing token. Returns the cached keys while
+   * the cluster's registry is unreachable.
    */
   async keys(): Promise<Map<string, number>> {
     await this.#keys.renew(this.rights().map(({ slot }) => slot))
@@ -320,8 +320,8 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /**
-   * Releases the leases on slots that are no longer assigned to this worker. Sends the slot table's
-   * version, so that a delayed release can't undo a newer claim.
+   * Releases the leases on hash slots that are no longer assigned to this worker. The request names the assignment's
+   * version, so that a delayed request can't undo a newer claim.
    */
   async #releaseUnassigned(session: string): Promise<void> {
     const { registry, replica } = this.#parts
@@ -352,7 +352,7 @@ export class Worker extends EventStream<WorkerEvent> {
     })
   }
 
-  /** Re-registers this worker's slots after the registry has lost its sessions. */
+  /** Registers this worker's leases again, after the cluster's registry has lost them in a restart. */
   async #reassert(sentAt: number): Promise<void> {
     const { registry } = this.#parts
     const session = this.#session

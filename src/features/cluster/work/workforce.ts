@@ -8,13 +8,13 @@ export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/** Retry delay after the registry fails to keep a member's `hasWorker` flag. Skerry 0.1 never stores that flag. */
+/**
+ * The delay before a member's `hasWorker` flag is written again, if the write had no effect. A server of Skerry 0.1
+ * drops that flag.
+ */
 const RETRY_MS = 60_000
 
-/**
- * Maintains the members' `hasWorker` flags in the registry, so that all processes assign work
- * alike.
- */
+/** Records which cluster members run a worker. The record is shared, so that all processes assign work alike. */
 export class Workforce {
   readonly #env: Pick<Env, 'monotonicMs'>
   readonly #replica: Replica
@@ -26,7 +26,7 @@ export class Workforce {
   }
 
   /**
-   * Updates the members' `hasWorker` flags in the registry.
+   * Sets or clears the `hasWorker` flag in the shared records of the cluster's members.
    * @param working members with a worker
    * @param gone members that have lost their worker
    * @param term the leader's term, if the caller is the leader

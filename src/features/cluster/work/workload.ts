@@ -4,7 +4,10 @@ import type { Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
 const KEYS_BATCH = 100_000
-/** Work keys need explicit balancing only if the cluster has at least this many hash slots per key. */
+/**
+ * The ratio of hash slots to work keys from which keys are balanced by count. With so few keys, hashing alone would
+ * spread them unevenly.
+ */
 const SLOTS_PER_KEY = 4
 /** The number of hash slots that are read first, as a sample, to estimate how many work keys the cluster has. */
 const SAMPLE = 16

@@ -46,13 +46,14 @@ export class Dashboard {
   readonly #page: string
   readonly #parts: ReadonlyMap<string, Part>
 
-  /** Takes the dashboard's HTML page and its assets. Call {@link built} instead to load them from disk. */
   constructor(page: string, parts: ReadonlyMap<string, Part>) {
     this.#page = page
     this.#parts = parts
   }
 
-  /** Reads the built files; undefined if they are missing, as when the node runs from its TypeScript sources. */
+  /**
+   * Loads the dashboard's built files. Returns undefined if they are missing, as when the node runs from its sources.
+   */
   static built(bundle: URL): Dashboard | undefined {
     const text = (file: string): string => readFileSync(new URL(file, bundle), 'utf8')
     try {

@@ -10,7 +10,7 @@ import { PAGE } from './plain-page.ts'
 export interface Front {
   readonly source: PagesSource
   readonly authenticator: Authenticator
-  /** The built web page; without it, a plain page is served. */
+  /** The built dashboard. If undefined, a plain page is served instead. */
   readonly dashboard: Dashboard | undefined
 }
 

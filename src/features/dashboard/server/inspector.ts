@@ -25,7 +25,9 @@ export interface DeletedPath {
   readonly path: string
   /** The time of the delete, in nanoseconds since the Unix epoch. */
   readonly deleted: bigint
-  /** The principal that deleted the path. Without authentication, the node or offline client that did. */
+  /**
+   * The name of the user who deleted the path. Without authentication, the id of the node or offline client instead.
+   */
   readonly writer: string
   /** The path's last version with data; undefined if none is kept. */
   readonly version: string | undefined
@@ -69,7 +71,10 @@ export class Inspector {
     return this.#parts.rules.reader(pattern) !== undefined
   }
 
-  /** Returns a version as the read filters show it, or undefined if hidden. Filtered paths never show tombstones. */
+  /**
+   * Applies the read filters to an entry version. Returns undefined if they hide it. A tombstone is hidden on any path
+   * with a read filter.
+   */
   shown(entry: Entry): Entry | undefined {
     const reader = this.#parts.rules.reader(entry.path)
     if (reader === undefined) return entry

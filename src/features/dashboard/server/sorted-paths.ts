@@ -1,6 +1,6 @@
 import { literalPrefix, matches } from '../../../core/path.ts'
 
-/** The most paths in a chunk; a larger chunk is split. */
+/** The most paths in one chunk of the sorted list. A larger chunk is split. */
 const MAX_CHUNK = 1024
 
 /** A character that sorts after every path character. Appended to a prefix, it gives the end of that prefix's range. */
@@ -12,7 +12,7 @@ export function groupOf(path: string): string {
   return slash === -1 ? path : path.slice(0, slash)
 }
 
-/** A sorted set of paths, in chunks, so that insertions and deep pages are both cheap. */
+/** A sorted set of paths. It is stored in chunks, so that both inserting and skipping to a late page are cheap. */
 export class SortedPaths {
   readonly #chunks: string[][] = []
   readonly #groups = new Map<string, number>()
@@ -70,7 +70,7 @@ export class SortedPaths {
     }
   }
 
-  /** The paths from position `skip` on. */
+  /** Returns up to `limit` paths in order, after skipping the first `skip`. */
   slice(skip: number, limit: number): string[] {
     const paths: string[] = []
     let left = skip
@@ -118,7 +118,7 @@ export class SortedPaths {
     return chunk !== undefined && chunk[0]! <= path && (next === undefined || path < next[0]!)
   }
 
-  /** The last chunk that begins at or before the path; otherwise chunk 0. */
+  /** Finds the index of the chunk in which `path` belongs, by binary search. */
   #chunkOf(path: string): number {
     let [low, high] = [0, this.#chunks.length]
     while (low < high) {
@@ -168,7 +168,7 @@ function placeOf(chunk: readonly string[], path: string): number {
   return low
 }
 
-/** A range of paths that contains all matches of the glob. */
+/** Returns a sorted range of paths that contains all matches of the glob. */
 function boundsOf(glob: string): [from: string, to: string] {
   const prefix = literalPrefix(glob)
   return [prefix, prefix + LAST]

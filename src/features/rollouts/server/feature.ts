@@ -16,7 +16,7 @@ import { readApplied } from '../receipt.ts'
 import { type Rollout, ROLLOUT_STATES } from '../rollout.ts'
 import { Rollouts } from '../rollouts.ts'
 
-/** Interval of polling the app's version. */
+/** Interval between checks for a new version of the web app that this node serves. */
 const APP_INTERVAL_MS = 5000
 
 const ANSWERED = { answers: { 200: ref('Any') }, errors: [404, 409] }

@@ -13,7 +13,7 @@ export const MAX_VALUE_CHARACTERS = 8192
 
 const KEPT_MS = 30 * 86_400_000
 
-/** The winning or losing version in a logged conflict. `data` is omitted for large values and expiring entries. */
+/** The winning or losing version in a logged write conflict. `data` is omitted if the value is large or may expire. */
 export interface LoggedVersion extends Author {
   readonly created: string
   readonly updated: string

@@ -8,15 +8,15 @@ export const MAX_INCIDENTS = 5000
 export const RELINK_MS = 60_000
 
 /**
- * The limit for backdating the start of an outage, counted from the previous status poll. A lost connection is always
- * detected within this time, so any earlier start must come from a wrong clock.
+ * The most that the start of an outage may predate the previous status poll. Lost connections are detected faster than
+ * this, so an earlier time must come from a wrong clock.
  */
 const NOTICE_MS = 60_000
 
 /** A link that reconnects within this time counts as no outage. */
 const MIN_OUTAGE_MS = 1000
 
-/** The saved record of a process's run. After a restart, the node reads it to tell when it stopped or crashed. */
+/** A record that a running node saves periodically. After a restart, it tells when the node stopped or crashed. */
 interface Run {
   readonly aliveMs: number
   readonly stopped: boolean

@@ -37,7 +37,7 @@ export class Journal {
   #loading: Promise<unknown> | undefined
   #isRecording = false
   #isFailing = false
-  /** The time of the next save, by the monotonic clock; undefined before the first poll of the fleet. */
+  /** The time of the next save, by the monotonic clock; undefined until the nodes' status was first polled. */
   #saveDueMs: number | undefined
 
   constructor(options: JournalOptions) {

@@ -8,8 +8,8 @@ const RECORDS_PER_TURN = 100
 export type NoteStore = Pick<Store, 'notes' | 'saveNotes'>
 
 /**
- * A log of JSON records, stored as notes (local metadata) of a store, oldest first. All records
- * stay in memory, so a full disk loses none.
+ * A log of JSON records, oldest first. It is saved in the store's local metadata, which is not replicated. All records
+ * also stay in memory, so a full disk loses none.
  */
 export class NoteLog<T> {
   readonly #store: NoteStore

@@ -19,7 +19,10 @@ interface Burst {
   count: number
 }
 
-/** Searches the deleted entries, newest first. Also reports bursts of deletes, which can be restored together. */
+/**
+ * Searches the deleted entries, newest first. Also groups deletes made in quick succession, so that they can be
+ * restored together.
+ */
 export async function deletedPage(
   { inspector }: PagesSource,
   query: URLSearchParams,

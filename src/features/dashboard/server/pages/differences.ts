@@ -12,14 +12,14 @@ import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn } from './query.ts'
 import type { PagesSource } from './source.ts'
 
-// Nodes differ mostly while they can't reach each other. So these pages ask no peer: they compare this node's feed
-// with the place that the peer has acknowledged.
+// Nodes differ mostly while they can't reach each other. So these pages ask no peer: they list this node's changes
+// after the last one that the peer has acknowledged.
 
 /** The maximum number of changes that one request scans. */
 const MAX_CHANGES = 100_000
 const CHANGES_AT_ONCE = 256
 
-/** Limit on the number of lagging peers for which the dashboard shows their version of a path. */
+/** Limit on the lagging peers for which the dashboard looks up an entry's outdated version. */
 const MAX_COMPARED_PEERS = 20
 
 /** Lists a page of the changes not yet acknowledged by a peer, oldest first. The query's `node` names the peer. */
@@ -106,7 +106,7 @@ async function versionsOf(
   return store.history === undefined ? [] : (await state.history(path)).versions
 }
 
-/** Searches an entry's history for the local version at the time the peer disconnected; undefined if not found. */
+/** Finds the version that an entry had when a peer disconnected. Returns undefined if the history no longer has it. */
 function versionAtEndOfLink(
   versions: readonly PathVersion[],
   { linked, endedMs }: PeerStatus,

@@ -4,7 +4,7 @@ import type { Inspector } from '../inspector.ts'
 import { MAX_VALUE_CHARACTERS } from '../journal/conflicts.ts'
 import type { Matcher } from './matcher.ts'
 
-/** The most characters of a value in a line of a list. */
+/** The length to which a value is truncated in the dashboard's lists. */
 const MAX_TEXT_CHARACTERS = 1000
 
 export function msOf(stamp: bigint): number {

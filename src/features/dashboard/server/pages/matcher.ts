@@ -48,13 +48,16 @@ export class Matcher {
     return this.#terms.words.length + this.#terms.conditions.length > 0
   }
 
-  /** True if `path` matches all globs of the search, and its first segment passes the search's group filter. */
+  /**
+   * True if `path` matches all globs of the search. If the search is limited to one first path segment, that must match
+   * too.
+   */
   covers(path: string): boolean {
     if (this.#group !== '' && groupOf(path) !== this.#group) return false
     return this.#terms.globs.every((glob) => matches(glob, path))
   }
 
-  /** True if the entry has all words and meets all conditions. */
+  /** True if the entry contains all words of the search, and meets all its conditions, such as `price<5`. */
   accepts(path: string, data: string): boolean {
     const { words, conditions } = this.#terms
     const text = words.length === 0 ? '' : `${path}\n${searched(data)}`.toLowerCase()

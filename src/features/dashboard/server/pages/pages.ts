@@ -11,7 +11,7 @@ import { searchIn } from './query.ts'
 import { finds, searchPaths } from './search.ts'
 import type { PagesSource } from './source.ts'
 
-/** The most keys of one page. */
+/** Limit on the paths in one response to `GET /?api=keys`. */
 const MAX_PAGE_KEYS = 500
 
 /** The maximum number of subscribed paths and globs that `GET /?api=state` lists. */
@@ -51,8 +51,8 @@ const pages: Readonly<Record<string, Page>> = {
 }
 
 /**
- * Returns the dashboard data requested by `GET /?api=NAME`. Fails if the node's option `static` blocks reads of any
- * path.
+ * Returns the dashboard data requested by `GET /?api=NAME`. The node must allow reads of all paths, which the option
+ * `static` can forbid.
  * @throws SKERRY_REQUEST_INVALID if NAME is unknown, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED
  */
 export function apiPage(

@@ -18,7 +18,7 @@ import type { PagesSource } from './source.ts'
 
 const DAY_MS = 86_400_000
 
-/** Reads up to 24 hours of the journal, by default the last ones. */
+/** Reads up to 24 hours of recorded outages, metrics and write conflicts; by default the last 24 hours. */
 export async function journalPage(
   source: PagesSource,
   query: URLSearchParams,

@@ -5,7 +5,7 @@ import { turnEnd } from '../../../../server/http/turn.ts'
 /** The number of chunks of paths searched before yielding to the event loop. */
 const CHUNKS_PER_TURN = 32
 
-/** A search for paths, and the page of its result. */
+/** A search for paths, with the requested page of results. */
 export interface Search {
   /** The search term: a glob that paths must match, or a substring that they must contain. */
   readonly filter: string
@@ -16,14 +16,16 @@ export interface Search {
   readonly limit: number
 }
 
-/** True if the path is in the search's group (if set), and matches `filter` as a glob or a substring. */
+/**
+ * True if `path` matches `filter` as a glob or substring. If `group` is set, it must also be the path's first segment.
+ */
 export function finds({ filter, group }: Search, path: string): boolean {
   if (group !== '' && groupOf(path) !== group) return false
   return isGlob(filter) ? matches(filter, path) : path.includes(filter)
 }
 
 /**
- * A page of the paths that the search finds, and how many there are in all.
+ * Returns one page of the paths that match a search, and the total number of matches.
  * @param mayRead selects the paths that the caller may read; undefined selects all
  */
 export async function searchPaths(
