@@ -1,9 +1,9 @@
 /** The maximum length of the author's name stored with each version of an entry. */
 export const MAX_AUTHOR_LENGTH = 256
 
-/** The author of a version. Ordering and hashing of versions ignore the author, because older nodes drop it. */
+/** The author of a version. It plays no part in ordering or hashing versions, because older nodes drop it. */
 export interface Author {
-  /** The name of the token's holder; left out for a write without a token. */
+  /** The name of the authenticated writer; omitted for a write without a token. */
   readonly by?: string
   /** The node through which an offline client delivered this write. Omitted if a node made the write itself. */
   readonly via?: string
@@ -17,7 +17,7 @@ export function withAuthor<T extends object>(target: T, { by, via }: AuthorField
   return via === undefined ? named : { ...named, via }
 }
 
-/** Serialises an author as JSON members, with a leading comma. */
+/** Serialises an author as members to append to a JSON object, such as `,"by":"ada"`. */
 export function authorMembers({ by, via }: Author): string {
   if (by === undefined && via === undefined) return ''
   return `,${JSON.stringify({ by, via }).slice(1, -1)}`

@@ -2,10 +2,10 @@ const FIRST_MS = 250
 const MAX_MS = 30_000
 
 /**
- * Computes the delay before the next attempt: exponential backoff, with jitter over the upper half
- * of the span so that nodes don't retry in step.
- * @param failures how many attempts have failed in a row, at least 1
- * @param chance at least 0 and less than 1
+ * Computes the delay before the next attempt, by exponential backoff. Up to half is taken off at random, so that nodes
+ * don't all retry together.
+ * @param failures the number of attempts that have failed in a row, at least 1
+ * @param chance a random number, at least 0 and less than 1
  */
 export function backoffMs(failures: number, chance: number): number {
   return backoffSpanMs(failures - 1) * (0.5 + chance / 2)

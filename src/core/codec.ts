@@ -14,8 +14,8 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
 /**
- * From this size of the encoder's shared buffer, small results are copied out of the buffer. Small means at most half
- * the buffer. Without the copy, a result would keep the whole buffer in memory, and send all of it to other threads.
+ * The encoder returns views of one shared buffer. Once that buffer has this size, small results are copied out of it.
+ * Otherwise each would keep the whole buffer in memory.
  */
 const SHARED_BYTES_MAX = 64 * 1024
 
@@ -39,7 +39,7 @@ export function unpack(bytes: Uint8Array): unknown {
   }
 }
 
-/** Encodes an entry as a tuple, for the disk and the link. */
+/** Encodes an entry as a tuple, for storage and replication. */
 export function entryTuple(entry: Entry): Packable[] {
   const { path, created, updated, origin, data } = entry
   const tuple: Packable[] = [path, created, updated, origin, data]
@@ -90,8 +90,8 @@ export function readEntry(value: unknown): Entry {
 }
 
 /**
- * Returns the entry with `members` attached, the encoded metadata for merging JSON fields. Returns the entry unchanged
- * if `members` is undefined. Copies the bytes, so that the entry does not keep a whole network message in memory.
+ * Attaches decoded merge metadata, if any, to an entry. Copies the bytes, so that the entry does not keep a whole
+ * network message in memory.
  */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry
@@ -153,7 +153,7 @@ export function readCount(value: unknown, what: string): number {
   throw skerryError('CODEC_INVALID', `${what} should be a whole number`)
 }
 
-/** Reads an int64 in nanoseconds; small values are encoded as ordinary integers. */
+/** Validates a decoded timestamp: a 64-bit integer of nanoseconds, as a bigint or a number. */
 export function readStamp(value: unknown, what: string): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
   if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)

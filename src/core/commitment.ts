@@ -11,7 +11,7 @@ export interface Connection {
   readonly ended: Set<() => void>
 }
 
-/** The commit level that a write must reach before it is answered. */
+/** A write's request to wait for other nodes: how many, and for how long. */
 export interface CommitAsked {
   /** The connection that sent the write; undefined for a call within this process. */
   readonly from?: Connection | undefined
@@ -35,7 +35,7 @@ export interface CommitPlace {
    * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
-  /** Frees the write's place among those awaiting replication. Call it instead of `wait` if nothing was written. */
+  /** Gives the reservation back. Call it instead of `wait` if nothing was written. */
   release(): void
 }
 

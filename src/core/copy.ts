@@ -50,7 +50,7 @@ function text(json: string | undefined): string {
   return json === undefined ? '' : (JSON.parse(json) as string)
 }
 
-/** A JSON Patch operation; `names` are the segments of its pointer. */
+/** A JSON Patch operation; `names` are the segments of its `path`. */
 interface Operation {
   readonly op: string
   readonly names: readonly string[]
@@ -81,7 +81,7 @@ function readAt([, member, inner]: readonly string[], json: string): unknown {
 }
 
 /**
- * Applies an add, replace or remove. Untouched parts are shared with the original.
+ * Applies one JSON Patch operation to a copy of `value`. Untouched parts are shared with the original.
  * @throws if the pointer does not fit the value
  */
 function patched(value: unknown, { op, names, value: given }: Operation, depth = 0): unknown {

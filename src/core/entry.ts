@@ -13,14 +13,13 @@ export interface Entry extends Author {
   readonly created: bigint
   /** The time of the last overwrite or delete; 0 on a first write. */
   readonly updated: bigint
-  /** The id of the node that accepted the write; empty if it came from a peer of the pivot protocol. */
+  /** The id of the node that accepted the write; empty if it came from a peer of the Go library pivot. */
   readonly origin: string
   /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * True if readers see this version immediately, although its timestamp is in the future. Normally a future-dated
-   * version stays hidden until its time. A write gets this flag when it overwrites a future-dated version, because it
-   * must then take an even later timestamp.
+   * True if readers see this version at once, even if its timestamp is in the future. Other future-dated versions stay
+   * hidden until their time. A write gets this flag if it needs a future timestamp to replace such a version.
    */
   readonly overrules?: true
   /** Metadata for merging writes field by field; set by field-level writes. Only `core/members` reads it. */
@@ -34,7 +33,7 @@ export function stampOf(entry: Entry): bigint {
   return entry.created > entry.updated ? entry.created : entry.updated
 }
 
-/** The approximate size in characters, for the limits of caches and pages. */
+/** Returns an entry's approximate size in characters, for the limits of caches and pages. */
 export function sizeOf({ path, data, members }: Entry): number {
   return path.length + (data?.length ?? 0) + (members?.length ?? 0)
 }
@@ -67,7 +66,7 @@ export function compare<T extends bigint | string | boolean>(a: T, b: T): number
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Hashes a version with its path, to 64 hex digits. The digests of anti-entropy are sums of these hashes. */
+/** Hashes a version with its path, to 64 hex digits. Nodes compare sums of these hashes to find where they differ. */
 export function fingerprint(entry: Entry, hash: Hash): string {
   const { path, created, updated, origin, data } = entry
   return hash(`${path}\n${created}\n${updated}\n${origin}\n${data ?? ''}`)
@@ -84,9 +83,9 @@ export function entryJson(entry: Entry): string {
 export const MISSING_ENTRY_JSON = '{"created":0,"updated":0,"index":"","data":{}}'
 
 /**
- * Parses an entry from {@link entryJson} or a pivot peer, without rounding.
- * @param path the entry's path, if the text may omit it
- * @param origin the node that accepted the write; empty for a pivot peer
+ * Parses the JSON form of an entry, without rounding its times.
+ * @param path the entry's path; if undefined, the text must have it
+ * @param origin the id of the node that accepted the write
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function parseEntry(text: string, path: string | undefined, origin: string): Entry {

@@ -2,16 +2,14 @@
 export type CancelTimer = () => void
 
 export interface Uptime {
-  /** The unique id of this boot. */
+  /** An id that changes each time the machine boots. */
   readonly boot: string
   readonly ms: number
 }
 
 /**
- * Injected clocks, randomness and hashing.
- *
- * Everything but the adapters uses an `Env`, so that the same classes run on a real machine and, deterministically,
- * in the seeded simulator.
+ * Clocks, timers, randomness and hashing. They are injected, so that the same code runs on a real machine and in the
+ * deterministic simulator.
  */
 export interface Env {
   /** Wall clock: nanoseconds since the Unix epoch. May step forwards and backwards. */

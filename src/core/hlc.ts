@@ -65,12 +65,12 @@ export class HybridClock {
     return stamp > this.horizon()
   }
 
-  /** Returns the highest acceptable timestamp: wall time, plus the offset to the peers' clocks and allowed drift. */
+  /** Returns the highest acceptable timestamp: the cluster's estimated time plus the allowed drift. */
   horizon(): bigint {
     return this.#now() + this.#correction + this.#maxDrift
   }
 
-  /** Sets the clock correction: the reference time (the leader's, or the peers' median) minus the local time. */
+  /** Sets how far the cluster's time is ahead of the local wall clock, in nanoseconds. */
   correct(offset: bigint): void {
     this.#correction = offset
     this.#applied = this.isBeyondDrift(offset) ? offset : 0n
@@ -81,7 +81,7 @@ export class HybridClock {
     if (mark < this.#last) this.#last = mark
   }
 
-  /** Raises the clock's last issued timestamp to at least `mark`. Used to roll back a failed clock correction. */
+  /** Raises the clock's high-water mark to at least `mark`. Used to roll back a failed clock correction. */
   raise(mark: bigint): void {
     if (mark > this.#last) this.#last = mark
   }

@@ -5,7 +5,7 @@ export const MAX_JOINED = 100
 
 const MAX_CHARACTERS = 64 * 1024
 
-/** Matches the first line of a batch of messages, which lists their lengths. The cap prevents a stack overflow. */
+/** Matches the first line of a batch of messages, which lists their lengths. Unbounded, it could overflow the stack. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Batches several outgoing text messages into one socket message. */

@@ -10,7 +10,7 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
-/** The most JSON fields and array elements in a request, not counting entry data: 50 for each of 1,000 writes. */
+/** The most fields and array elements of a request outside its `data`. It allows 50 for each write of a full batch. */
 const MAX_ENVELOPE_PARTS = 50_000
 
 interface JsonCounts {
@@ -20,7 +20,7 @@ interface JsonCounts {
 }
 
 const NO_BOUNDS: JsonCounts = { members: Infinity, elements: Infinity, depth: Infinity }
-/** Limits on a request's JSON. Only depth is limited: that of entry data, plus four levels for the envelope. */
+/** The limits on a request as a whole. It may nest four levels deeper than the entry data that it carries. */
 const REQUEST_BOUNDS: JsonCounts = { ...NO_BOUNDS, depth: MAX_DEPTH + 4 }
 const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, depth: MAX_DEPTH }
 
@@ -39,8 +39,8 @@ export function scanningJson(text: string): Steps<void> {
 }
 
 /**
- * Validates a request's JSON: an object with a `data` field, or an array of such objects. Limits the size of the other
- * fields, so that parsing is safe. The size of `data` is checked by {@link scanData}.
+ * Checks that a request is valid JSON and cheap to parse. The contents of its `data` fields don't count here, since
+ * {@link scanData} checks them later.
  * @param tooLarge creates the error for a request with too many fields and elements
  * @throws SKERRY_JSON_INVALID; SKERRY_DATA_TOO_COMPLEX if the nesting exceeds the limit for entry data
  */
@@ -53,7 +53,10 @@ export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<vo
   return new JsonScan(text, REQUEST_BOUNDS, tooLarge).steps()
 }
 
-/** Checks the JSON syntax of a peer's entry. Has no depth limit, since a rejection would prevent convergence. */
+/**
+ * Checks the JSON of an entry from a peer. Its data may have any complexity, since nodes would diverge if it were
+ * refused.
+ */
 export function scanEntry(text: string): void {
   new JsonScan(text, NO_BOUNDS, tooManyParts).advance()
 }
@@ -77,7 +80,7 @@ export function scanningData(text: string): Steps<void> {
   return new JsonScan(text, DATA_BOUNDS).steps()
 }
 
-/** The length from which a regular expression skips characters faster than a loop. */
+/** The length of a run of characters from which a regular expression skips it faster than a loop. */
 export const LONG_RUN = 32
 
 /** Matches valid characters and escapes in a JSON string. The limit of 1,024 repeats prevents a stack overflow. */
@@ -188,7 +191,7 @@ class JsonScan {
     return ++this.#envelopeParts > MAX_ENVELOPE_PARTS
   }
 
-  /** The next character that is no blank; NaN at the end. */
+  /** Skips whitespace, and returns the code of the next character; NaN at the end. */
   #next(): number {
     const text = this.#text
     const char = text.charCodeAt(this.#at)

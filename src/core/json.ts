@@ -23,8 +23,7 @@ export function assertJson(text: string): void {
 }
 
 /**
- * The members of a JSON object: name → JSON text of its value. Of members with the same name the
- * last one counts, as in `JSON.parse`.
+ * Splits a JSON object into the JSON text of each member, by name. If a name occurs twice, the last counts.
  * @throws SKERRY_JSON_INVALID if the text is not a JSON object
  */
 export function jsonMembers(text: string): Map<string, string> {
@@ -53,7 +52,7 @@ export function membersIn(text: string, most = Infinity): Map<string, string> {
   return members
 }
 
-/** Counts the members of a valid JSON object, up to `most + 1`. */
+/** Counts the members of a valid JSON object. Stops as soon as the count exceeds `most`. */
 export function countMembers(text: string, most: number): number {
   let count = 0
   for (
@@ -209,7 +208,7 @@ export function valueEnd(text: string, at: number): number {
   return at
 }
 
-/** Characters to check one by one after an escaped quote. For closely spaced quotes, that beats `indexOf`. */
+/** The characters to scan one by one after an escaped quote. If the next quote is that near, this beats `indexOf`. */
 const NEARBY = 8
 
 /** The end offset of the string that starts at `at` in valid JSON. */
@@ -240,8 +239,8 @@ function scalarEnd(text: string, at: number): number {
 }
 
 /**
- * True if both texts mean the same JSON value, however they are written: spaces, escapes, the order of
- * members and the notation of numbers don't count. Integers are compared exactly, of any size.
+ * True if two texts are the same JSON value. Whitespace, escapes, the order of members and the notation of numbers
+ * don't count. Integers of any size are compared exactly.
  * @throws SKERRY_JSON_INVALID if one of them is not JSON
  */
 export function equalJson(a: string, b: string): boolean {
@@ -280,7 +279,7 @@ export function* comparing(left: string, right: string): Steps<boolean> {
   return true
 }
 
-/** Normalises the JSON text of a scalar. Long integers keep their digits. */
+/** Normalises the JSON text of a scalar, so that equal values have equal texts. Long integers keep their digits. */
 function comparable(json: string): string {
   const kind = jsonKind(json)
   if (kind === 'string') return `"${nameIn(json, 0, json.length)}`

@@ -28,7 +28,7 @@ export const RESERVED_NAMES: ReadonlySet<string> = new Set([
 /** The read-only path at which the server publishes the status of its nodes. */
 export const STATUS_PATH = 'pivot/status'
 
-/** Matches common, simple paths. A matching path needs no further validation, except of its length. */
+/** Matches ordinary paths of letters and digits, as a fast path of validation. */
 const PLAIN = /^[A-Za-z0-9][\w-]*(?:\/[\w-]+)*(?<![_-])$/
 const MAX_PLAIN_LENGTH = 2 * MAX_SEGMENTS
 
@@ -53,7 +53,7 @@ export function depthOf(pattern: string): number {
   return depth
 }
 
-/** The part of the pattern before its first `*`: every match begins with it. */
+/** Returns the part of a pattern before its first `*`. Every matching path begins with it. */
 export function literalPrefix(pattern: string): string {
   const star = pattern.indexOf('*')
   return star === -1 ? pattern : pattern.slice(0, star)
@@ -148,7 +148,7 @@ export function isSubtree(pattern: string): boolean {
   return pattern.endsWith(SUBTREE)
 }
 
-/** True if the path matches the pattern. `*` matches one segment, and a final `**` any number of them. */
+/** True if the path matches the pattern. `*` matches one segment, and a final `**` one or more. */
 export function matches(pattern: string, path: string): boolean {
   if (pattern === EVERYTHING || pattern === path) return true
   if (!isGlob(pattern)) return false
@@ -170,7 +170,7 @@ export function matches(pattern: string, path: string): boolean {
   return s === path.length
 }
 
-/** The intersection of two patterns; undefined if no path matches both. */
+/** Returns the pattern for the paths that match both `a` and `b`; undefined if there are none. */
 export function intersect(a: string, b: string): string | undefined {
   if (a === EVERYTHING) return b
   if (b === EVERYTHING) return a
@@ -196,7 +196,7 @@ function narrowerOf(a: string, b: string): string | undefined {
   return b === '*' ? a : undefined
 }
 
-/** True if every path that `inner` covers is covered by `outer`. */
+/** True if every path that matches `inner` also matches `outer`. */
 export function covers(outer: string, inner: string): boolean {
   if (!isGlob(inner)) return matches(outer, inner)
   return outer === EVERYTHING || intersect(outer, inner) === inner

@@ -4,9 +4,8 @@ export const APP_PATH = '_skerry/app'
 /** A program's report that it has applied a setting (an entry with configuration), or refuses it. */
 export interface Applied {
   /**
-   * The version of the setting that the program applied or refused. Give the entry's timestamp (the later of `created`
-   * and `updated`), or the `version` field of its data. Default: the current version, even if the program has not read
-   * it yet.
+   * The version of the setting that the program applied or refused. Give the entry's timestamp, or the `version` field
+   * of its data. The timestamp is the later of `created` and `updated`. Default: the version stored now.
    */
   readonly version?: bigint | number | string | undefined
   /** The reason why the program refuses to apply the reported version of the setting. */

@@ -10,7 +10,7 @@ export const WINDOWS_1252 = 'windows-1252'
 /** The characters of Windows-1252 from 0x80 to 0x9f. Five of these bytes are unassigned. */
 const HIGH = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
 
-/** Converts text decoded as Latin-1 to Windows-1252. Some releases of Node confuse the two. */
+/** Reinterprets text that was decoded as Latin-1 as Windows-1252. Some releases of Node confuse the two. */
 export function fromLatin1(text: string): string {
   return text.replace(/[\x80-\x9f]/g, (sign) => HIGH[sign.charCodeAt(0) - 0x80]!)
 }

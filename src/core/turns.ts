@@ -22,12 +22,12 @@ export function atOnce<T>(steps: Steps<T>): T {
   }
 }
 
-/** True if a scan of a long text should pause now. `from` and `to` are its previous and current offsets. */
+/** True if a scan of a long text should pause: its move from offset `from` to `to` has crossed a 32 Ki boundary. */
 export function endsStep(from: number, to: number): boolean {
   return (from ^ to) >= STEP_CHARACTERS
 }
 
-/** Yields to the event loop during long work. */
+/** Splits long work into time slices, and yields to the event loop between them. */
 export class Turns {
   readonly #env: Pick<Env, 'monotonicMs' | 'setTimer'>
   #sinceMs: number

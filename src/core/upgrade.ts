@@ -1,10 +1,10 @@
-/** The error code for a plain HTTP request to a WebSocket path. */
+/** The error that a node returns if a WebSocket handshake arrives as a plain HTTP request. */
 const PLAIN_REQUEST = 'SKERRY_PATH_RESERVED'
 
 /** The phrase that marks a handshake blocked by a proxy; {@link isBlocked} looks for it. */
 const BLOCKED = 'a proxy on the way passes no WebSockets on'
 
-/** Limit on the characters read from a response. */
+/** The most characters to read from the response to a failed handshake. */
 const MAX_READ = 10_000
 
 interface PlainAnswer extends AsyncIterable<unknown> {

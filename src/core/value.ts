@@ -54,7 +54,7 @@ export function jsonOf(value: unknown): string {
   return text
 }
 
-/** The depth up to which {@link isPlain} checks a value. Deeper ones go through a slower `JSON.stringify` replacer. */
+/** The nesting depth to which a value gets the fast check for JSON safety. Deeper values are checked more slowly. */
 const PLAIN_DEPTH = 32
 
 /** True if the value can be serialised as JSON without loss. May return false when unsure. */

@@ -47,8 +47,8 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   }
 
   /**
-   * Calls back with each new value, at once if there is one, and again after recovery from a failure. Returns a
-   * function that unsubscribes.
+   * Calls `listener` with each new value, and at once with the current one if it is known. Returns a function that
+   * unsubscribes.
    * @param failed called if the watch fails
    */
   subscribe(listener: (value: V) => void, failed?: (error: E) => void): () => void {

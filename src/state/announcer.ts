@@ -4,7 +4,7 @@ import type { Change } from '../store/entry-store.ts'
 import { Backlog, weightOf } from './live/backlog.ts'
 import type { Rules } from './rules/rules.ts'
 
-/** Maximum characters of changes queued for `onChange` hooks. Beyond that, writes wait for the hooks to run. */
+/** The most characters of changes that may queue up for `onChange` hooks. Beyond it, the hooks run without a pause. */
 const MAX_WAITING = 32 * 1024 * 1024
 
 /** Makes a commit listener that runs the `onChange` hooks in order. Large commits yield to the event loop. */

@@ -10,7 +10,7 @@ export interface HookFailure {
   readonly error: unknown
 }
 
-/** Runs the user's filter hooks, confining their errors to one request. */
+/** Runs the user's filters and hooks, so that an error in one fails at most its own request. */
 export class Hooks {
   readonly report: (failure: HookFailure) => void
   readonly #env: Env
@@ -22,8 +22,9 @@ export class Hooks {
   }
 
   /**
-   * Runs a user's data filter on a value of size `characters`: at once if the value is small, otherwise in time slices.
-   * Large values are filtered one at a time, since a parsed value takes several times the memory of its text.
+   * Runs the `steps` of a user's filter: at once for little data, otherwise in time slices. Large data is filtered one
+   * value at a time, since a parsed value takes several times the memory of its text.
+   * @param characters the size of the data
    */
   run<T>(characters: number, steps: Steps<T>): T | Promise<T> {
     if (characters < STEP_CHARACTERS) return atOnce(steps)
@@ -71,7 +72,7 @@ export class Hooks {
     }
   }
 
-  /** Runs a notification hook; its errors are only logged. */
+  /** Runs a hook that can't refuse anything, such as `onChange`. Its errors are only logged. */
   notify(hook: string, path: string, run: () => unknown): void {
     try {
       const answer = run()

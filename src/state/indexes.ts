@@ -10,16 +10,16 @@ import type { EntryStore } from '../store/entry-store.ts'
 export interface SecondaryIndexes {
   /** Enforces unique constraints on JSON fields; undefined if no index declares one. */
   readonly uniqueness: Uniqueness | undefined
-  /** True if an index exists on a field that the query filters by, or on the sort field of a query with a limit. */
+  /** True if the query can use an index, for one of its conditions or for the sort order of a limited result. */
   serves(glob: string, query: Query): boolean
-  /** Visits the entries that may match a query, found by an index. Skips those that sort after `selection.last`. */
+  /** Visits the entries that may match a query. May stop at `selection.last`, the last entry of a full page. */
   select(
     glob: string,
     query: Query,
     selection: { readonly last: Place | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
-  /** Calls `visitor` for each possible match of a query. Passes the JSON fields in `members` and in the query. */
+  /** Visits the entries that may match a query, for a count. `members` names the fields that `visitor` reads. */
   each(
     glob: string,
     query: Query,

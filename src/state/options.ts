@@ -13,7 +13,7 @@ export interface StateOptions {
   readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
-  /** Total size limit of all subscribed lists, in characters of paths and data, plus 90 per entry. Default: none. */
+  /** The memory limit for all subscribed data together, in characters of JSON. Default: no limit. */
   readonly maxWatchedCharacters?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
@@ -25,6 +25,6 @@ export interface StateOptions {
   readonly readOnly?: readonly string[]
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
-  /** Tracks which nodes have a write, for commit levels. Default: only this node counts. */
+  /** Waits for other nodes to acknowledge a write that asks for a commit level. Default: only this node counts. */
   readonly committer?: Committer
 }

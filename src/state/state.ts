@@ -88,7 +88,7 @@ export class State extends Queries {
     if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)
   }
 
-  /** The number of open live views. */
+  /** The number of live views. A live view holds the data of one watched path or query, for all its subscribers. */
   get watched(): number {
     return this.#live.size
   }
@@ -117,17 +117,16 @@ export class State extends Queries {
   }
 
   /**
-   * True if the operation `verb` is allowed on a path or glob. Reads and writes make this check themselves.
-   * By default, every operation is allowed. With the node option `static`, an operation is allowed only if a single
-   * configured filter covers all paths that match `pattern`.
+   * True if an operation is allowed on a path or glob. It always is, unless the node has the option `static`. Then a
+   * single filter must allow it for all paths that match `pattern`.
    */
   isOpen(pattern: string, verb: StateVerb): boolean {
     return this.#rules.isOpen(pattern, verb)
   }
 
   /**
-   * Checks that {@link State.isOpen} allows the verb on a path or glob.
-   * @throws SKERRY_ROUTE_CLOSED
+   * Checks that an operation is allowed on a path or glob, as reads and writes do.
+   * @throws SKERRY_ROUTE_CLOSED if no filter allows it on a static node; SKERRY_READ_ONLY if only the leader may write
    */
   assertOpen(pattern: string, verb: StateVerb): void {
     this.#rules.assertOpen(pattern, verb)
@@ -209,7 +208,7 @@ export class State extends Queries {
     return this.#writer.perform(request, options, turns)
   }
 
-  /** The approximate cost of a write in characters; a patch rewrites the whole entry. */
+  /** Estimates the size of a write in characters. That of a patch includes the stored entry, which is rewritten. */
   weightOf(request: WriteRequest): number {
     return this.#planner.weightOf(request)
   }
@@ -224,8 +223,8 @@ export class State extends Queries {
   }
 
   /**
-   * Applies writes that a client stamped itself, possibly offline. The newest version of a path wins, and a repeated
-   * delivery changes nothing.
+   * Applies writes that a client has timestamped itself, possibly while offline. The newest version of a path wins.
+   * Sending the same writes again changes nothing.
    * @param client the client's id, 32 hex digits
    * @param writes ordered by their stamps, which must also grow across deliveries
    * @returns the outcome or error of each write, in order; a refused one does not block the others
@@ -242,19 +241,19 @@ export class State extends Queries {
   }
 
   /**
-   * Returns receipts as JSON: an offline client's applied increments to each counter in `items`. The client sends the
-   * receipts along with later increments. Any node can then avoid counting an increment twice.
+   * Returns, as JSON, an offline client's stored increments of the counters that `items` add to. The client sends these
+   * receipts along with its next increments, so that any node can count each increment exactly once.
    */
   receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
     return receiptsOf(this.parts.store, client, items)
   }
 
   /**
-   * Subscribes to a path or glob. The subscriber gets a snapshot and then a message (frame) for every change, as over
-   * WebSocket. Each frame has an increasing hexadecimal version.
-   * @param version the last version of an earlier subscription; no snapshot is sent if it is still the newest
+   * Subscribes to a path or glob. The subscriber gets a snapshot and then a message for every change, as over a
+   * WebSocket. Each message has a version, and versions increase.
+   * @param version the last version of an earlier subscription, to get only the changes since then if they are kept
    * @param range selects some of the glob's entries, as for {@link State.list}
-   * @throws SKERRY_PATH_INVALID
+   * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED
    * @example state.watch('users/*', { frame: ({ text }) => console.log(text), bufferedBytes: 0, ended() {} })
    */
   watch(
@@ -278,7 +277,10 @@ export class State extends Queries {
     return this.set(path, await this.versionData(path, version), options)
   }
 
-  /** Reads the JSON text of one version from a path's history. Throws the same errors as {@link State.restore}. */
+  /**
+   * Reads the JSON text of one version from a path's history.
+   * @throws SKERRY_VERSION_UNKNOWN, SKERRY_VERSION_DELETED
+   */
   versionData(path: string, version: string): Promise<string> {
     return this.parts.history.dataOf(path, version)
   }
@@ -295,7 +297,7 @@ export class State extends Queries {
     this.#live.close()
   }
 
-  /** Performs a write, and waits for its commit level. */
+  /** Performs a write, and waits until as many nodes have it as `options.commit` asks for. */
   async #write(request: WriteRequest, options: WriteOptions): Promise<WriteResult> {
     const { commit, commitTimeoutMs, from, ...rest } = options
     return reached(await this.perform({ ...rest, ...request }, { commit, commitTimeoutMs, from }))

@@ -48,10 +48,10 @@ export type ValueResult = { readonly entry: VersionedEntry } | { readonly delete
 export interface ValueVersion<T = unknown>
   extends Author, Pick<PathVersion, 'version' | 'kind' | 'keptAt' | 'members'> {
   readonly path: string
-  /** The entry's creation time in this version, in nanoseconds since the Unix epoch. `updated` has the same unit. */
+  /** The entry's creation time, in nanoseconds since the Unix epoch. */
   readonly created: bigint
   readonly updated: bigint
-  /** The writer's node id, or `client.<digits>` for an offline client. Empty if written over the legacy protocol. */
+  /** The writer: a node's id, or `client.<digits>` for an offline client. Empty for a peer of the Go library pivot. */
   readonly origin: string
   /** True if this version deleted the path; then the data is null. */
   readonly deleted: boolean
@@ -105,7 +105,7 @@ export class ValueState {
   }
 
   /**
-   * The entries that a glob matches, newest created first, ties by path; or some of them.
+   * Lists the entries that match a glob, newest first. Options can filter, sort and page the list.
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
    * @example
    * const latest = await state.list<Line>('log/*', { limit: 100 })
@@ -178,8 +178,9 @@ export class ValueState {
   }
 
   /**
-   * Changes the data at a path in one atomic step: concurrent patches of different members all apply. By RFC 7396,
-   * null removes a member; the option `form` has the other forms.
+   * Changes the data at a path in one atomic step, so concurrent patches of different members all apply. By default,
+   * `changes` is a JSON Merge Patch (RFC 7396), in which null removes a member. The option `form` selects other
+   * formats.
    * @returns the entry as written
    * @throws SKERRY_NOT_FOUND, SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, and what {@link ValueState.set} throws
    * @example
@@ -211,10 +212,10 @@ export class ValueState {
   }
 
   /**
-   * Deletes the entry at a path, or all that a glob matches in one atomic step. A missing entry is no error.
-   * An entry created during the delete may stay. With a commit level, all deletes must reach it.
-   * @param options conditions are for a path, not for a glob
-   * @returns how many were deleted
+   * Deletes the entry at a path, or all matches of a glob in one atomic step. A missing entry is no error. An entry
+   * created during the delete may stay.
+   * @param options a commit level applies to every deleted entry; `ifMatch` and `ifNoneMatch` are refused for a glob
+   * @returns the number of deleted entries
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_CONDITION_INVALID, SKERRY_PRECONDITION_FAILED
    * @throws SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED, SKERRY_WRITE_FAILED
    */
@@ -283,10 +284,11 @@ export class ValueState {
   }
 
   /**
-   * Watches a glob or a path: its value now, and whenever it changes; by a listener, as an async iterator, or both.
-   * Values are never changed in place, and successive values share their unchanged parts. A slow iterator gets the
-   * newest value and costs no memory. A listener runs synchronously after the commit, so it should be short. The
-   * watch ends by `close()`, by leaving the loop, or with the node.
+   * Watches the value of a glob or path, by a listener, as an async iterator, or both. The watch ends by `close()`, by
+   * leaving the loop, or with the node.
+   *
+   * Values are never changed in place, and successive values share their unchanged parts. A slow iterator skips to the
+   * newest value. A listener runs synchronously after the commit, so it should be short.
    * @param listener called with each value; its errors are only logged
    * @param failed called with SKERRY_WATCH_FAILED if the watch can't continue, as when a `read` filter throws
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED

@@ -3,7 +3,7 @@ import { NODE_ID } from '../entry.ts'
 /** Limit on the JSON text of a node's report on itself and its peers. A leader with 1,000 peers fits. */
 const MAX_REPORT_CHARACTERS = 256 * 1024
 
-/** The sliding window in which a node counts the disconnects of each peer. */
+/** The time span over which a node counts the disconnects of each peer. */
 export const LOSS_WINDOW_MS = 900_000
 
 export interface DiskReport {
@@ -35,7 +35,7 @@ export interface PeerReport {
   readonly durable?: boolean | undefined
   /** The last measured offset of the peer's clock from the reporting node's clock; positive if the peer is ahead. */
   readonly clockOffsetMs?: number | undefined
-  /** The peer's lag in changes; omitted if 0. */
+  /** The number of changes that the peer has not acknowledged; omitted if 0. */
   readonly missing?: number | undefined
   /** The time of the oldest change that the peer lacks, in milliseconds since the epoch. */
   readonly behindSinceMs?: number | undefined
@@ -85,7 +85,7 @@ export function readReport(text: string): NodeReport | undefined {
 
 const MAX_VERSION_CHARACTERS = 64
 
-/** Matches a URL of only scheme, host and port. The dashboard can't safely link to other URLs from peers. */
+/** Matches a URL of only scheme, host and port. The dashboard links to URLs from peers, so others are dropped. */
 const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>

@@ -45,7 +45,7 @@ const FOLLOWERS: Readonly<Record<string, string>> = {
   outdated: 'is too old to be told: set its --leader',
 }
 
-/** Says whether a node knows the new address of its leader. */
+/** Describes to an operator whether a node has learnt the new address of its leader. */
 export function followerWords(state: string): string {
   return FOLLOWERS[state] ?? state
 }

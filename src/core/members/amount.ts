@@ -3,7 +3,7 @@
 /** The most digits of a counter's value, both before and after the decimal point. */
 export const AMOUNT_DIGITS = 30
 
-/** The number 1 as a fixed-point amount. */
+/** The number 1 in the fixed-point format of counters. */
 export const ONE = 10n ** BigInt(AMOUNT_DIGITS)
 
 const NUMBER = /^(-?\d{1,60})(?:\.(\d{1,60}))?(?:e([+-]?\d{1,2}))?$/i
@@ -29,7 +29,7 @@ export function amountText(amount: bigint): string {
   return fraction === '' ? `${amount / ONE}` : `${amount / ONE}.${fraction}`
 }
 
-/** Adds to the JSON text of a value. A missing value counts as 0; a non-numeric value is returned unchanged. */
+/** Adds a fixed-point `amount` to a number in JSON text. A missing value counts as 0; a non-number stays as it is. */
 export function plus(text: string | undefined, amount: bigint): string {
   const start = amountOf(text ?? '0')
   return start === undefined ? text! : amountText(start + amount)

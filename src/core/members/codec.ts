@@ -32,7 +32,7 @@ import { isObject, lastWrite, type Member, valuesOf, type Version } from './vers
 
 const HEX_END = /^(.*)([0-9a-f]{32})$/
 
-/** Encodes an entry's per-field merge metadata, relative to the entry's `stamp`. The encoding is canonical. */
+/** Encodes an entry's per-field merge metadata. Equal metadata gives equal bytes. Times are relative to `stamp`. */
 export function packMembers(version: Version, stamp: bigint): Uint8Array {
   const { whole, members } = version
   const last = lastWrite(version).author

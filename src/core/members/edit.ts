@@ -25,12 +25,14 @@ import {
 /** The JSON fields that a write changes. A field maps to its increment, or to undefined if it is overwritten. */
 export type Edit = ReadonlyMap<string, bigint | undefined>
 
-/** Changes by member: the amount to add, the JSON text to assign, or undefined for a removal. */
+/**
+ * The changes of a write by field name: the amount to add, the JSON text to assign, or undefined to remove the field.
+ */
 export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
-/** Describes the writer of a change to single JSON fields: author, timestamp and settings for CRDT counters. */
+/** The author and timestamp of a write to single JSON fields, and the settings for its counter increments. */
 export interface Editor extends Stamped {
-  /** A CRDT counter is a sum of subtotals. This id selects the subtotal for this writer. See {@link Tally.slot}. */
+  /** The id of the subtotal that this writer adds to. A CRDT counter is the sum of its writers' subtotals. */
   readonly slot: number
   /** Returns how many recent increments to store individually for the counter `name`. Older ones are summed. */
   readonly steps: (name: string) => number
@@ -39,7 +41,9 @@ export interface Editor extends Stamped {
 /** The counter increments of one offline client that a node has confirmed, keyed by the counter's field name. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** The fixed id under which a CRDT counter stores an offline client's subtotal, so that all nodes agree on it. */
+/**
+ * The id of an offline client's subtotal in a CRDT counter. It is fixed, so that every node adds to the same subtotal.
+ */
 export const CLIENT_SLOT = 0
 
 /** A CRDT counter stores one subtotal per writer. Old subtotals are compacted once there are more than this. */
@@ -48,7 +52,7 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** Finds the JSON fields that differ between `before` and `after`. These may be more than `edit` requested. */
+/** Lists the fields that a write changes. A user's write filter may have changed more fields than `edit` names. */
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()
@@ -69,8 +73,8 @@ export function isSame(a: string | undefined, b: string | undefined): boolean {
 }
 
 /**
- * Returns the timestamp that a change to a JSON field must exceed to take effect. A counter increment need not exceed
- * other writers' increments. Otherwise one fast clock would push all writers' timestamps ahead.
+ * Returns the timestamp that a change to a JSON field must exceed to take effect. An increment need not be later than
+ * those of other writers, since increments commute.
  */
 export function floorFor(
   { whole, members }: Version,
@@ -149,8 +153,8 @@ export function sumUpTo(
 }
 
 /**
- * Merges an offline client's already confirmed counter increments (`receipts`) into the stored version `held`. This
- * node may lack them, because another node may have confirmed them. The client's next increments build on them.
+ * Adds an offline client's confirmed increments (`receipts`) to the stored version `held`. They may be missing there if
+ * the client sent them to another node.
  */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()

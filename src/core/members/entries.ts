@@ -10,13 +10,16 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
 /**
- * The maximum number of fields with their own merge metadata in one entry. Beyond this limit, the metadata is dropped.
- * If the entry contains counters, the write is refused instead.
+ * The most fields of one entry that can have merge metadata. Beyond that, an entry without counters loses its metadata.
+ * An entry with counters refuses the write.
  */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/** Size limit for an entry's CRDT metadata from a peer. It exceeds the local limit, as merges can't be refused. */
+/**
+ * The most bytes of merge metadata in an entry with counters. Local writes stop at a quarter, which leaves room to
+ * merge in the writes of other nodes.
+ */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
@@ -27,7 +30,10 @@ const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
-/** Caches each writer's last decoded entry, oldest first, since the same entry is often decoded many times. */
+/**
+ * Recently decoded merge metadata, oldest first. The key is the entry's `origin`, which holds a checksum of the
+ * metadata.
+ */
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
@@ -108,7 +114,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** True if `entry` is a real full write. False if it is just an older copy of `merged` without merge metadata. */
+/** True if `entry` is a separate write of the whole value, and not a stale copy of `merged` without its metadata. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -123,7 +129,7 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-/** Returns the timestamp of the entry's last full write, ignoring patches. Only a full write can beat a delete. */
+/** Returns the timestamp at which the entry was last written as a whole. Later changes of single fields don't count. */
 export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }

@@ -10,10 +10,7 @@ export interface Loss {
   readonly members?: readonly string[]
 }
 
-/**
- * Finds the values of `entry` that were overwritten in the merged `result`. Returns undefined if there are none.
- * Ignores values that a writer had seen before replacing them.
- */
+/** Finds the values of `entry` that lost to concurrent writes in the merged `result`; undefined if none did. */
 export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   if (entry === result) return undefined
   if (entry.members === undefined && result.members === undefined) return {}
@@ -38,8 +35,8 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
 }
 
 /**
- * Lists the JSON fields of `entry` whose writes were overridden in the merged `result`. Returns undefined unless the
- * node `nodeId` accepted at least one of those writes.
+ * Lists the fields of `entry` that lost to concurrent writes in the merged `result`. Returns undefined if none of the
+ * lost writes was made on the node `nodeId`.
  */
 export function ownLossOf(
   nodeId: string,
@@ -78,9 +75,9 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * Finds the fields that a stale read-modify-write may have copied unchanged from `before` into `after`. Compares the
- * last whole-entry write of each version, and returns the fields with equal values. An absent field has the value 0.
- * Returns no fields if both writes are identical, since the second may be a deliberate reset.
+ * Finds the fields that a stale read-modify-write has probably written back unchanged. They have the same value in the
+ * last whole-entry writes of `before` and `after`. If all fields do, the write counts as a deliberate reset, and none
+ * is returned.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

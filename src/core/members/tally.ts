@@ -17,22 +17,23 @@ export interface Tally {
   readonly slot: number
   /** The version number of this tally, used to pick the newer of two copies. It grows with each increment. */
   readonly serial: bigint
-  /** One writer's increments, oldest first. Timestamps tell whether each came after an overwrite of the counter. */
+  /**
+   * The writer's increments, oldest first. Their timestamps decide which of them survive an overwrite of the counter.
+   */
   readonly steps: readonly Step[]
 }
 
-/** The number of counter increments stored individually per writer while no peer lags. Older ones are summed. */
+/** The most increments per writer that a counter stores singly while peers are up to date. Older ones are summed. */
 export const STEPS_IN_TOUCH = 8
 
-/** The number of increments that a CRDT counter keeps per writer while peers lag. Older increments are summed. */
+/** The most increments per writer that a counter stores singly while peers lag. Older ones are summed. */
 export const STEPS_CUT_OFF = 128
 
 /** Limit on the unconfirmed counter increments kept per offline client. They are kept to detect duplicates. */
 export const STEPS_UNCONFIRMED = 1024
 
 /**
- * Sets the length of a compaction window: 2^PERIOD_BITS nanoseconds, about 52 days. Counter increments from different
- * windows are never summed together.
+ * A counter's old increments are summed only within periods of 2^52 nanoseconds, about 52 days. This is the exponent.
  */
 const PERIOD_BITS = 52n
 
@@ -60,9 +61,8 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
 }
 
 /**
- * Compares two copies of one writer's increments to a counter, and returns true if `a` is newer. The copy with more
- * increments is newer. On a tie, the copy with the lower last timestamp is newer: its timestamp was lowered by a later
- * clock correction.
+ * True if `a` is a newer copy than `b` of one writer's increments. The copy with the higher serial number is newer. On
+ * a tie the earlier timestamp wins, since it comes from correcting a fast clock.
  */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
@@ -84,8 +84,8 @@ export function extended(
 }
 
 /**
- * Compacts a counter's list of increments to `most` items by adding up adjacent ones. Only increments within the same
- * 52-day period are added up. The limit grows by one item for each additional period in the list.
+ * Shortens a counter's list of increments to about `most`, by summing neighbours. Recent increments are kept apart the
+ * longest.
  */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps

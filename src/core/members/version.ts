@@ -21,15 +21,15 @@ export interface Whole extends Stamped {
 export interface Assignment extends Stamped {
   readonly text: string | undefined
   /**
-   * The timestamp of the last write to this field that the writer had seen from other writers; 0 if none. Used to tell
-   * concurrent writes from ordinary overwrites.
+   * The timestamp of the last write to this field by anyone else, as this writer knew it; 0 if none. It tells an
+   * ordinary overwrite from a conflict.
    */
   readonly knew: bigint
 }
 
 export interface Member {
   readonly assignment?: Assignment | undefined
-  /** The counter increments to this JSON field, as one tally per writer. Keyed by the result of `tallyKey`. */
+  /** The increments of this field, as one subtotal per writer. */
   readonly tallies: ReadonlyMap<string, Tally>
 }
 
@@ -42,9 +42,9 @@ export interface Version {
 export const UNCHANGED: Member = { tallies: new Map() }
 
 /**
- * Merges two versions of an entry as a CRDT. Keeps the newest whole-entry write, the newest assignment of each field,
- * and each writer's newest increments. Drops changes that a later write replaces. The merge is commutative, associative
- * and idempotent. For equal timestamp and origin, `a` wins. Returns `a` itself if `b` adds nothing.
+ * Merges two versions of an entry as a CRDT: the merge is commutative, associative and idempotent. It keeps the newest
+ * whole-entry write, and the field assignments and increments that came after it. Returns `a` itself if `b` adds
+ * nothing.
  */
 export function join(a: Version, b: Version): Version {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole

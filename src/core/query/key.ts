@@ -1,10 +1,10 @@
-/** The placeholder for any object or array in comparisons; queries can compare only the members inside. */
+/** Stands for any object or array when a query compares or sorts values. All of these count as equal. */
 export const COMPOSITE = Symbol('composite')
 
 /** A JSON field's value, normalised for comparing and sorting in queries. Undefined means the field is missing. */
 export type Key = undefined | null | boolean | number | bigint | string | typeof COMPOSITE
 
-/** The prefix length by which strings are compared. It bounds the size of indexes and cursors. */
+/** The number of leading characters by which queries compare strings. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
 /** The pseudo field name by which a query filters or sorts on an entry's path. */
@@ -28,7 +28,7 @@ export function keyOfJson(json: string): Key {
   return BigInt(/^-?\d+$/.test(json) ? json : (value as number))
 }
 
-/** Converts a plain value to the comparable value that {@link keyOfJson} gives for its JSON. */
+/** Converts a JavaScript value to the form in which queries compare it. */
 export function keyOf(value: unknown): Key {
   if (typeof value === 'object') return value === null ? null : COMPOSITE
   if (typeof value === 'string') return value.slice(0, MAX_KEY_CHARACTERS)

@@ -6,7 +6,7 @@ import type { Place, QueryOptions, Refuse } from './query.ts'
 /** The most characters of a query's options as JSON. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The maximum nesting depth of a query's JSON options. No valid option nests deeper than a list under `in`. */
+/** The deepest nesting of a query's options. The deepest valid form is `{ where: { n: { in: [1] } } }`. */
 const MAX_DEPTH = 4
 
 const NAMES = [
@@ -25,7 +25,7 @@ const NAMES = [
 /** The options of a list query, or of a count query if `count` is set. */
 export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
 
-/** Parses the JSON query options on the line after the glob in `target`, if any. Does not validate the values. */
+/** Parses the options from a query in text form: a glob, a line feed, and JSON. Undefined if it has no options. */
 export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {
   const at = target.indexOf('\n{')
   if (at === -1) return undefined
@@ -41,7 +41,7 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   return { ...options, from: asTime(from), to: asTime(to), after: place }
 }
 
-/** Returns the value by which a paging cursor sorts: `path` when ordering by path, otherwise `key`. */
+/** Returns a paging cursor's value in the field `orderBy`, by which its list is sorted. */
 export function keyAt({ path, key }: Place, orderBy: string | undefined): Key {
   return orderBy === PATH ? path : keyOf(key)
 }

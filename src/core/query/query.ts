@@ -42,7 +42,7 @@ export function isEquality({ operator }: Clause): boolean {
   return operator === 'eq' || operator === 'in'
 }
 
-/** A query operator, as a pair: the operand types allowed, and a function to test a field against the operand. */
+/** A query operator: the types of operand that it takes, and its test of a field's value. */
 type Operator = readonly [takes: readonly string[], test?: (key: Key, operand: Key) => boolean]
 
 const ORDERED = ['string', 'number', 'bigint']
@@ -69,8 +69,8 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
 }
 
 /**
- * The validated options of a list. This class alone defines conditions and sort orders, for scans, indexes, live views
- * and offline clients.
+ * The validated conditions and sort order of a list. Scans, indexes, live views and offline clients all use this class,
+ * so they give the same results.
  */
 export class Query {
   readonly options: QueryOptions

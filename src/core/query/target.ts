@@ -6,7 +6,7 @@ import type { CountOptions, ListOptions } from './options.ts'
 // node refuses the request instead of answering with the whole list.
 
 /**
- * Encodes a pattern and its query options as one text.
+ * Encodes a path or glob and its query options as one text, for a request or a cache key.
  * @throws TypeError if JSON can't express an option
  */
 export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {

@@ -29,7 +29,7 @@ export function invalidRange(name: string, value: unknown, why: string): never {
 }
 
 /**
- * Reads conditions as URLs and the command line spell them: `group:tea`, `stock:lt:5`, `stock<5`, or one JSON object.
+ * Parses query conditions from a URL or the command line: `group:tea`, `stock:lt:5`, `stock<5`, or one JSON object.
  * @throws SKERRY_RANGE_INVALID
  */
 export function whereOf(conditions: readonly string[]): Where {

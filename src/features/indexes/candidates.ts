@@ -3,7 +3,7 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import type { Row, Rows } from './rows.ts'
 
-/** The number of spare index rows beyond a query's limit. They replace rows that fail an unindexed condition. */
+/** The number of index rows to sort beyond a query's limit, since some may fail a condition on an unindexed field. */
 const SPARE_PLACES = 64
 
 /** Looks up a query's possible matches in an index. With a limit, sorts them so that reading can stop early. */
@@ -20,7 +20,7 @@ export function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Lazily yields index matches in the query's order. Also yields undefined to let the caller pause. */
+/** Yields an index's matches in the query's order, sorting ever larger batches. Yields undefined to allow a pause. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {

@@ -89,7 +89,7 @@ export class RecordWriter {
     return this
   }
 
-  /** Encodes a big integer as its number of hex digits, then the digits; both are complemented for a negative one. */
+  /** Encodes a big integer so that it sorts by value: first its number of hex digits, then the digits. */
   #bigint(key: bigint): this {
     // The cursor of a program may hold a small integer as a bigint.
     const stored = keyOfJson(`${key}`)
@@ -168,7 +168,7 @@ function byteAt(words: Int32Array, at: number): number {
   return (words[at >> 2]! >>> (24 - 8 * (at & 3))) & 255
 }
 
-/** Converts the buffered float to or from its sortable form: inverts all bits if it is negative, else only the sign. */
+/** Converts the float in the scratch buffer to or from a form whose bits sort by value. */
 function flipFloat(isNegative: boolean): void {
   pair.setInt32(0, pair.getInt32(0) ^ (isNegative ? -1 : SIGN_BIT))
   if (isNegative) pair.setInt32(4, ~pair.getInt32(4))

@@ -52,9 +52,8 @@ export interface IndexContext {
 export type IndexDefinition = Pick<IndexStatus, 'pattern' | 'members' | 'unique'>
 
 /**
- * A secondary index on some members of a glob's entries. It is kept in memory and follows the commits of the store, so
- * it works on every store and adds no disk write. The price is a scan at each start; a saved snapshot answers queries
- * during that scan.
+ * A secondary index on some fields of a glob's entries. It lives in memory and follows the store's commits, so it works
+ * on every store. Each start rebuilds it by a scan; a saved snapshot answers queries meanwhile.
  */
 export class Index {
   readonly definition: IndexDefinition
@@ -68,7 +67,7 @@ export class Index {
   #scanned!: Rows
   #epoch: string
   #error = ''
-  /** The running restore from a snapshot, or scan of the store. */
+  /** Resolves when the running build of the index ends, whether it reads a snapshot file or scans the store. */
   #build: Promise<void>
   /** Paths written while the index is being built. The build skips them, since it may read older versions. */
   #changedDuringBuild: Set<string> | undefined
@@ -91,9 +90,9 @@ export class Index {
   }
 
   /**
-   * Waits until the index is built, and restarts a failed build. Queries wait here instead of scanning the store, since
-   * a scan would slow the build.
-   * @param isExact true to also wait until the rows of deleted entries are gone
+   * Waits until the index is built, and restarts a failed build. Queries wait rather than scan the store, since their
+   * scans would slow the build.
+   * @param isExact true to also wait until the index has no rows of deleted entries
    */
   async built(isExact: boolean): Promise<void> {
     if (this.state === 'failed' || this.#epoch !== this.#options.store.epoch) {

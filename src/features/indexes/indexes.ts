@@ -25,8 +25,8 @@ export interface IndexOptions extends IndexContext {
 }
 
 /**
- * The secondary indexes of a store: one for each glob in the options `index` and `unique`. Construct this object before
- * the `State`, so that each commit updates the indexes first. Subscribers notified of the commit may query them.
+ * The secondary indexes of a store, one for each configured glob. Create them before the `State`, so that they see each
+ * commit before subscribers do. A subscriber may then query them.
  */
 export class Indexes implements SecondaryIndexes {
   readonly uniqueness: UniqueMembers | undefined
@@ -95,7 +95,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Calls `visitor` for each possible match of a query. Skips reading the store if a covering index exists. */
+  /** Visits the entries that may match a query. Reads no entry if one index has all fields that are needed. */
   async each(
     glob: string,
     query: Query,

@@ -1,15 +1,15 @@
 import { RecordReader, type RecordWriter } from './encoding.ts'
 
-/** The bit position of a record's end offset in its 32-bit descriptor. Lower bits hold a flag and key length. */
+/** The position of a record's end offset in its 32-bit slot of the page. The lower bits hold key length and a flag. */
 const END_SHIFT = 12
 const KEY_MASK = 0x7ff
 
-/** Flags an index record whose key is in no older run of the LSM tree. Deleting the record needs no tombstone. */
+/** Flags an index record whose key is in no older run of the LSM tree. Deleting it needs no tombstone. */
 export const FRESH = 1
 
 /** A page of index records in one typed array. A record that consists of its key only is a tombstone. */
 export class Page {
-  /** A slotted page. Records grow from the front. Their 32-bit descriptors grow from the back. */
+  /** The contents of a slotted page: records grow from the front, and their 32-bit slots from the back. */
   readonly words: Int32Array
   count: number
 
@@ -31,7 +31,7 @@ export class Page {
     return (this.words[this.words.length - 1 - at]! >> 1) & KEY_MASK
   }
 
-  /** Returns the flag {@link FRESH} if no older LSM run has the key of the record at index `at`; otherwise 0. */
+  /** Returns a flag that is set if no older run of the LSM tree has the key of the record at index `at`. */
   freshness(at: number): number {
     return this.words[this.words.length - 1 - at]! & FRESH
   }
@@ -66,7 +66,7 @@ export class Page {
     return this.#append(other.words, start, other.start(at + 1) - start, flags)
   }
 
-  /** Copies this page's records and their offset table into `target`, leaving out the page's free space. */
+  /** Copies this page into `target`, without the free space between its records and their slots. */
   packInto(target: Int32Array, offset: number): void {
     const { words, count } = this
     target.set(words.subarray(0, this.start(count)), offset)

@@ -15,7 +15,7 @@ import { RecordTree } from './tree.ts'
 /** An upper bound for range scans: it sorts after every indexed text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
-/** If each condition matches at least this many rows, the query planner prefers the index of the sort order. */
+/** The number of matches from which a condition is not selective. A query with no selective one scans in sort order. */
 const MANY = 1000
 
 /** The cost of looking up one index row by its path, relative to reading one row in a range scan. */
@@ -25,7 +25,7 @@ const writer = new RecordWriter()
 
 /** An entry as an index stores it: path, time of creation and the indexed values. */
 export interface Row extends Place {
-  /** The entry's values for the indexed fields, in index order. Fields that a query doesn't use may be missing. */
+  /** The entry's values for the indexed fields. Those that the current query does not need may be left out. */
   readonly keys: readonly Key[]
 }
 
@@ -61,7 +61,7 @@ export interface Candidates {
 
 /** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed member. */
 export class Rows {
-  /** The index's search trees. Tree 0 is sorted by path and holds all values. The rest sort by one field each. */
+  /** The index's search trees. The first is sorted by path and holds all values. Each other is sorted by one field. */
   readonly trees: readonly RecordTree[]
   size = 0
   /** The values that violate uniqueness, by the name of each JSON field declared unique. */
@@ -132,8 +132,8 @@ export class Rows {
   }
 
   /**
-   * Finds the index rows that may match a query. Scans the tree of the most selective field. If no field is selective,
-   * prefers the tree of the sort field.
+   * Finds the index rows that may match a query, by the field with the most selective condition. If none is selective,
+   * a query with a limit uses its sort field.
    * @param wanted extra fields to include in the returned rows
    */
   candidates(query: Query, wanted: readonly string[] = []): Candidates {

@@ -23,7 +23,7 @@ export class Run {
     }
   }
 
-  /** Sorts a write buffer into a run. Of several records with one key, the last is kept. */
+  /** Sorts a write buffer into a run of the LSM tree. Of several records with one key, the last is kept. */
   static sorted(page: Page): Run {
     const order = Array.from({ length: page.count }, (_, at) => at)
     order.sort((a, b) => page.compare(a, page, b))
@@ -89,7 +89,7 @@ export class Cursor {
 export class MergedCursor {
   page!: Page
   at = 0
-  /** The flag {@link FRESH} if the current key is in no LSM run older than the merged runs; 0 if it may be. */
+  /** A flag, set if no run of the LSM tree older than the merged ones has the current key. */
   freshness = 0
   #cursors: Cursor[]
   readonly #step: 1 | -1
@@ -191,7 +191,7 @@ function isEnded({ page }: Cursor): boolean {
   return page === undefined
 }
 
-/** Counts the leading positions that pass a test, by binary search. All later positions must fail the test. */
+/** Counts the leading positions that pass a test, by binary search. No position may pass after one has failed. */
 function countWhile(length: number, passes: (at: number) => boolean): number {
   let low = 0
   let high = length

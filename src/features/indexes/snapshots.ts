@@ -20,7 +20,7 @@ const MIN_CHANGES = 1000
 export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
-/** The most changes that an index snapshot may lag, as a fraction of its rows. Beyond it, the index is rebuilt. */
+/** A saved index is discarded at startup if the changes since its save exceed this fraction of its rows. */
 const LAG_USELESS = 1 / 4
 
 /** The delay between index snapshots, per index row. Chosen so that saving takes about 1 % of the time. */
@@ -52,7 +52,7 @@ export interface SnapshotOptions {
   readonly failed: (error: unknown) => void
 }
 
-/** The parts of an index that a snapshot needs. Declared here to avoid an import cycle with the class `Index`. */
+/** The parts of an index that are needed to save it. */
 interface Source {
   readonly definition: { readonly pattern: string; readonly members: readonly string[] }
   readonly rows: Rows
@@ -68,7 +68,10 @@ interface Header {
   readonly size: number
   /** The total size of all pages in 32-bit words, to detect a truncated file. */
   readonly words: number
-  /** The paths with a future-dated version. The change feed does not report when such a version becomes visible. */
+  /**
+   * The paths that had a hidden, future-dated version. It may have become visible since, without an item in the change
+   * feed.
+   */
   readonly deferred: readonly string[]
 }
 
@@ -96,8 +99,7 @@ export class IndexSnapshot {
 
   /**
    * Loads the index from its snapshot file, then applies newer changes from the store's change feed.
-   * @param attach a callback that subscribes the loaded rows to new commits. It returns a live set of the paths changed
-   * by those commits.
+   * @param attach makes the loaded rows follow new commits, and returns a growing set of the paths that these change
    * @returns false if no saved snapshot matches the store
    */
   async restore(attach: (rows: Rows) => ReadonlySet<string>): Promise<boolean> {

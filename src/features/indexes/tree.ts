@@ -6,16 +6,15 @@ import { Merge, MergedCursor, Run } from './run.ts'
 const BUFFER_WORDS = 8192
 
 /**
- * Compaction threshold of the LSM tree. A sorted run is merged with all newer runs once their total size is this many
- * times its own. A higher ratio means less copying, but slower reads. For the oldest run the ratio is 1, to limit the
- * memory held by overwritten records.
+ * The compaction trigger of the LSM tree: a run is merged with all newer runs once they have this many times its
+ * records. A higher ratio means less copying, but slower reads.
  */
 const SIZE_RATIO = 3
 
 /** A tombstone counts as this many records towards triggering a full compaction, since tombstones slow reads. */
 const TOMBSTONE_WEIGHT = 8
 
-/** Paces compaction: records merged per record flushed. Flushing a full write buffer then takes about 1 ms. */
+/** The records that a compaction merges for each record flushed. With this pace, a flush takes about 1 ms. */
 const MERGE_SPEED = 24
 const MIN_MERGE_STEP = 1024
 
@@ -87,7 +86,10 @@ export class RecordTree {
     }
   }
 
-  /** Turns the write buffer into a sorted run and advances compactions. Reads call this too, in case writes stop. */
+  /**
+   * Turns the write buffer into a sorted run, and advances compactions. Reads do so too, so compactions end without
+   * writes.
+   */
   #flush(): void {
     const count = this.#buffer?.count ?? 0
     if (count > 0) {

@@ -17,17 +17,14 @@ import type {
 import type { Index } from './index.ts'
 import { isClaimable } from './rows.ts'
 
-/** A value of a unique field, reserved by an uncommitted write. The unique index has it only after the commit. */
+/** The reservation of a unique value by a write that is not yet committed, and so not yet in the index. */
 interface Claim {
   /** The id of the reserved unique value: the index's glob, the field name and the value, joined by newlines. */
   readonly name: string
   readonly path: string
 }
 
-/**
- * The values of unique fields written so far by one atomic batch, by path. These values are not yet in the index. Later
- * writes of the batch are therefore checked against this map too.
- */
+/** The unique values that one atomic batch has reserved so far, by path. They replace those in the index. */
 type Call = Map<string, readonly Claim[]>
 
 /** The state of one write during its check against unique constraints. `held` is the entry being overwritten. */
@@ -111,7 +108,7 @@ export class UniqueMembers implements Uniqueness {
     )
   }
 
-  /** Runs the writes in `submit` once the indexes are up to date. Resolves after those writes are indexed too. */
+  /** Runs the writes in `submit` once the indexes are up to date. Resolves once the indexes include these writes. */
   async #submitWhenCurrent<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()

@@ -14,7 +14,7 @@ export class Backlog {
     this.#env = env
   }
 
-  /** Queues a job. Its `steps` must not throw; `weight` is its size in characters. */
+  /** Queues a job. Its `steps` must not throw; `weight` is the size of its data in characters. */
   add(steps: Iterable<unknown>, weight: number): void {
     this.weight += weight
     if (this.#jobs.push({ steps, weight }) === 1) void this.#run()

@@ -4,7 +4,7 @@ import type { Steps } from '../../core/turns.ts'
 import { Timeline } from '../reads/timeline.ts'
 import { entryPatch, operation, removal } from './patch.ts'
 
-/** The target size of one part of a long snapshot. */
+/** The size of the chunks in which a long list is sent to a subscriber. */
 const PART_CHARACTERS = 256 * 1024
 
 /** The estimated characters that an entry's field names, timestamps and punctuation add to its JSON text. */
@@ -68,7 +68,7 @@ export class ListContents implements Contents {
   characters = 0
   protected timeline!: Timeline
 
-  /** Wraps a sorted list of entries. `characters` is their total {@link lengthOf}; it is computed if omitted. */
+  /** Wraps a sorted list of entries. `characters` is their length as JSON; it is computed if omitted. */
   constructor(timeline: Timeline, characters?: number) {
     this.reset(timeline, characters)
   }

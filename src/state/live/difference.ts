@@ -6,7 +6,6 @@ const CHUNK = 64 * 1024
 /** The maximum number of fields to compare when diffing two JSON objects. More would block the event loop. */
 const MAX_COMPARED = 20_000
 
-/** The members of an object by name, each value as JSON text. */
 type Members = ReadonlyMap<string, string>
 
 /**
@@ -66,7 +65,7 @@ function memberEnd(text: string, at: number): number {
   return valueEnd(text, skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1))
 }
 
-/** Reads a JSON object's members between offsets `from` and `to`. Undefined if there are over `MAX_COMPARED`. */
+/** Reads a JSON object's members between two offsets. Returns undefined if they are too many to compare. */
 function membersBetween(
   text: string,
   from: number,

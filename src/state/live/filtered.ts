@@ -8,7 +8,7 @@ import type { Changes } from './contents.ts'
 /** Applies the user's read filters to the initial entries of a live view, and to its changes. */
 export class ViewFilter {
   readonly reader: ReadFilter
-  /** The unfiltered entries, by path. Only filled if a `readList` filter applies, since it needs the whole list. */
+  /** The unfiltered entries, by path. Kept only for a filter that works on the whole list (`readList`). */
   readonly #stored = new Map<string, Entry>()
   #shown = new Map<string, Entry>()
 
@@ -25,7 +25,7 @@ export class ViewFilter {
     return shown
   }
 
-  /** Applies read filters to a commit's changes. A `readList` filter can also show or hide unchanged entries. */
+  /** Applies the read filters to a commit's changes. A filter of whole lists may also show or hide other entries. */
   *changes(changes: Changes): Steps<Changes> {
     const { reader } = this
     const seen = new Map<string, Entry | undefined>()

@@ -26,13 +26,13 @@ const LINGER_MS = 30_000
 /** Limit on the live views kept without subscribers. The oldest is evicted first. */
 const MAX_LINGERING = 64
 
-/** The minimum number of spare entries that a live query keeps. They refill the results after deletions. */
+/** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
 const RESERVE = 32
 
 /** The highest `limit` allowed for a live query, since sorting its results blocks the event loop. */
 const MAX_LIMIT = 10_000
 
-/** Maximum number of subscribed globs that a commit updates immediately. Further globs are updated afterwards. */
+/** The most subscribed globs that are updated before a write is answered. Further ones are updated afterwards. */
 const MAX_DIRECT_GLOBS = 128
 
 /** Limit on queued changes, in characters. Above it, live queries are reloaded instead of being updated. */
@@ -49,14 +49,11 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /**
-   * The live views that are updated asynchronously after a commit. This covers every view with a query or a read
-   * filter. It also covers plain glob views, once there are more than {@link MAX_DIRECT_GLOBS}.
-   */
+  /** The live views that may lag behind a commit: those with a query or a read filter, and globs beyond the limit. */
   readonly #byQuery = new Map<string, View>()
   readonly #backlog: Backlog
   readonly #router = new Router()
-  /** Queues that load live queries one at a time. Each value is a promise that resolves when its last load ends. */
+  /** The last pending load of each queue. Live queries on one glob load one at a time, and share a time slice. */
   readonly #loadQueues = new Map<string, Promise<Turns>>()
   /** The views without subscribers, each with the timer that drops it. */
   readonly #lingering = new Map<View, CancelTimer>()
@@ -153,8 +150,8 @@ export class Live {
   }
 
   /**
-   * Runs `load`, the initial read of a live view, after all earlier loads in the named queue. Queuing keeps concurrent
-   * loads from starving the event loop.
+   * Runs the initial read of a live query after all earlier ones in the named queue. Many concurrent reads would starve
+   * the event loop.
    */
   #inQueue(queue: string, load: () => Promise<void>): Promise<void> {
     const before = this.#loadQueues.get(queue) ?? Promise.resolve(new Turns(this.#env))
@@ -171,7 +168,7 @@ export class Live {
     return loaded
   }
 
-  /** Loads a live query's first entries into `view`. The read is not atomic, so concurrent changes are replayed. */
+  /** Reads the result of a live query into `view`. The read is not atomic, so concurrent changes are replayed. */
   async #loadWindow(view: View, query: Query): Promise<void> {
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const capacity = query.limit + reserve
@@ -331,7 +328,7 @@ export class Live {
     for (const subscription of view.subscriptions) subscription.end(reason)
   }
 
-  /** Returns the next version id for updates to subscribers: an increasing time (ns) plus an id of this startup. */
+  /** Returns the version for the next message to subscribers: an increasing time, and an id of this process. */
   #nextVersion(): string {
     const now = this.#env.now()
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n
@@ -347,7 +344,7 @@ function note(touched: Touched, view: View, path: string, after: Entry | undefin
 }
 
 /**
- * Validates a watch query.
+ * Checks that a query can be watched.
  * @throws SKERRY_RANGE_INVALID if `pattern` is not a glob, or the limit is too high
  */
 export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {

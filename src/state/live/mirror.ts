@@ -6,8 +6,8 @@ import { Watch, type Watched } from '../../core/watch.ts'
 import type { Subscriber, Subscription } from './subscription.ts'
 
 /**
- * The current value of a path or glob, shared by all watches in the node's own process. A mirror applies each frame at
- * once and keeps only the newest value, so slow watchers cause no backlog.
+ * The current value of a path or glob, shared by all watches in the node's own process. Only the newest value is kept,
+ * so a slow watcher causes no backlog.
  */
 export class Mirror implements Watched<SkerryError> {
   failure: SkerryError | undefined

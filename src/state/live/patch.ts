@@ -20,7 +20,7 @@ export function removal(pointer: string): string {
   return `{"op":"remove","path":${JSON.stringify(pointer)}}`
 }
 
-/** The operations that turn one version of an entry into another; none if readers see no difference. */
+/** Returns the JSON Patch operations from one version of an entry to another; none if readers see no difference. */
 export function entryPatch(pointer: string, before: Entry, after: Entry): string[] {
   const operations: string[] = []
   if (before.created !== after.created) {

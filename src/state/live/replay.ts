@@ -25,7 +25,7 @@ export class ReplayBuffer {
     }
   }
 
-  /** Drops all patches, after a change that only a snapshot can express. */
+  /** Drops all patches. Called after a change that was sent as a snapshot, since no patch bridges that change. */
   clear(): void {
     this.#patches = []
     this.#characters = 0

@@ -8,7 +8,7 @@ import type { View } from './view.ts'
 /** A lookup table for live queries of the form `field = value` on one glob. Maps each value to its queries. */
 interface Table {
   readonly glob: string
-  /** The JSON field that the queries compare with a value. Undefined in the table for queries with no such test. */
+  /** The JSON field that the queries test for equality; undefined for the queries without such a test. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
 }
@@ -52,7 +52,7 @@ export class Router {
     if (views.size === 0) this.#tables.delete(route.name)
   }
 
-  /** Visits the views whose query matches the entry, yielding after each test. */
+  /** Visits the live views whose query matches the entry. Lets the caller pause after each view. */
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
     for (const { glob, member, views } of this.#tables.values()) {

@@ -13,7 +13,7 @@ const STUCK_MS = 30_000
 export interface Frame {
   /** The message to subscribers as JSON text: `{"snapshot":…,"version":…,"data":…}`. */
   readonly text: string
-  /** The field `text` split into chunks, so that other work can run between sends. Set only for long messages. */
+  /** The message in chunks, so that other work can run between sends. Set only for long messages. */
   readonly parts?: readonly Frame[]
 }
 
@@ -21,7 +21,7 @@ export interface Frame {
 export type EndReason = 'stuck' | 'stopped' | 'failed' | 'large'
 
 export interface Subscriber {
-  /** Sends or buffers a frame. Throwing ends the subscription as failed. */
+  /** Sends or buffers a message. If this throws, the subscription ends as `failed`. */
   frame(frame: Frame): void
   /** Bytes accepted but not yet transmitted. */
   readonly bufferedBytes: number
@@ -88,7 +88,7 @@ export class Subscription {
     this.#maxBufferedBytes = this.#subscriber.bufferedBytes + MAX_BUFFERED_BYTES
   }
 
-  /** Resumes delivery, by a snapshot if patches were dropped. The subscriber calls this when its buffer has drained. */
+  /** Reports that the subscriber's send buffer has emptied. If patches were dropped, a snapshot is sent now. */
   drained(): void {
     // The subscriber has not yet sent all parts of a long frame.
     if (this.#subscriber.bufferedBytes > MAX_BUFFERED_BYTES) return
@@ -113,7 +113,7 @@ export class Subscription {
     this.#subscriber.ended(reason)
   }
 
-  /** Passes a frame to the subscriber. An error ends this subscription, and never fails the write. */
+  /** Passes a message to the subscriber. An error ends this subscription, and never fails the write. */
   #send(frame: Frame): void {
     if (this.#closed) return
     try {

@@ -30,7 +30,7 @@ export class View {
   /** The view's current entries; undefined until they are first loaded. */
   #contents: Contents | undefined
   #filter: ViewFilter | undefined
-  /** The state of loading the view's entries. `stale`: a bulk delete or a rollback has made the result outdated. */
+  /** The state of reading the view from the store. `stale` means that the running read is outdated and must repeat. */
   #load: 'running' | 'stale' | 'done' = 'running'
   readonly #changesDuringLoad = new Map<string, { seq: number; entry: Entry | undefined }>()
   readonly #replay = new ReplayBuffer()
@@ -40,7 +40,7 @@ export class View {
   /** Subscriptions that are waiting for a large snapshot of this live view to be built. */
   readonly #waiting = new Set<Subscription>()
   #isBuilding = false
-  /** Buffers the patches made while a large snapshot is being built. Discarded if they outgrow a snapshot. */
+  /** The patches made while a large snapshot is built, to be sent after it. Undefined if it must be built again. */
   #pending: { patches: Frame[]; characters: number } | undefined
 
   /** @param nextVersion generates version ids. The ids must increase across all live views, not only this one. */
@@ -62,8 +62,8 @@ export class View {
   }
 
   /**
-   * Finishes loading a live view from the snapshot `contents`, taken at `seq`. Then applies all newer changes.
-   * @returns false if the snapshot is stale and must be read again
+   * Fills the view with entries read at the sequence number `seq`, and applies the changes made during that read.
+   * @returns false if the entries are outdated and must be read again
    */
   *fill(seq: number, contents: Contents, filter: ViewFilter | undefined): Steps<boolean> {
     if (this.#load === 'stale') {
@@ -87,7 +87,7 @@ export class View {
     return true
   }
 
-  /** Marks this live query as stale. Buffers changes until it is reloaded. True if the caller must start a load. */
+  /** Marks the view as outdated. Returns true if the caller must start a reload, false if one is running. */
   invalidate(): boolean {
     this.#changesDuringLoad.clear()
     this.#load = this.#load === 'done' ? 'running' : 'stale'
@@ -96,7 +96,7 @@ export class View {
 
   /**
    * Removes the entries that match `glob` from this live view, after they were deleted.
-   * @throws ReloadNeeded if the view has a `readList` filter, which must rerun on the remaining entries
+   * @throws ReloadNeeded if the remaining entries don't suffice to compute the view
    */
   delete(glob: string): void {
     if (this.#load !== 'done') this.invalidate()
@@ -106,7 +106,7 @@ export class View {
     }
   }
 
-  /** Applies a commit's changes to the view. This may yield midway, and must finish before the next commit. */
+  /** Applies a commit's changes to the view. The caller must finish these steps before passing the next commit. */
   *change(seq: number, changes: Changes): Steps<void> {
     if (this.#load !== 'done') {
       for (const [path, entry] of changes) this.#changesDuringLoad.set(path, { seq, entry })
@@ -202,7 +202,7 @@ export class View {
   }
 }
 
-/** Builds a snapshot message: adds the JSON envelope to the first and last of the data's text chunks. */
+/** Wraps the chunks of the data in the JSON envelope of a snapshot message. */
 function framed(version: string, parts: readonly string[]): string[] {
   const head = `{"snapshot":true,"version":"${version}","data":`
   return parts.map(

@@ -5,19 +5,21 @@ import { Timeline } from '../reads/timeline.ts'
 import { type Changes, ListContents, ReloadNeeded } from './contents.ts'
 
 /**
- * Holds the result of a live query with a limit. Also holds spare entries past the limit, to replace entries that leave
- * the result. If a change needs a spare and none is left, {@link ReloadNeeded} is thrown and the result stays
- * unchanged.
+ * The result of a live query. With a limit, it also holds spare entries to replace those that leave the result. When
+ * the spares run out, it throws {@link ReloadNeeded}.
  */
 export class Window extends ListContents {
   readonly #query: Query
   /** The query's results, plus spare entries beyond its limit to refill the list. At most `#capacity` in all. */
   readonly #held: Timeline
   readonly #capacity: number
-  /** The sort position up to which query results are kept in memory. Undefined if all results are in memory. */
+  /** The sort position of the last match held in memory; undefined if all matches are held. */
   #last: Place | undefined
 
-  /** @param held the query's matching entries in sorted order, each as returned by {@link admitted} */
+  /**
+   * @param held the query's matches in order, each with its sort key
+   * @param held the query's matching entries in sorted order, each as returned by {@link admitted}
+   */
   constructor(query: Query, held: Timeline, capacity = Infinity, last?: Place) {
     super(visiblePart(query, held))
     this.#query = query
@@ -43,7 +45,7 @@ export class Window extends ListContents {
     return true
   }
 
-  /** Applies changes to a query's cached results. Returns how the visible part (the first `limit`) has changed. */
+  /** Applies changes to the matches held in memory. Returns the changes within the query's limit. */
   #shift(changes: Changes): Changes {
     const held = this.#held
     const { limit } = this.#query

@@ -23,8 +23,8 @@ export interface PathVersion {
   /** The version id, as reads report it and {@link State.restore} takes it. */
   readonly version: string
   /**
-   * `current`: stored now. `superseded`: replaced by a later write. `overruled`: lost to a concurrent write, as far
-   * as this node can tell; it may never have been current here.
+   * The state of the version. `current` is stored now. `superseded` was replaced by a later write. `overruled` lost to
+   * a concurrent write, and may never have been current on this node.
    */
   readonly kind: 'current' | 'superseded' | 'overruled'
   /** The entry as of this version. Its `data` is null if this version is a delete. */
@@ -46,7 +46,7 @@ export interface MemberChange extends Author {
   readonly change: 'set' | 'added' | 'removed'
   /** The time at which this JSON member last changed, in nanoseconds since the Unix epoch. */
   readonly updated: bigint
-  /** The node or offline client that made the change, in the form of {@link PathVersion.writer}. */
+  /** The id of the node that made the change, or `client.<digits>` for an offline client. */
   readonly origin: string
 }
 
@@ -128,8 +128,8 @@ export class HistoryReader {
   }
 
   /**
-   * Applies the read filters to a page of a path's history. Returns undefined if the filters hide the current version.
-   * Returns an empty page if only tombstones remain after filtering.
+   * Applies the read filters to a page of a path's history. Returns undefined if they hide the current version. If they
+   * hide every value on the page, its deletes are hidden too.
    */
   async #shown(
     path: string,

@@ -8,7 +8,7 @@ export interface KeyRange {
   readonly accepts?: (path: string) => boolean
 }
 
-/** Selects the first `limit` paths of a scan in sorted order, holding at most twice as many. */
+/** Returns the first `limit` paths of a scan, sorted. Keeps at most twice that many in memory. */
 export async function firstKeys(
   scan: (visitor: (entry: { path: string }) => void) => unknown,
   { after = '', limit = Infinity, accepts }: KeyRange,

@@ -24,7 +24,7 @@ import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
 
-/** One page of a list's entries, which may be too large to hold in memory. */
+/** One page of a list. The page may be too large for memory. */
 export interface LongPage {
   /** The entries, streamed in pieces if they are too large for memory. */
   readonly entries: Entry[] | AsyncGenerator<Entry[]>
@@ -46,8 +46,7 @@ export class Queries {
   }
 
   /**
-   * Lists the sorted paths under a glob, except those hidden by read filters. On a deny-by-default (`static`) node, a
-   * filter must permit reading the glob.
+   * Lists the sorted paths that match a glob, except those hidden by read filters.
    * @param glob a glob, or `**` for everything (the default)
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
@@ -67,8 +66,8 @@ export class Queries {
   }
 
   /**
-   * Reads an entry like {@link Queries.get}, but synchronously where possible. Returns a promise if the store is
-   * remote, or if a user-defined filter must run asynchronously.
+   * Reads an entry like {@link Queries.get}, but synchronously where possible. Returns a promise only if it must wait
+   * for the store or for a user's filter.
    */
   read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
@@ -101,8 +100,7 @@ export class Queries {
   }
 
   /**
-   * The entries that `glob` matches, newest created first, ties by path; or some of them. With a limit, no more
-   * entries than that are held in memory.
+   * Lists the entries that match `glob`, newest first. `range` can filter, sort and page the list.
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
    * @example await state.list('log/*', { limit: 100, from: 1767602580000000000n })
    */
@@ -138,8 +136,8 @@ export class Queries {
   }
 
   /**
-   * Lists a glob like {@link Queries.list}, but streams the result if it is too large for memory. The stream is no
-   * snapshot: an entry that exists during the whole read appears once, in any version it had meanwhile.
+   * Lists a glob like {@link Queries.list}, but streams the result if it is too large for memory. The stream is not a
+   * snapshot: an entry may appear in any version that it had during the read.
    * @throws the same errors as {@link Queries.list}
    */
   async listInPieces(glob: string, range: Range = {}): Promise<Entry[] | AsyncGenerator<Entry[]>> {
@@ -161,8 +159,8 @@ export class Queries {
   }
 
   /**
-   * Restores the exact sort value of a paging cursor. `JSON.parse` rounds large integers, which would make the next
-   * page skip or repeat entries.
+   * Corrects a paging cursor whose sort value is a large integer, by reading that value from the store. The caller's
+   * `JSON.parse` may have rounded it, and the next page would then skip or repeat entries.
    */
   async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
@@ -188,7 +186,9 @@ export class Queries {
   }
 }
 
-/** Returns a getter for `entry`. An inline closure would make the caller's other closures retain `entry` too. */
+/**
+ * Wraps `entry` in a function. Done inline, this would keep the entry in memory while any closure of the caller lives.
+ */
 function always(entry: Entry): () => Entry {
   return () => entry
 }

@@ -11,7 +11,7 @@ export interface Range extends Omit<ListOptions, 'after'> {
   readonly after?: (Place & { readonly data?: unknown }) | undefined
 }
 
-/** The list options that work for any type of data: all except `where` and `orderBy`. */
+/** The options of a list without those that refer to fields of the data. */
 export type PlainRange = Omit<Range, 'where' | 'orderBy'>
 
 /**

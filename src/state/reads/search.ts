@@ -19,7 +19,7 @@ const MAX_ONE_BY_ONE = 10_000
 /** The highest timestamp that the store's index of creation times accepts. */
 const LAST_TIME = 2n ** 63n - 1n
 
-/** The longest wait for the commits of other servers that share the store. */
+/** The longest wait to be notified of writes that other servers made to a shared store. */
 const CATCH_UP_MS = 1000
 
 /** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */
@@ -36,7 +36,7 @@ export class Search {
     this.#indexes = indexes
   }
 
-  /** Adds the query's matches to `selection`, up to its limit. Returns whether an index or a scan was used. */
+  /** Adds the query's matches to `selection`. Returns how they were found: by an index or by a scan. */
   async select(glob: string, query: Query, selection: Selection): Promise<Source> {
     const add = (entry: Entry): void => {
       const fields = fieldsOf(entry)
@@ -68,7 +68,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Visits each visible entry of a path or glob. Entries are streamed, unless a `readList` filter applies. */
+  /** Visits each entry of a path or glob, as the read filters show it. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
     if (reader?.comparesEntries === true) {
@@ -114,7 +114,7 @@ function creationRangeOf({ options, clauses, limit, isDescending }: Query): Crea
   return clauses.length === 0 ? { ...range, expected: limit + 1 } : range
 }
 
-/** Waits until the store's listeners have received all commits so far; false on timeout. */
+/** Waits until the store has announced all its commits to this server's listeners. Returns false on timeout. */
 export async function caughtUp(store: EntryStore, env: Env): Promise<boolean> {
   // Only a remote store can have commits that its listeners have not received.
   if (store.readNow !== undefined) return true

@@ -9,8 +9,8 @@ export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 const ENTRY_OVERHEAD = 200
 
 /**
- * Keeps the first `limit` of the added entries in sort order. Sorts on insert, so that no long sort blocks the event
- * loop. Past `maxCharacters`, it keeps only paths and sort keys; the caller must then reread those entries.
+ * Collects the top `limit` entries of a query. Sorts on insert, so that no long sort blocks the event loop. Beyond
+ * `maxCharacters` it keeps only paths and sort keys, and the caller must read the entries again.
  */
 export class Selection {
   /** True if more entries were offered than this selection's `limit` allows, so some were left out. */
@@ -19,8 +19,8 @@ export class Selection {
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
   /**
-   * The selected entries, by sort position. They are stored outside the B-tree that sorts the positions, so that an
-   * open B-tree iterator does not keep entries in memory.
+   * The selected entries, by sort position. Kept apart from the B-tree, so that iterating over the positions holds no
+   * entry in memory.
    */
   readonly #entries = new Map<Place, Entry>()
   #room: number
@@ -58,7 +58,7 @@ export class Selection {
     return this.#tree.keysArray().map((place) => this.#entries.get(place)!)
   }
 
-  /** The paths and sort keys in order; iterable only once. */
+  /** Returns the paths and sort keys of the selected entries, in order. The result can be iterated only once. */
   places(): Iterable<Place> {
     return this.#tree.keys()
   }

@@ -63,7 +63,7 @@ export class Timeline {
     return this.#byPath.get(path)
   }
 
-  /** Copies the entries at the positions from `from` up to `to`, exclusive. */
+  /** Returns a part of the list, like `Array.slice`. */
   slice(from = 0, to = this.size): Entry[] {
     const { size } = this
     return this.#entries.slice(Math.max(0, size - to), Math.max(0, size - from)).reverse()

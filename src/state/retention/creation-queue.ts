@@ -79,7 +79,7 @@ export class CreationQueue implements ExpiryQueue {
     this.#oldestFirst.set({ path, created }, undefined)
   }
 
-  /** Picks `count` entries to evict because there are too many. `expired` is the number already evicted by age. */
+  /** Picks `count` entries to evict because there are too many. Passes over the oldest `expired`, which go anyway. */
   #surplus(expired: number, count: number): Place[] {
     const { keep, order } = this.#limit
     const keepsOldest = keep === undefined ? order === 'asc' : keep === 'oldest'

@@ -5,7 +5,7 @@ import type { Limit } from './limit.ts'
 /** The most entries that one commit evicts. */
 export const MAX_EVICTIONS = 500
 
-/** A retention rule for a path or glob: either a maximum number of entries, or a time to live. */
+/** A retention rule: either a limit on the number and age of entries, or a time to live. */
 export interface Retention {
   readonly limit?: Limit
   readonly ttlMs?: number
@@ -14,7 +14,7 @@ export interface Retention {
 /** Visits all entries that a retention rule applies to. */
 export type Visit = (visitor: (entry: Entry) => void) => Promise<unknown>
 
-/** An entry to evict. The eviction is skipped if the stored entry no longer matches `created` or `stamp`. */
+/** An entry to evict. `created` or `stamp` identifies it, so that a newer entry at the same path is spared. */
 export interface Eviction {
   readonly path: string
   readonly created?: bigint
@@ -23,17 +23,17 @@ export interface Eviction {
 
 /** Finds the entries that exceed a filter's limit or TTL. Times are nanoseconds since the epoch. */
 export interface ExpiryQueue {
-  /** The number of entries tracked for expiry; always 0 in an implementation that scans the store instead. */
+  /** The number of entries that count towards a limit; 0 if the rule does not limit their number. */
   readonly size: number
-  /** The time at which the next entry expires, as computed by the last call of {@link ExpiryQueue.due}. */
+  /** The time at which the next entry expires; undefined if none is known. */
   readonly soonest: bigint | undefined
   changed(path: string, after: Entry | undefined): void
   evicted?(eviction: Eviction): void
   /**
    * Lists the next batch of entries to evict.
-   * @param count the maximum number of entries that may remain stored
-   * @returns the batch and two flags. `more` is true if further batches are waiting. `advances` is true if calling
-   * `due` again returns the following batch, even when this batch could not be evicted.
+   * @param count the most entries that may remain
+   * @returns also `more`, true if further entries are due, and `advances`, true if the next call won't repeat this
+   * batch
    */
   due(
     now: bigint,

@@ -29,14 +29,14 @@ export interface RetentionRule {
   readonly part: keyof Retention
   readonly pattern: string
   readonly retention: Retention
-  /** Returns true if this retention rule governs `path`, and false if a more specific rule takes precedence. */
+  /** True if this rule applies to `path`; false if a more specific rule takes precedence. */
   readonly holds: (path: string) => boolean
 }
 
 /**
- * Enforces a retention rule (`limit` or `ttlMs`). Deletes surplus entries at once, and expired entries on a timer. Each
- * tombstone copies the timestamp and origin of the deleted entry, so all nodes create the same tombstone. The deletes
- * reach peers and subscribers like any other change.
+ * Enforces a limit or a time to live. Deletes surplus entries at once, and expired entries on a timer. A tombstone gets
+ * the timestamp and origin of its entry, so all nodes create the same tombstone. These deletes replicate like any
+ * other.
  */
 export class Evictor {
   readonly #context: RetentionContext

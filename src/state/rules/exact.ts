@@ -1,10 +1,10 @@
 import { joinMembers, jsonKind, parsing, splitElements, splitMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
-/** Down to this nesting depth, JSON values left unchanged by a user's filter keep their original text. */
+/** The nesting depth to which a filter's result is compared with its input, to keep the text of unchanged parts. */
 const MAX_DEPTH = 8
 
-/** The maximum depth for incremental serialisation. Deeper values go to `JSON.stringify`, which detects cycles. */
+/** The nesting depth to which a value is serialised in steps. `JSON.stringify` does the rest, and detects cycles. */
 const MAX_PRINTED_DEPTH = 128
 
 /** The number of JSON members and array elements to process before yielding to the event loop. */

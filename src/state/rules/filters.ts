@@ -14,7 +14,7 @@ export interface StateChange<T = unknown> {
 
 /** Information about a write or delete, passed to the user-defined filters. */
 export interface WriteContext {
-  /** The name of the token's holder; undefined without a token, and for calls in the same process. */
+  /** The name of the authenticated caller; undefined without a token, and for calls in the same process. */
   readonly principal: string | undefined
 }
 
@@ -34,8 +34,8 @@ export interface WriteContext {
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- only the filter's author knows the type of the data
 export interface Filter<T = any> {
   /**
-   * True allows reads, writes and deletes even if the node denies them by default (option `static`). Takes precedence
-   * over filters with broader patterns.
+   * True allows reads, writes and deletes on a node that denies them by default (option `static`). It also exempts the
+   * paths from the `read`, `readList`, `write` and `delete` functions of broader patterns.
    */
   readonly open?: boolean
   /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
@@ -45,8 +45,8 @@ export interface Filter<T = any> {
   /** Filters an entry before a reader sees it. Returns the entry, possibly with other data; undefined hides it. */
   readonly read?: (path: string, entry: StateEntry<T>) => { readonly data: unknown } | undefined
   /**
-   * Filters all entries of a read in one call, even if there is only one entry. Returns the entries to show, with their
-   * data. The filter can't reorder the entries.
+   * Filters a whole list in one call; a single entry comes as a list of one. Returns the entries to show, possibly with
+   * other data. Their order stays as it was.
    * @param path the path or glob that is read
    */
   readonly readList?: (
@@ -80,12 +80,12 @@ export function valueOf(entry: Entry, data: unknown = JSON.parse(entry.data!)): 
   return { path, index: lastSegment(path), created, updated, data }
 }
 
-/** Returns the entry with its JSON data parsed. Yields regularly, so that the caller can pause. */
+/** Parses an entry's data, in steps that let the caller pause. */
 export function* parsingEntry(entry: Entry): Steps<StateEntry> {
   return valueOf(entry, yield* parsing(entry.data!))
 }
 
-/** True if readers can't distinguish the two entries. */
+/** True if two entries have the same data and times, so that subscribers need no update. */
 export function looksLike(a: Entry | undefined, b: Entry | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   return a.data === b.data && a.created === b.created && stampOf(a) === stampOf(b)

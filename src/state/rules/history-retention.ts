@@ -20,7 +20,10 @@ export class HistoryRetention implements HistoryPolicy {
   readonly #ttls: RuleMatcher
   readonly keepsSome: boolean
 
-  /** @throws SKERRY_OPTION_INVALID if one of the per-path rules in `filters` is invalid */
+  /**
+   * @throws SKERRY_OPTION_INVALID if a filter is invalid
+   * @throws SKERRY_OPTION_INVALID if one of the per-path rules in `filters` is invalid
+   */
   constructor(history: HistoryCounts, filters: Filters) {
     const counts = Object.entries(history).map(([pattern, versions]) => ({ pattern, versions }))
     counts.sort((a, b) => bySpecificity(a.pattern, b.pattern))

@@ -9,18 +9,18 @@ import type { Rule, RuleMatcher } from './rule.ts'
 /** Maps each entry that a read filter has modified to the original, stored entry. */
 const stored = new WeakMap<Entry, Entry>()
 
-/** Returns the original stored entry for an entry changed by a read filter. Returns other entries as they are. */
+/** Returns an entry as it is stored, without the changes that read filters made to it. */
 export function storedEntry(entry: Entry): Entry {
   return stored.get(entry) ?? entry
 }
 
-/** Applies the `read` and `readList` filters for a pattern. */
+/** Applies the user's read filters, which hide entries or change their data, to the reads of one path or glob. */
 export class ReadFilter {
   readonly #pattern: string
   readonly #read: RuleMatcher
   readonly #readList: RuleMatcher
   readonly #hooks: Hooks
-  /** True if a `readList` filter is configured. An entry's visibility may then depend on other entries. */
+  /** True if any filter works on whole lists (`readList`). An entry's visibility may then depend on other entries. */
   readonly comparesEntries: boolean
 
   constructor(pattern: string, reads: { read: RuleMatcher; readList: RuleMatcher }, hooks: Hooks) {
@@ -45,9 +45,8 @@ export class ReadFilter {
   }
 
   /**
-   * Applies the user's read filters to one stored entry. Returns undefined if the filters hide the entry.
-   * @param reread fetches the entry when filtering starts. This keeps large entries out of memory while a read is
-   * queued.
+   * Applies the user's read filters to one entry. Returns undefined if they hide it.
+   * @param reread fetches the entry again when its turn comes, so that a queued read holds no large entry in memory
    */
   single(
     entry: Entry,

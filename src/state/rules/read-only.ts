@@ -3,7 +3,7 @@ import { intersect } from '../../core/path.ts'
 
 /**
  * Refuses a write to paths that only the leader may change.
- * @param readOnly the paths and globs that this node only pulls from a leader
+ * @param readOnly the paths and globs that this node only receives from its leader
  * @throws SKERRY_READ_ONLY
  */
 export function assertLedHere(readOnly: readonly string[], pattern: string): void {

@@ -15,12 +15,11 @@ export interface Rule {
 /** The name of a filter property, such as `write`. If several matching filters set it, the most specific wins. */
 export type Kind = Exclude<keyof Filter, 'open'>
 
-/** The operations that a filter with `open: true` allows even if it defines no hook for them. */
+/** The filter functions that `open: true` overrides in filters with broader patterns. */
 const OPENED: readonly Kind[] = ['write', 'read', 'readList', 'delete']
 
 /**
- * Validates the filters and sorts them by specificity: at the first differing segment, a name goes before `*`, and
- * `*` before `**`.
+ * Validates the filters, and sorts them so that the most specific path pattern comes first.
  * @throws SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function rulesOf(filters: Filters): Rule[] {
@@ -35,11 +34,11 @@ export function rulesOf(filters: Filters): Rule[] {
   return rules.sort((a, b) => bySpecificity(a.pattern, b.pattern))
 }
 
-/** Finds the most specific rule of one kind for a path. */
+/** Finds the most specific filter for a path, among the filters with a given property such as `write`. */
 export class RuleMatcher {
   readonly #byPath = new Map<string, Rule>()
   readonly #globs: Rule[] = []
-  /** All rules that this matcher chooses from, most specific path pattern first. */
+  /** The filters to choose from, the most specific path pattern first. */
   readonly all: readonly Rule[]
 
   /** Selects the rules for one kind of filter, such as `write`. `rules` must be sorted most specific first. */
@@ -53,13 +52,12 @@ export class RuleMatcher {
     this.all = [...this.#byPath.values(), ...this.#globs]
   }
 
-  /** The most specific rule that matches the path. */
   of(path: string): Rule | undefined {
     return this.#byPath.get(path) ?? this.#globs.find(({ pattern }) => matches(pattern, path))
   }
 }
 
-/** Sorts paths and globs, the most specific first. */
+/** Orders paths and globs, the most specific first. From left to right, a name goes before `*`, and `*` before `**`. */
 export function bySpecificity(a: string, b: string): number {
   if (a === EVERYTHING || b === EVERYTHING) return a === b ? 0 : a === EVERYTHING ? 1 : -1
   const left = a.split('/')
@@ -99,7 +97,7 @@ const limitChecks: Record<keyof Limit, Check> = {
 }
 
 /**
- * Validates a filter's `limit` setting.
+ * Validates a filter's limit on the number and age of entries.
  * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
  */
 function assertLimit(name: string, limit: unknown): void {

@@ -14,7 +14,7 @@ import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import type { RetentionRule } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
-/** An action that a filter can permit on a path or glob, if the node denies by default (option `static`). */
+/** An operation that a filter can allow on a node that denies all by default (option `static`). */
 export type StateVerb = 'read' | 'write' | 'delete'
 
 /** A summary of a filter, for display. */
@@ -30,7 +30,7 @@ export interface FilterDescription {
   readonly ttlMs?: number
 }
 
-/** Maps each operation to the kinds of filter that permit it in deny-by-default mode. Any one of them suffices. */
+/** The filter properties that allow an operation on a node that denies all by default. Any one of them suffices. */
 const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
   read: ['read', 'readList'],
   write: ['write', 'schema'],
@@ -39,7 +39,7 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** The outcome of checking one write's data with the user's `write` filter and with the path's schema. */
+/** The cached result of running the user's write filter and the schema check on the data of one write. */
 export interface Verdict {
   readonly data: string
   readonly schema: Schema | undefined
@@ -62,8 +62,8 @@ export interface RulesOptions {
 }
 
 /**
- * Holds a node's filters: validation rules and hooks, by glob. Each hook, such as `read`, is looked up separately. The
- * most specific matching glob wins.
+ * The user's filters of a node: schemas, limits and hooks, by path or glob. For each kind of hook, the most specific
+ * pattern with that hook applies.
  */
 export class Rules {
   readonly #rules: readonly Rule[]
@@ -89,7 +89,7 @@ export class Rules {
     }
   }
 
-  /** True if `verb` is allowed on `pattern`. If access is denied by default, a single filter must allow it all. */
+  /** True if an operation is allowed. On a node that denies by default, one filter must cover the whole `pattern`. */
   isOpen(pattern: string, verb: StateVerb): boolean {
     if (!this.#static) return true
     return this.#rules.some((rule) => opens(rule, verb) && covers(rule.pattern, pattern))
@@ -134,8 +134,8 @@ export class Rules {
   }
 
   /**
-   * Runs the user's write filter and the schema check before the commit, yielding to the event loop regularly.
-   * If the path has a write filter, short data and globs are left to {@link Rules.write}. The result is then undefined.
+   * Runs the user's write filter and the schema check ahead of the commit, in steps that let the caller pause. Returns
+   * undefined if the write filter is better run in the commit: the data is short, or its path is not yet generated.
    */
   *judging(
     path: string,
@@ -185,7 +185,7 @@ export class Rules {
     )
   }
 
-  /** The read filter for a pattern; undefined if none applies. */
+  /** Returns the user's read filters for a path or glob; undefined if none overlaps it. */
   reader(pattern: string): ReadFilter | undefined {
     const [read, readList] = [this.#of('read'), this.#of('readList')]
     if (read.all.length + readList.all.length === 0) return undefined
@@ -198,7 +198,7 @@ export class Rules {
   }
 
   /**
-   * Runs the `beforeRead` hooks.
+   * Awaits the user's `beforeRead` hooks for a read of a path or glob.
    * @throws SKERRY_FILTER_REFUSED
    */
   async beforeRead(pattern: string): Promise<void> {
@@ -210,7 +210,7 @@ export class Rules {
     }
   }
 
-  /** True if any filter has `beforeRead`. */
+  /** True if any filter has a `beforeRead` hook, which reads must await. */
   get delaysReads(): boolean {
     return this.#of('beforeRead').all.length > 0
   }
@@ -220,7 +220,7 @@ export class Rules {
     if (afterWrite !== undefined) this.#hooks.notify('afterWrite', path, () => afterWrite(path))
   }
 
-  /** Lists the retention rules (`limit` and `ttlMs`) that the configured filters set. */
+  /** Lists the limits and times to live that the filters set. */
   terms(): RetentionRule[] {
     return (['limit', 'ttlMs'] as const).flatMap((part) => {
       const matcher = this.#of(part)
@@ -239,7 +239,6 @@ export class Rules {
     if (rule !== undefined) this.#hooks.notify(hook, pattern, () => rule.filter[hook]!(pattern))
   }
 
-  /** True if any filter has `onChange`. */
   get followsChanges(): boolean {
     return this.#of('onChange').all.length > 0
   }

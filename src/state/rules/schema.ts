@@ -12,7 +12,7 @@ const OPTIONS: Options = {
   passContext: true,
 }
 
-/** True if an array has no duplicates. Ajv passes this function as `this` to the `uniqueItems` validator. */
+/** Tests an array for duplicates, and returns true if it has none. Implements the schema keyword `uniqueItems`. */
 type UniqueTest = (items: readonly unknown[]) => boolean
 
 const UNIQUE_ITEMS: FuncKeywordDefinition = {
@@ -32,7 +32,7 @@ const testAtOnce: UniqueTest = (items) => atOnce(areUnique(items))
 /** The number of array elements that the JSON Schema check `uniqueItems` compares before it yields. */
 const ITEMS_IN_STEP = 256
 
-/** Compares elements deeply, ignoring the order of members. */
+/** True if no two elements are deeply equal. The order of an object's members does not matter. */
 function* areUnique(items: readonly unknown[]): Steps<boolean> {
   const seen = new Set<unknown>()
   for (const item of items) {
@@ -53,7 +53,7 @@ function sortedJson(value: unknown): string {
 
 let validators: typeof import('./validators.ts') | undefined
 
-/** Loads the validator. Await it before creating the first {@link Schema}. */
+/** Loads the JSON Schema libraries. Await it before creating the first {@link Schema}. */
 export async function loadValidators(): Promise<void> {
   validators ??= await import('./validators.ts')
 }
@@ -83,16 +83,16 @@ export class Schema {
     }
   }
 
-  /** Describes the first violation in valid JSON; undefined if there is none. */
+  /** Describes the first way in which the JSON text `data` violates the schema; undefined if it fits. */
   faultOf(data: string): string | undefined {
     return this.#faultIn(JSON.parse(data), testAtOnce)
   }
 
   /**
-   * Validates JSON against the schema, and returns the first violation. Yields to the event loop between steps.
+   * Describes the first schema violation of a JSON text, if any. Works in steps that let the caller pause.
    *
-   * The validator (Ajv) can't yield. So it first assumes that the slow `uniqueItems` checks pass, and they run
-   * separately. If an array has duplicates, the validator runs again with the real results.
+   * The validator can't pause, and its check for duplicates is slow. So it first runs as if no array had duplicates,
+   * and the arrays are then checked in steps. If one has duplicates, the validator runs again with that knowledge.
    */
   *checking(data: string): Steps<string | undefined> {
     if (data.length < STEP_CHARACTERS) return this.faultOf(data)

@@ -7,7 +7,7 @@ import { IndexFiles } from './files.ts'
 /** The share of the heap that all indexes together may take. */
 const HEAP_SHARE = 0.4
 
-/** Starts building the indexes set by the options `index` and `unique`. Saves them in any data directory. */
+/** Starts building the indexes of the options `index` and `unique`. A node with a data directory saves them there. */
 export function indexesFeature({ store, env, options }: NodeContext): BuiltInFeature {
   const { index, unique, data, logger = silent } = options
   const failed = (err: unknown) => logger.warn({ err }, 'the snapshot of an index is unavailable')
