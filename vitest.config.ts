@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
-import { FEATURES } from './test/repo/features.ts'
+import { TAGS } from './test/repo/features.ts'
 import LongestFirst from './test/sequencer.ts'
 
 /** Tests that kill real processes at random, or build copies of the sources; only `npm run test:long` has the time. */
@@ -51,8 +51,7 @@ export default defineConfig({
     globalSetup: GLOBAL_SETUP,
     setupFiles: ['./test/properties.ts'],
     allowOnly: false,
-    // A test names the features that it needs beyond those of its folder.
-    tags: [...FEATURES, 'all-features'].map((name) => ({ name })),
+    tags: TAGS,
     sequence: { sequencer: LongestFirst },
     // Half of the work would be to start processes and load the same modules again: files share them.
     isolate: false,

@@ -1,3 +1,4 @@
+// @module-tag offline
 import type { Page } from 'playwright-core'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../src/index.ts'

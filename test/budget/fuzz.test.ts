@@ -1,3 +1,4 @@
+// @module-tag all-features
 import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'

@@ -51,43 +51,48 @@ test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', asyn
     expect(each.root()).toBe(scanned.root())
 })
 
-test('after a bulk commit, lists and indexes are whole, and hooks get each change in order', async () => {
-  const env = new HurriedEnv()
-  const store = await LocalStore.open(new MemoryEngine(), env)
-  const paths = pathsOf(16_000)
-  await store.write(writesOf([...paths, 'other/a'], '{"code":1}'))
-  const changed: string[] = []
-  const onChange = ({ path, after }: StateChange) => changed.push(`${path} ${after !== undefined}`)
-  const { url, state } = await runningNode({
-    ...{ memory: false, store: { open: () => Promise.resolve(store) } },
-    ...{ unique: { 'box/*': ['code'] }, filters: { 'box/*': { onChange } } },
-  })
-  const frames = (pattern: string) => {
-    const texts: string[] = []
-    const frame = ({ text }: { text: string }) => texts.push(text)
-    state.text.watch(pattern, { frame, bufferedBytes: 0, ended: () => undefined })
-    return texts
-  }
-  const [list, entry, other] = [frames('box/*'), frames('box/9'), frames('other/*')]
-  await expect.poll(() => list.length + entry.length + other.length).toBe(3)
-  const batch = state.text.batch([
-    { op: 'delete', path: 'box/*' },
-    { op: 'set', path: 'box/7', data: '{"code":2}' },
-  ])
-  await expect.poll(() => store.readNow('box/9'), { interval: 1 }).toBeUndefined()
-  const post = (code: number) =>
-    fetch(`${url}/box/new`, { method: 'POST', body: `{"code":${code}}` })
-  expect((await post(2)).status).toBe(409)
-  await batch
-  await expect.poll(() => list.length + entry.length).toBe(4)
-  expect(JSON.parse(list[1]!)).toMatchObject({ snapshot: true, data: [{ path: 'box/7' }] })
-  expect(entry[1]).not.toContain('box/9')
-  expect((await post(1)).status).toBe(200)
-  const deletes = paths.toSorted().map((path) => `${path} false`)
-  await expect.poll(() => changed.length).toBe(paths.length + 2)
-  expect(changed).toEqual([...deletes, 'box/7 true', 'box/new true'])
-  expect(other).toHaveLength(1)
-})
+test(
+  'after a bulk commit, lists and indexes are whole, and hooks get each change in order',
+  { tags: ['indexes'] },
+  async () => {
+    const env = new HurriedEnv()
+    const store = await LocalStore.open(new MemoryEngine(), env)
+    const paths = pathsOf(16_000)
+    await store.write(writesOf([...paths, 'other/a'], '{"code":1}'))
+    const changed: string[] = []
+    const onChange = ({ path, after }: StateChange) =>
+      changed.push(`${path} ${after !== undefined}`)
+    const { url, state } = await runningNode({
+      ...{ memory: false, store: { open: () => Promise.resolve(store) } },
+      ...{ unique: { 'box/*': ['code'] }, filters: { 'box/*': { onChange } } },
+    })
+    const frames = (pattern: string) => {
+      const texts: string[] = []
+      const frame = ({ text }: { text: string }) => texts.push(text)
+      state.text.watch(pattern, { frame, bufferedBytes: 0, ended: () => undefined })
+      return texts
+    }
+    const [list, entry, other] = [frames('box/*'), frames('box/9'), frames('other/*')]
+    await expect.poll(() => list.length + entry.length + other.length).toBe(3)
+    const batch = state.text.batch([
+      { op: 'delete', path: 'box/*' },
+      { op: 'set', path: 'box/7', data: '{"code":2}' },
+    ])
+    await expect.poll(() => store.readNow('box/9'), { interval: 1 }).toBeUndefined()
+    const post = (code: number) =>
+      fetch(`${url}/box/new`, { method: 'POST', body: `{"code":${code}}` })
+    expect((await post(2)).status).toBe(409)
+    await batch
+    await expect.poll(() => list.length + entry.length).toBe(4)
+    expect(JSON.parse(list[1]!)).toMatchObject({ snapshot: true, data: [{ path: 'box/7' }] })
+    expect(entry[1]).not.toContain('box/9')
+    expect((await post(1)).status).toBe(200)
+    const deletes = paths.toSorted().map((path) => `${path} false`)
+    await expect.poll(() => changed.length).toBe(paths.length + 2)
+    expect(changed).toEqual([...deletes, 'box/7 true', 'box/new true'])
+    expect(other).toHaveLength(1)
+  },
+)
 
 test('each of many watched globs gets its changes, also after others were given up', async () => {
   const env = new HurriedEnv()

@@ -4,39 +4,47 @@ import { expect, onTestFinished, test } from 'vitest'
 import { directory } from '../server/directory.ts'
 import { CappedNode, members, PATIENCE } from './node.ts'
 
-test('millions of parts outside the data are refused on each way in', PATIENCE, async () => {
-  const node = await CappedNode.start({ keys: ['shared/*'] })
-  const many = `[${'{},'.repeat(3_000_000)}{}]`
-  const posted = [
-    ['_skerry/batch', many, 'BATCH_TOO_LARGE'],
-    ['_skerry/batch', `[{"op":"delete","path":"a","ifMatch":${many}}]`, 'BATCH_TOO_LARGE'],
-    ['_skerry/history/a', `{"restore":${many}}`, 'REQUEST_INVALID'],
-    ['_skerry/forget', many, 'DATA_TOO_COMPLEX'],
-    ['_pivot/pivot/shared/a', `{"index":${many}}`, 'REQUEST_INVALID'],
-  ] as const
-  for (const [path, body, code] of posted) {
-    expect(await node.send('POST', path, body), path).toMatchObject({ code })
-    await node.assertShared(path)
-  }
-  const messages = [
-    [`{"id":1,"op":"get","path":{"data":${many}}}`, 'more than 50000 members'],
-    [`{"id":1,"op":"ping","data":${many}}`, 'a report is too long'],
-    [`{"id":1,"op":"applied","path":"a","data":${many}}`, 'DATA_TOO_COMPLEX'],
-    [`{"id":1,"op":"deliver","data":${many}}`, 'more than 50000 members'],
-    [`${'1 '.repeat(4_000_000)}1\n`, 'not valid JSON'],
-  ] as const
-  for (const [message, said] of messages) {
-    expect(await node.tell(message)).toContain(said)
-    await node.assertShared(message.slice(0, 30))
-  }
-})
+test(
+  'millions of parts outside the data are refused on each way in',
+  { ...PATIENCE, tags: ['history', 'operator', 'pivot'] },
+  async () => {
+    const node = await CappedNode.start({ keys: ['shared/*'] })
+    const many = `[${'{},'.repeat(3_000_000)}{}]`
+    const posted = [
+      ['_skerry/batch', many, 'BATCH_TOO_LARGE'],
+      ['_skerry/batch', `[{"op":"delete","path":"a","ifMatch":${many}}]`, 'BATCH_TOO_LARGE'],
+      ['_skerry/history/a', `{"restore":${many}}`, 'REQUEST_INVALID'],
+      ['_skerry/forget', many, 'DATA_TOO_COMPLEX'],
+      ['_pivot/pivot/shared/a', `{"index":${many}}`, 'REQUEST_INVALID'],
+    ] as const
+    for (const [path, body, code] of posted) {
+      expect(await node.send('POST', path, body), path).toMatchObject({ code })
+      await node.assertShared(path)
+    }
+    const messages = [
+      [`{"id":1,"op":"get","path":{"data":${many}}}`, 'more than 50000 members'],
+      [`{"id":1,"op":"ping","data":${many}}`, 'a report is too long'],
+      [`{"id":1,"op":"applied","path":"a","data":${many}}`, 'DATA_TOO_COMPLEX'],
+      [`{"id":1,"op":"deliver","data":${many}}`, 'more than 50000 members'],
+      [`${'1 '.repeat(4_000_000)}1\n`, 'not valid JSON'],
+    ] as const
+    for (const [message, said] of messages) {
+      expect(await node.tell(message)).toContain(said)
+      await node.assertShared(message.slice(0, 30))
+    }
+  },
+)
 
-test('an entry beyond the limits comes from a peer without being parsed', PATIENCE, async () => {
-  const node = await CappedNode.start({ keys: ['shared/*'] })
-  const entry = `{"created":1,"data":[${'{},'.repeat(2_000_000)}{}]}`
-  expect((await node.send('POST', '_pivot/pivot/shared/a', entry)).status).toBe(200)
-  await node.assertShared('entry')
-})
+test(
+  'an entry beyond the limits comes from a peer without being parsed',
+  { ...PATIENCE, tags: ['pivot'] },
+  async () => {
+    const node = await CappedNode.start({ keys: ['shared/*'] })
+    const entry = `{"created":1,"data":[${'{},'.repeat(2_000_000)}{}]}`
+    expect((await node.send('POST', '_pivot/pivot/shared/a', entry)).status).toBe(200)
+    await node.assertShared('entry')
+  },
+)
 
 test('a watched entry whose members all change is sent whole', PATIENCE, async () => {
   const node = await CappedNode.start()
@@ -52,37 +60,42 @@ test('a watched entry whose members all change is sent whole', PATIENCE, async (
   await node.assertShared('watch', 150)
 })
 
-test('large answers that nobody reads do not fill the heap, on any way out', PATIENCE, async () => {
-  const data = await directory()
-  const node = await CappedNode.start({ memory: false, data, history: { 'films/*': 1 } })
-  const film = JSON.stringify('x'.repeat(9_900_000))
-  const paths = Array.from({ length: 40 }, (_, at) => `films/${at % 5}`)
-  for (const path of new Set(paths)) await node.send('POST', path, film)
-  const unread = async (targetOf: (path: string) => string) => {
-    const asked = paths.map((path) => get(`${node.url}/${targetOf(path)}`, { agent: false }))
-    for (const request of asked)
-      request.on('error', () => undefined).on('response', () => undefined)
-    await Promise.any(asked.map((request) => once(request, 'response')))
-    return () => asked.forEach((request) => request.destroy())
-  }
-  const ways = {
-    entries: () => unread((path) => path),
-    socket: async () => {
-      const socket = await node.socket()
-      socket.pause()
-      for (const [id, path] of paths.entries()) socket.send(JSON.stringify({ id, op: 'get', path }))
-      return () => socket.terminate()
-    },
-    histories: () => unread((path) => `_skerry/history/${path}`),
-    lists: () => unread(() => 'films/*'),
-  }
-  for (const [way, ask] of Object.entries(ways)) {
-    const leave = await ask()
-    onTestFinished(leave)
-    // Each of these takes a turn of the node, and so does each large read.
-    for (const path of paths) expect((await node.send('GET', 'healthz')).status, path).toBe(200)
-    await node.assertShared(way)
-    leave()
-    expect((await node.send('GET', 'films/0')).text.length).toBeGreaterThan(film.length)
-  }
-})
+test(
+  'large answers that nobody reads do not fill the heap, on any way out',
+  { ...PATIENCE, tags: ['history'] },
+  async () => {
+    const data = await directory()
+    const node = await CappedNode.start({ memory: false, data, history: { 'films/*': 1 } })
+    const film = JSON.stringify('x'.repeat(9_900_000))
+    const paths = Array.from({ length: 40 }, (_, at) => `films/${at % 5}`)
+    for (const path of new Set(paths)) await node.send('POST', path, film)
+    const unread = async (targetOf: (path: string) => string) => {
+      const asked = paths.map((path) => get(`${node.url}/${targetOf(path)}`, { agent: false }))
+      for (const request of asked)
+        request.on('error', () => undefined).on('response', () => undefined)
+      await Promise.any(asked.map((request) => once(request, 'response')))
+      return () => asked.forEach((request) => request.destroy())
+    }
+    const ways = {
+      entries: () => unread((path) => path),
+      socket: async () => {
+        const socket = await node.socket()
+        socket.pause()
+        for (const [id, path] of paths.entries())
+          socket.send(JSON.stringify({ id, op: 'get', path }))
+        return () => socket.terminate()
+      },
+      histories: () => unread((path) => `_skerry/history/${path}`),
+      lists: () => unread(() => 'films/*'),
+    }
+    for (const [way, ask] of Object.entries(ways)) {
+      const leave = await ask()
+      onTestFinished(leave)
+      // Each of these takes a turn of the node, and so does each large read.
+      for (const path of paths) expect((await node.send('GET', 'healthz')).status, path).toBe(200)
+      await node.assertShared(way)
+      leave()
+      expect((await node.send('GET', 'films/0')).text.length).toBeGreaterThan(film.length)
+    }
+  },
+)

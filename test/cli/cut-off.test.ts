@@ -4,6 +4,7 @@ import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { ifFeature } from '../repo/features.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
@@ -41,7 +42,7 @@ test(
     const dir = scratchDir()
     const node = await runningNode({
       ...{ memory: false, data: join(dir, 'data') },
-      ...{ cluster: { name: 'c' }, events: { replicationFactor: 1 } },
+      ...ifFeature('events', { cluster: { name: 'c' }, events: { replicationFactor: 1 } }),
     })
     await Promise.all(
       Array.from({ length: 200 }, async (_, n) => {
@@ -54,13 +55,17 @@ test(
     const url = await cuttingProxy(node.url)
     const out = join(dir, 'out')
     const answers = [
-      ['export', join(out, 'all.ndjson')],
-      ['export', join(out, 'all.ndjson.gz')],
-      ['export', '-'],
-      ['events', 'export', join(out, 'events.ndjson')],
-      ['events', 'scan'],
       ['list', 'a/*', '--json'],
-      ['history', '--since', '1h', '--json'],
+      ...ifFeature('transfer', [
+        ['export', join(out, 'all.ndjson')],
+        ['export', join(out, 'all.ndjson.gz')],
+        ['export', '-'],
+      ]),
+      ...ifFeature('events', [
+        ['events', 'export', join(out, 'events.ndjson')],
+        ['events', 'scan'],
+      ]),
+      ...ifFeature('history', [['history', '--since', '1h', '--json']]),
     ]
     mkdirSync(out)
     for (const args of answers) {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { beginningAt, endAt, millisecondsAt } from '../../src/cli/moment.ts'
 import { momentIn } from '../../src/core/moment.ts'
+import { hasFeature } from '../repo/features.ts'
 import { runningNode } from '../server/running.ts'
 import { run, scratchDir } from './command.ts'
 
@@ -27,6 +28,7 @@ test.each([...NOT_THERE, ...UNSURE])("'%s' is no date, wherever one is typed", a
   if (!/^\d+$/.test(text)) {
     expect(() => beginningAt('--from', text)).toThrow(/use a date such as 2026-01-31/)
   }
+  if (!hasFeature('tokens')) return
   const tokenFile = join(scratchDir(), 'tokens.json')
   const token = { name: 'ada', token: 'a-token-of-ada-here', rights: [], expires: text }
   writeFileSync(tokenFile, JSON.stringify({ tokens: [token] }))

@@ -12,6 +12,7 @@ import { resolveSettings } from '../../src/cli/settings.ts'
 import { serveOptions } from '../../src/cli/options.ts'
 import { type ServerConfig, SkerryError } from '../../src/index.ts'
 import { checkOptions } from '../../src/server/options/option.ts'
+import { ifFeature } from '../repo/features.ts'
 import { packageFile, read } from '../repo/sources.ts'
 import { run, scratchDir, serve } from './command.ts'
 
@@ -80,68 +81,76 @@ describe('where options come from', () => {
   })
 })
 
-test('config file and program take the names of each other, with the same result', async () => {
-  const asFlags: ServerConfig = {
-    ...{ allowedHost: 'shop', leader: ['a:1', 'b:1'], history: ['prices/*=20'], key: 'a/*' },
-    ...{ pullKey: 'prices/*', cluster: 'c', zone: 'z', otherZoneReplicas: 1 },
-    ...{
-      tlsCert: 'c',
-      tlsKey: 'k',
-      tlsClientCa: 'ca',
-      jwks: 'f',
-      jwtIssuer: 'i',
-      jwtAudience: 'a',
-    },
-  }
-  const same = {
-    ...{
-      allowedHosts: ['shop'],
-      leader: 'a:1',
-      otherLeaders: ['b:1'],
-      history: { 'prices/*': 20 },
-    },
-    cluster: { name: 'c', zone: 'z' },
-    events: { replicationStrategy: { otherZoneReplicas: 1 } },
-    tls: { cert: 'c', key: 'k', ca: 'ca', requestClientCertificate: true },
-    jwt: { jwks: 'f', issuer: 'i', audience: 'a' },
-  }
-  const keys = [{ path: 'a/*' }, { path: 'prices/*', direction: 'pull' as const }]
-  const isValid = new Ajv().compile(JSON.parse(read('docs/config.schema.json')) as object)
-  for (const options of [asFlags, { ...same, keys }]) {
-    const config = configFile(JSON.stringify(options))
-    expect(resolveOptions(options)).toMatchObject({ ...same, allKeys: keys })
-    expect(await resolved({ config })).toMatchObject({ ...same, allKeys: keys })
-    expect(isValid(options)).toBe(true)
-  }
-})
-
-test('the published schema refuses no value that an option takes, and each of a wrong type', () => {
-  const ajv = new Ajv()
-  const published = JSON.parse(read('docs/config.schema.json')) as {
-    properties: Record<string, object>
-  }
-  const texts = ['', 'a', 'ONE', 'full', 'http://h:1', 'a b', 'a=1', ['a'], ['a=1'], ['']]
-  const others = [-1, 0, 1, 1.5, 60_000, 65_536, 1e9, true, false, null, {}, [], ['a', 1]]
-  for (const [name, schema] of Object.entries(published.properties).slice(1)) {
-    const isValid = ajv.compile(schema)
-    const isTaken = (value: unknown) => {
-      try {
-        return Boolean(checkOptions(serveOptions, { [name]: value }))
-      } catch (error) {
-        expect(error).toBeInstanceOf(SkerryError)
-        return false
-      }
+test(
+  'config file and program take the names of each other, with the same result',
+  { tags: ['events', 'tokens'] },
+  async () => {
+    const asFlags: ServerConfig = {
+      ...{ allowedHost: 'shop', leader: ['a:1', 'b:1'], history: ['prices/*=20'], key: 'a/*' },
+      ...{ pullKey: 'prices/*', cluster: 'c', zone: 'z', otherZoneReplicas: 1 },
+      ...{
+        tlsCert: 'c',
+        tlsKey: 'k',
+        tlsClientCa: 'ca',
+        jwks: 'f',
+        jwtIssuer: 'i',
+        jwtAudience: 'a',
+      },
     }
-    expect(
-      texts.filter((value) => isTaken(value) && !isValid(value)),
-      name,
-    ).toEqual([])
-    expect(others.filter(isTaken), name).toEqual(others.filter((value) => isValid(value)))
-  }
-})
+    const same = {
+      ...{
+        allowedHosts: ['shop'],
+        leader: 'a:1',
+        otherLeaders: ['b:1'],
+        history: { 'prices/*': 20 },
+      },
+      cluster: { name: 'c', zone: 'z' },
+      events: { replicationStrategy: { otherZoneReplicas: 1 } },
+      tls: { cert: 'c', key: 'k', ca: 'ca', requestClientCertificate: true },
+      jwt: { jwks: 'f', issuer: 'i', audience: 'a' },
+    }
+    const keys = [{ path: 'a/*' }, { path: 'prices/*', direction: 'pull' as const }]
+    const isValid = new Ajv().compile(JSON.parse(read('docs/config.schema.json')) as object)
+    for (const options of [asFlags, { ...same, keys }]) {
+      const config = configFile(JSON.stringify(options))
+      expect(resolveOptions(options)).toMatchObject({ ...same, allKeys: keys })
+      expect(await resolved({ config })).toMatchObject({ ...same, allKeys: keys })
+      expect(isValid(options)).toBe(true)
+    }
+  },
+)
+
+test(
+  'the published schema refuses no value that an option takes, and each of a wrong type',
+  { tags: ['all-features'] },
+  () => {
+    const ajv = new Ajv()
+    const published = JSON.parse(read('docs/config.schema.json')) as {
+      properties: Record<string, object>
+    }
+    const texts = ['', 'a', 'ONE', 'full', 'http://h:1', 'a b', 'a=1', ['a'], ['a=1'], ['']]
+    const others = [-1, 0, 1, 1.5, 60_000, 65_536, 1e9, true, false, null, {}, [], ['a', 1]]
+    for (const [name, schema] of Object.entries(published.properties).slice(1)) {
+      const isValid = ajv.compile(schema)
+      const isTaken = (value: unknown) => {
+        try {
+          return Boolean(checkOptions(serveOptions, { [name]: value }))
+        } catch (error) {
+          expect(error).toBeInstanceOf(SkerryError)
+          return false
+        }
+      }
+      expect(
+        texts.filter((value) => isTaken(value) && !isValid(value)),
+        name,
+      ).toEqual([])
+      expect(others.filter(isTaken), name).toEqual(others.filter((value) => isValid(value)))
+    }
+  },
+)
 
 /** Reads the arguments as `skerry serve` does, up to the start of the node. */
-async function refusal(args: string[], env = {}) {
+async function refusal(args: readonly string[], env = {}) {
   const program = new Command().exitOverride().configureOutput({ outputError: () => undefined })
   addServe(program)
   program.commands[0]!.action(async (flags: Record<string, unknown>) => {
@@ -154,7 +163,12 @@ async function refusal(args: string[], env = {}) {
 }
 
 describe('wrong options end with exit 2 and one line that names them', () => {
-  const cases: [name: string, args: string[], env: Record<string, string>, said: RegExp][] = [
+  const cases: [
+    name: string,
+    args: readonly string[],
+    env: Record<string, string>,
+    said: RegExp,
+  ][] = [
     ['an unknown flag', ['--prot=1'], {}, /^SKERRY_OPTION_UNKNOWN: .*--prot/],
     ['what is open, and nothing closed', ['--open=a'], {}, /^SKERRY_OPTION_INVALID: .*--static/],
     [
@@ -166,15 +180,7 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     ['a port that is no number', ['--port=http'], {}, /^SKERRY_OPTION_INVALID: .*--port/],
     ['a port too large', ['--port=65536'], {}, /^SKERRY_OPTION_INVALID: .*--port/],
     ['a flag without its value', ['--port'], {}, /^SKERRY_OPTION_INVALID: .*--port/],
-    [
-      'Redis and a directory',
-      ['--redis=redis://h', '--data=d'],
-      {},
-      /^SKERRY_OPTION_INVALID: .*--redis/,
-    ],
-    ['a name on no Redis', ['--redis-name=x'], {}, /^SKERRY_OPTION_INVALID: .*--redis/],
     ['a certificate without its key', ['--tls-cert=x'], {}, /^SKERRY_OPTION_INVALID: .*--tls-key/],
-    ['an issuer without keys', ['--jwt-issuer=x'], {}, /^SKERRY_OPTION_INVALID: .*--jwks/],
     ['an address that is none', ['--peer=http://'], {}, /^SKERRY_OPTION_INVALID: .*--peer/],
     ['a key that is no path', ['--key=a//b'], {}, /^SKERRY_OPTION_INVALID: .*key.*a\/\/b/],
     ['a key with a leader, and none', ['--key-leader=a'], {}, /^SKERRY_OPTION_INVALID: .*--key-le/],
@@ -187,6 +193,18 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     ['an unknown variable', [], { SKERRY_LEADR: 'x' }, /^SKERRY_OPTION_UNKNOWN: .*SKERRY_LEADR/],
     ['a malformed variable', [], { SKERRY_PORT: '' }, /^SKERRY_OPTION_INVALID: .*SKERRY_PORT/],
     ['a superfluous word', ['twice'], {}, /too many arguments/],
+    ...ifFeature('redis', [
+      [
+        'Redis and a directory',
+        ['--redis=redis://h', '--data=d'],
+        {},
+        /^SKERRY_OPTION_INVALID: .*--redis/,
+      ],
+      ['a name on no Redis', ['--redis-name=x'], {}, /^SKERRY_OPTION_INVALID: .*--redis/],
+    ]),
+    ...ifFeature('tokens', [
+      ['an issuer without keys', ['--jwt-issuer=x'], {}, /^SKERRY_OPTION_INVALID: .*--jwks/],
+    ]),
   ]
   test.each(cases)('%s', async (_name, args, env, said) => {
     const failure = await refusal(args, env)
@@ -194,12 +212,16 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     expect(failure?.exitCode).toBe(2)
   })
 
-  test('a URL of no Redis, by a process that prints that line alone', async () => {
-    const { code, stdout, stderr } = await run(['serve', '--redis=http://:pw@h'])
-    expect(stderr).toMatch(/^SKERRY_OPTION_INVALID: (?!.*pw).*redis:/)
-    expect(stderr.trimEnd()).not.toContain('\n')
-    expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
-  })
+  test(
+    'a URL of no Redis, by a process that prints that line alone',
+    { tags: ['redis'] },
+    async () => {
+      const { code, stdout, stderr } = await run(['serve', '--redis=http://:pw@h'])
+      expect(stderr).toMatch(/^SKERRY_OPTION_INVALID: (?!.*pw).*redis:/)
+      expect(stderr.trimEnd()).not.toContain('\n')
+      expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
+    },
+  )
 
   test.each([
     ['an unknown member', '{"prot": 1}', /^SKERRY_OPTION_UNKNOWN: .*prot of skerry\.json/],

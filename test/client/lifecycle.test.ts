@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { describe, expect, test, vi } from 'vitest'
 import { applySetting, connect } from '../../src/client.ts'
+import { ifFeature } from '../repo/features.ts'
 import { entry, pass, ScriptedSocket, scriptedClient, snapshot } from './scripted.ts'
 
 const codeOf = (asked: Promise<unknown>) =>
@@ -122,7 +123,7 @@ describe('a connection', () => {
   })
 })
 
-describe.each([false, true])('a client with offline: %s', (offline) => {
+describe.each([false, ...ifFeature('offline', [true])])('a client with offline: %s', (offline) => {
   test.each(['close', 'erase'] as const)('leaves nothing behind after %s', async (end) => {
     const { client, socket, page } = await greeted({ offline })
     const watch = client.watch('a/1')
@@ -278,7 +279,7 @@ describe('a request', () => {
   })
 })
 
-describe('an offline client', () => {
+describe('an offline client', { tags: ['offline'] }, () => {
   test('waits at most 5 s at close for its delivery', async () => {
     const { client } = await greeted({ offline: true })
     void client.set('a', 1)

@@ -4,7 +4,6 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { World } from '../../sim/cluster/world.ts'
-import { generateKey } from '../../src/events.ts'
 import { scratchDir, SkerryCommand } from '../cli/command.ts'
 import { freePort } from '../free-port.ts'
 import { FILE, project } from '../guides/guide.ts'
@@ -117,7 +116,7 @@ test(
 
 test(
   'the nodes of the event log guide keep and read all events after every stop, kill, pause and restart',
-  { timeout: 600_000 },
+  { tags: ['events'], timeout: 600_000 },
   async () => {
     const ids = ['a', 'b', 'c']
     const ports = [await freePort(), await freePort(), await freePort()]
@@ -134,6 +133,7 @@ test(
     const put: string[] = []
     /** Puts an event at a node, again and again under its key until enough nodes have it. */
     const putAt = async (index: number): Promise<void> => {
+      const { generateKey } = await import('../../src/events.ts')
       const key = generateKey()
       const body = JSON.stringify({ number: put.length })
       const status = async () =>

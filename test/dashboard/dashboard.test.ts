@@ -6,7 +6,7 @@ import { Dashboard } from '../../src/features/dashboard/server/bundle.ts'
 import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir, serve } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
-import { builtNode, write } from './node.ts'
+import { builtNode, write } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
 
 shareChromium()
@@ -200,53 +200,57 @@ test('in Chromium: hostile data is text, and a large value is cut until all of i
   expect(visitor.complaints).toEqual([])
 })
 
-test('in Chromium: a token is asked for when it is needed, kept by the tab, and in no address', async (context) => {
-  const visitor = await Visitor.open(context)
-  const tokenFile = `${scratchDir()}/tokens.json`
-  const tokens = [
-    { name: 'admin', token: ADMIN, rights: [{ verbs: ['read', 'write', 'delete', 'admin'] }] },
-    { name: 'guest', token: GUEST, rights: [{ verbs: ['read'], paths: ['open/*'] }] },
-  ]
-  writeFileSync(tokenFile, JSON.stringify({ tokens }))
-  const { url } = await serve('--memory', `--token-file=${tokenFile}`)
-  const headers = { authorization: `Bearer ${ADMIN}` }
-  for (const path of ['open/a', 'closed/a']) {
-    await fetch(`${url}/${path}`, { method: 'POST', body: '"secret"', headers })
-  }
-  const dashboard = await visitor.visit(url)
-  const asked: string[] = []
-  dashboard.page.on('request', (request) => asked.push(request.url()))
-  dashboard.page.on('websocket', (socket) => asked.push(socket.url()))
-  await dashboard.shows('This node asks for a token.')
-  expect(await dashboard.page.getByText('secret').count()).toBe(0)
-  const token = dashboard.page.getByRole('textbox', { name: 'Token' })
-  await token.fill('wrong-0123456789abcdef')
-  await token.press('Enter')
-  await dashboard.shows('The node does not take this token.')
-  await token.fill(GUEST)
-  await token.press('Enter')
-  await dashboard.shows('1 entry')
-  expect(await dashboard.page.getByRole('alert').count()).toBe(0)
-  await dashboard.open('open/a')
-  await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
-  for (const name of ['Edit', 'Delete…', 'New…']) {
-    expect(await dashboard.button(name).count(), name).toBe(0)
-  }
-  await dashboard.open('closed/a')
-  await dashboard.entry.getByText('SKERRY_FORBIDDEN').waitFor()
-  await dashboard.button('Forget token').click()
-  await dashboard.shows('This node asks for a token.')
-  expect(await dashboard.page.getByText('secret').count()).toBe(0)
-  await token.fill(ADMIN)
-  await token.press('Enter')
-  await dashboard.open('closed/a')
-  await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
-  await dashboard.shows('Created by admin on')
-  await dashboard.page.reload()
-  await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
-  expect(asked.filter((address) => /wrong|guest-|admin-/.test(address))).toEqual([])
-  expect(asked.some((address) => address.startsWith('ws:'))).toBe(true)
-}, 120_000)
+test(
+  'in Chromium: a token is asked for when it is needed, kept by the tab, and in no address',
+  { tags: ['tokens'], timeout: 120_000 },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const tokenFile = `${scratchDir()}/tokens.json`
+    const tokens = [
+      { name: 'admin', token: ADMIN, rights: [{ verbs: ['read', 'write', 'delete', 'admin'] }] },
+      { name: 'guest', token: GUEST, rights: [{ verbs: ['read'], paths: ['open/*'] }] },
+    ]
+    writeFileSync(tokenFile, JSON.stringify({ tokens }))
+    const { url } = await serve('--memory', `--token-file=${tokenFile}`)
+    const headers = { authorization: `Bearer ${ADMIN}` }
+    for (const path of ['open/a', 'closed/a']) {
+      await fetch(`${url}/${path}`, { method: 'POST', body: '"secret"', headers })
+    }
+    const dashboard = await visitor.visit(url)
+    const asked: string[] = []
+    dashboard.page.on('request', (request) => asked.push(request.url()))
+    dashboard.page.on('websocket', (socket) => asked.push(socket.url()))
+    await dashboard.shows('This node asks for a token.')
+    expect(await dashboard.page.getByText('secret').count()).toBe(0)
+    const token = dashboard.page.getByRole('textbox', { name: 'Token' })
+    await token.fill('wrong-0123456789abcdef')
+    await token.press('Enter')
+    await dashboard.shows('The node does not take this token.')
+    await token.fill(GUEST)
+    await token.press('Enter')
+    await dashboard.shows('1 entry')
+    expect(await dashboard.page.getByRole('alert').count()).toBe(0)
+    await dashboard.open('open/a')
+    await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
+    for (const name of ['Edit', 'Delete…', 'New…']) {
+      expect(await dashboard.button(name).count(), name).toBe(0)
+    }
+    await dashboard.open('closed/a')
+    await dashboard.entry.getByText('SKERRY_FORBIDDEN').waitFor()
+    await dashboard.button('Forget token').click()
+    await dashboard.shows('This node asks for a token.')
+    expect(await dashboard.page.getByText('secret').count()).toBe(0)
+    await token.fill(ADMIN)
+    await token.press('Enter')
+    await dashboard.open('closed/a')
+    await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
+    await dashboard.shows('Created by admin on')
+    await dashboard.page.reload()
+    await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
+    expect(asked.filter((address) => /wrong|guest-|admin-/.test(address))).toEqual([])
+    expect(asked.some((address) => address.startsWith('ws:'))).toBe(true)
+  },
+)
 
 test('in Chromium: schemas are shown, and what one refuses is said', async (context) => {
   const visitor = await Visitor.open(context)
@@ -282,24 +286,28 @@ test('in Chromium: what a path held before is shown exactly, and can be restored
   expect(visitor.complaints).toEqual([])
 })
 
-test('in Chromium: links, lag and members of a cluster are shown', async (context) => {
-  const visitor = await Visitor.open(context)
-  const leader = await builtNode({ id: 'the-leader', cluster: { name: 'isles' }, events: {} })
-  const { url } = await builtNode({ id: 'the-node', leader: leader.url, peers: ['127.0.0.1:1'] })
-  const dashboard = await visitor.visit(url, 'sync')
-  await dashboard.shows('the-leader')
-  await dashboard.shows('linked since')
-  await dashboard.shows('127.0.0.1:1')
-  await dashboard.tab('Fleet').click()
-  await dashboard.shows('A chain: the-leader, the-node, ')
-  expect(await dashboard.tab('Work').count()).toBe(0)
-  const led = await visitor.visit(leader.url, 'work')
-  await led.shows('isles')
-  await led.shows('1 member does the work')
-  await led.tab('Events').click()
-  await led.shows('Every event is on as many nodes as it should be')
-  expect(visitor.complaints).toEqual([])
-})
+test(
+  'in Chromium: links, lag and members of a cluster are shown',
+  { tags: ['events'] },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const leader = await builtNode({ id: 'the-leader', cluster: { name: 'isles' }, events: {} })
+    const { url } = await builtNode({ id: 'the-node', leader: leader.url, peers: ['127.0.0.1:1'] })
+    const dashboard = await visitor.visit(url, 'sync')
+    await dashboard.shows('the-leader')
+    await dashboard.shows('linked since')
+    await dashboard.shows('127.0.0.1:1')
+    await dashboard.tab('Fleet').click()
+    await dashboard.shows('A chain: the-leader, the-node, ')
+    expect(await dashboard.tab('Work').count()).toBe(0)
+    const led = await visitor.visit(leader.url, 'work')
+    await led.shows('isles')
+    await led.shows('1 member does the work')
+    await led.tab('Events').click()
+    await led.shows('Every event is on as many nodes as it should be')
+    expect(visitor.complaints).toEqual([])
+  },
+)
 
 test('in Chromium: a node that is killed is said to be out of reach, and is there again by itself', async (context) => {
   const visitor = await Visitor.open(context)
@@ -321,15 +329,19 @@ test('in Chromium: a node that is killed is said to be out of reach, and is ther
   await expect.poll(() => dashboard.page.locator('.banner').count()).toBe(0)
 }, 120_000)
 
-test('in Chromium: the page of links says where the node moves, and who can not know yet', async (context) => {
-  const visitor = await Visitor.open(context)
-  const office = await builtNode({ id: 'office' })
-  const shop = await builtNode({ id: 'shop', leader: office.url })
-  await expect.poll(() => shop.status().sync.links[0]?.open).toBe(true)
-  await write(office.url, '_skerry/leader', '{"movesTo":"https://new.example"}')
-  const dashboard = await visitor.visit(office.url, 'sync')
-  await dashboard.shows('This node moves to https://new.example')
-  // Neither has a secret, so the shop can't tell who says so.
-  await dashboard.shows('SKERRY_RELOCATION_REFUSED')
-  expect(visitor.complaints).toEqual([])
-})
+test(
+  'in Chromium: the page of links says where the node moves, and who can not know yet',
+  { tags: ['operator'] },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const office = await builtNode({ id: 'office' })
+    const shop = await builtNode({ id: 'shop', leader: office.url })
+    await expect.poll(() => shop.status().sync.links[0]?.open).toBe(true)
+    await write(office.url, '_skerry/leader', '{"movesTo":"https://new.example"}')
+    const dashboard = await visitor.visit(office.url, 'sync')
+    await dashboard.shows('This node moves to https://new.example')
+    // Neither has a secret, so the shop can't tell who says so.
+    await dashboard.shows('SKERRY_RELOCATION_REFUSED')
+    expect(visitor.complaints).toEqual([])
+  },
+)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { shareChromium } from '../browser/chromium.ts'
 import { withhold } from '../server/withheld.ts'
-import { builtNode, write } from './node.ts'
+import { builtNode, write } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
 import { Shops } from './shops.ts'
 

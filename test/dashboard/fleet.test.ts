@@ -6,7 +6,7 @@ import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir, serve, type Serving, SkerryCommand } from '../cli/command.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { whyMissing } from '../packages.ts'
-import { write } from './node.ts'
+import { write } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
 
 shareChromium()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { shareChromium } from '../browser/chromium.ts'
-import { builtNode, write } from './node.ts'
+import { builtNode, write } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
 
 shareChromium()

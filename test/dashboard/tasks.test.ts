@@ -1,7 +1,7 @@
 import type { Locator } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { shareChromium } from '../browser/chromium.ts'
-import { builtNode } from './node.ts'
+import { builtNode } from '../server/built-node.ts'
 import { type DashboardPage, Visitor } from './page.ts'
 import { HOUR_MS, Shops } from './shops.ts'
 

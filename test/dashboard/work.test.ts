@@ -1,6 +1,7 @@
+// @module-tag events
 import { expect, test } from 'vitest'
 import { shareChromium } from '../browser/chromium.ts'
-import { builtNode } from './node.ts'
+import { builtNode } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
 
 shareChromium()

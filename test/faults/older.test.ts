@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { backupPieces } from '../../src/features/backup/reader.ts'
 import { stepsOf } from '../../src/store/items.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { isHeldStep } from '../../src/store/store-engine.ts'
+import { ifFeature } from '../repo/features.ts'
 import { directory } from '../server/directory.ts'
 
 /** Enough for each reader to take many chunks. */
@@ -33,6 +33,7 @@ async function* snapshotReader(chunks: AsyncIterable<readonly Entry[]>, model: M
 }
 
 async function* backedUp(store: LocalStore): AsyncGenerator<Entry[]> {
+  const { backupPieces } = await import('../../src/features/backup/reader.ts')
   for await (const [, items] of backupPieces(store.backup())) {
     yield stepsOf(items).flatMap((step) => (isHeldStep(step) ? step.held!.entry : []))
   }
@@ -77,7 +78,7 @@ test('no read answers with an older version, however slowly others read, warm an
     return { path, decide }
   }
   const kinds = [
-    () => snapshotReader(backedUp(store), model),
+    ...ifFeature('backup', [() => snapshotReader(backedUp(store), model)]),
     () => snapshotReader(store.pages.stream('**'), model),
     () => firstSync(store, model),
   ]

@@ -7,25 +7,25 @@ import type { Filter, StateEntry } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
 import { failure, runningNode } from '../server/running.ts'
-import { type Article, names, shop } from './shop.ts'
+import { type Article, INDEXED, names, shop } from './shop.ts'
 
 test('conditions and orders in a URL, and the source of each answer', async () => {
   const { url } = await shop()
   for (const [query, found, source] of [
-    ['where=barcode:4006', 'assam', 'index'],
-    ['where=barcode:0042', 'mocha', 'index'],
-    ['where=stock:3.0', 'assam', 'index'],
-    ['where=stock:"3"', '', 'index'],
+    ['where=barcode:4006', 'assam', INDEXED],
+    ['where=barcode:0042', 'mocha', INDEXED],
+    ['where=stock:3.0', 'assam', INDEXED],
+    ['where=stock:"3"', '', INDEXED],
     ['where=group=tea', 'sencha assam', 'scan'],
-    ['where=group:tea&where=stock:lt:5', 'assam', 'index'],
-    ['where=stock >= 3&where=stock<12', 'assam', 'index'],
+    ['where=group:tea&where=stock:lt:5', 'assam', INDEXED],
+    ['where=stock >= 3&where=stock<12', 'assam', INDEXED],
     ['where=group:in:coffee,"cups, pots"', 'pot mocha', 'scan'],
-    ['where=barcode:startsWith:400&order=asc', 'assam sencha', 'index'],
-    ['where=stock:exists&limit=1', 'sencha', 'index'],
-    ['where=stock:exists:false', 'pot', 'index'],
-    ['where={"stock":{"gt":3}}', 'sencha', 'index'],
+    ['where=barcode:startsWith:400&order=asc', 'assam sencha', INDEXED],
+    ['where=stock:exists&limit=1', 'sencha', INDEXED],
+    ['where=stock:exists:false', 'pot', INDEXED],
+    ['where={"stock":{"gt":3}}', 'sencha', INDEXED],
     ['where=__proto__:exists', '', 'scan'],
-    ['orderBy=stock&order=desc&limit=2', 'sencha assam', 'index'],
+    ['orderBy=stock&order=desc&limit=2', 'sencha assam', INDEXED],
     ['orderBy=$path', 'assam mocha pot sencha', 'scan'],
   ]) {
     const answer = await fetch(`${url}/articles/*?${query}`)
@@ -128,8 +128,8 @@ test('pages have each entry once, by cursor and by the last entry, whatever the 
 test('counts and sums, by group', async () => {
   const { url } = await shop()
   const ask = async (query: string) => (await fetch(`${url}/articles/*?${query}`)).json()
-  expect(await ask('count')).toEqual({ count: 4, source: 'index' })
-  expect(await ask('sum=stock&where=stock>1')).toEqual({ count: 2, sum: 15, source: 'index' })
+  expect(await ask('count')).toEqual({ count: 4, source: INDEXED })
+  expect(await ask('sum=stock&where=stock>1')).toEqual({ count: 2, sum: 15, source: INDEXED })
   const groups = [
     { value: 'coffee', count: 1, sum: 1 },
     { value: 'cups, pots', count: 1, sum: 0 },
@@ -182,19 +182,23 @@ test.each<Filter<Article>>([
   await expect.poll(() => watches.map(({ value }) => names(value))).toEqual(['', 'oolong sencha'])
 })
 
-test('a query needs the right to read its glob, and an index of a wider one shows no more', async () => {
-  const [token, tokenFile] = ['t'.repeat(40), join(scratchDir(), 'tokens.json')]
-  const rights = [{ verbs: ['read'], paths: ['sales/north/*'] }]
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'north', token, rights }] }))
-  const { url, state } = await runningNode({ tokenFile, index: { 'sales/*/*': ['n'] } })
-  for (const path of ['sales/north/1', 'sales/south/2']) await state.set(path, { n: 1 })
-  const [client, options] = [connected(url, { token }), { where: { n: 1 } }]
-  expect(names(await client.list('sales/north/*', options))).toBe('1')
-  expect(await client.count('sales/north/*')).toEqual({ count: 1, source: 'index' })
-  await expect(client.list('sales/*/*', options)).rejects.toMatchObject({ status: 403 })
-  await expect(client.count('sales/*/*')).rejects.toMatchObject({ status: 403 })
-  const watch = client.watch('sales/*/*', options)
-  await expect.poll(() => watch.failure?.status).toBe(403)
-  const headers = { authorization: `Bearer ${token}` }
-  expect((await fetch(`${url}/sales/*/*?count`, { headers })).status).toBe(403)
-})
+test(
+  'a query needs the right to read its glob, and an index of a wider one shows no more',
+  { tags: ['indexes', 'tokens'] },
+  async () => {
+    const [token, tokenFile] = ['t'.repeat(40), join(scratchDir(), 'tokens.json')]
+    const rights = [{ verbs: ['read'], paths: ['sales/north/*'] }]
+    writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'north', token, rights }] }))
+    const { url, state } = await runningNode({ tokenFile, index: { 'sales/*/*': ['n'] } })
+    for (const path of ['sales/north/1', 'sales/south/2']) await state.set(path, { n: 1 })
+    const [client, options] = [connected(url, { token }), { where: { n: 1 } }]
+    expect(names(await client.list('sales/north/*', options))).toBe('1')
+    expect(await client.count('sales/north/*')).toEqual({ count: 1, source: 'index' })
+    await expect(client.list('sales/*/*', options)).rejects.toMatchObject({ status: 403 })
+    await expect(client.count('sales/*/*')).rejects.toMatchObject({ status: 403 })
+    const watch = client.watch('sales/*/*', options)
+    await expect.poll(() => watch.failure?.status).toBe(403)
+    const headers = { authorization: `Bearer ${token}` }
+    expect((await fetch(`${url}/sales/*/*?count`, { headers })).status).toBe(403)
+  },
+)

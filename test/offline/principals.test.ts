@@ -1,3 +1,4 @@
+// @module-tag tokens
 import { writeFile } from 'node:fs/promises'
 import { expect, test, type TestContext } from 'vitest'
 import type { Server } from '../../src/index.ts'

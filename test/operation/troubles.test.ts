@@ -1,3 +1,4 @@
+// @module-tag all-features
 import { Redis } from 'ioredis'
 import { randomBytes } from 'node:crypto'
 import { statfsSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// @module-tag status
 import { randomBytes } from 'node:crypto'
 import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+// @module-tag tokens
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'

@@ -2,7 +2,6 @@ import { Redis } from 'ioredis'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { newClient, type RedisOptions } from '../../src/features/redis/connection.ts'
-import { RedisRegistry } from '../../src/features/cluster/redis/registry.ts'
 import { resolveRedisOptions } from '../../src/features/redis/store/options.ts'
 import { RedisStore } from '../../src/features/redis/store/store.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
@@ -167,52 +166,64 @@ describe('on Redis', () => {
   })
 
   async function registry() {
+    const { RedisRegistry } = await import('../../src/features/cluster/redis/registry.ts')
     const opened = new RedisRegistry({ url: redis!.url }, 'skerry', 'test')
     onTestFinished(() => opened.close())
     await opened.open(1)
     return opened
   }
 
-  test('a checkpoint needs the current right, and leaves with its key', async () => {
-    const opened = await registry()
-    const { run, leadership } = await opened.head()
-    await opened.endRecovery(leadership.term, run)
-    for (const session of ['s', 't']) await opened.openSession(session, 'w')
-    const { granted } = (await opened.claim('s', 0, [0])) as {
-      granted: readonly { slot: number; epoch: number }[]
-    }
-    const save = (session: string, lag = 0) =>
-      opened.saveCheckpoint(
-        session,
-        { slot: 0, epoch: granted[0]!.epoch - lag },
-        { key: 'k', text: `${session}${lag}` },
-      )
-    expect([await save('s'), await save('s', 1), await save('t'), await save('u')]).toEqual([
-      'done',
-      'moved',
-      'moved',
-      'unknown',
-    ])
-    expect(await opened.checkpoint('k')).toBe('s0')
-    await opened.removeKeys(new Map([[0, ['k']]]))
-    expect(await opened.checkpoint('k')).toBeUndefined()
-  })
+  test(
+    'a checkpoint needs the current right, and leaves with its key',
+    { tags: ['cluster'] },
+    async () => {
+      const opened = await registry()
+      const { run, leadership } = await opened.head()
+      await opened.endRecovery(leadership.term, run)
+      for (const session of ['s', 't']) await opened.openSession(session, 'w')
+      const { granted } = (await opened.claim('s', 0, [0])) as {
+        granted: readonly { slot: number; epoch: number }[]
+      }
+      const save = (session: string, lag = 0) =>
+        opened.saveCheckpoint(
+          session,
+          { slot: 0, epoch: granted[0]!.epoch - lag },
+          { key: 'k', text: `${session}${lag}` },
+        )
+      expect([await save('s'), await save('s', 1), await save('t'), await save('u')]).toEqual([
+        'done',
+        'moved',
+        'moved',
+        'unknown',
+      ])
+      expect(await opened.checkpoint('k')).toBe('s0')
+      await opened.removeKeys(new Map([[0, ['k']]]))
+      expect(await opened.checkpoint('k')).toBeUndefined()
+    },
+  )
 
-  test('a reasserted slot goes to the higher epoch, and only its holder releases it', async () => {
-    const opened = await registry()
-    const epoch = Date.now() * 2
-    const reassert = (session: string, lead: number) =>
-      opened.reassert({ session, worker: 'w' }, [{ slot: 0, epoch: epoch + lead }])
-    expect([await reassert('a', 0), await reassert('b', 2), await reassert('c', 1)]).toEqual([
-      [0],
-      [0],
-      [],
-    ])
-    await opened.endRecovery(0, 'another run')
-    expect(await opened.claim('b', 0, [0])).toBe('recovering')
-    await opened.endRecovery(0, (await opened.head()).run)
-    await opened.release('a', 0, [0])
-    expect([await reassert('a', 9), await opened.rights()]).toEqual(['closed', new Map([[0, 'b']])])
-    expect(await opened.claim('b', 0, [0])).toEqual({ granted: [{ slot: 0, epoch: epoch + 3 }] })
-  })
+  test(
+    'a reasserted slot goes to the higher epoch, and only its holder releases it',
+    { tags: ['cluster'] },
+    async () => {
+      const opened = await registry()
+      const epoch = Date.now() * 2
+      const reassert = (session: string, lead: number) =>
+        opened.reassert({ session, worker: 'w' }, [{ slot: 0, epoch: epoch + lead }])
+      expect([await reassert('a', 0), await reassert('b', 2), await reassert('c', 1)]).toEqual([
+        [0],
+        [0],
+        [],
+      ])
+      await opened.endRecovery(0, 'another run')
+      expect(await opened.claim('b', 0, [0])).toBe('recovering')
+      await opened.endRecovery(0, (await opened.head()).run)
+      await opened.release('a', 0, [0])
+      expect([await reassert('a', 9), await opened.rights()]).toEqual([
+        'closed',
+        new Map([[0, 'b']]),
+      ])
+      expect(await opened.claim('b', 0, [0])).toEqual({ granted: [{ slot: 0, epoch: epoch + 3 }] })
+    },
+  )
 })

@@ -1,3 +1,4 @@
+// @module-tag all-features
 import { Command } from 'commander'
 import type TypeScript from 'typescript'
 import { afterAll, beforeAll, expect, test } from 'vitest'

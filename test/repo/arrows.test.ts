@@ -93,7 +93,7 @@ test('a file imports only along the arrows', () => {
   expect(violations).toEqual([])
 })
 
-test('the dashboard reaches a node only as its clients do', () => {
+test('the dashboard reaches a node only as its clients do', { tags: ['dashboard'] }, () => {
   const doors = [...graph]
     .filter(([path]) => path.startsWith('dashboard/'))
     .flatMap(([, { files }]) => files.filter((target) => folderOf(target) === 'door'))

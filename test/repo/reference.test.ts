@@ -1,3 +1,4 @@
+// @module-tag all-features
 import { test } from 'vitest'
 import {
   commandsPage,

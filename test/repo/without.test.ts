@@ -3,8 +3,15 @@ import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } fr
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { scratchDir } from '../cli/command.ts'
-import { FEATURES, NEEDS } from './features.ts'
-import { read, root } from './sources.ts'
+import { declaredBy, FEATURES, pathsOf, withNeeds } from './features.ts'
+import { read, root, sources } from './sources.ts'
+
+// Deletes features in a copy of the repository, builds it, and runs what remains of `npm test`.
+//   (nothing)       deletes all features
+//   WITHOUT=NAME    deletes that feature, and those that need it
+//   ONLY=NAME,NAME  deletes all others that these don't need, and runs only the files that declare exactly these
+// WITHOUT=each and ONLY=each try every case. WITHOUT_TESTS has more arguments for vitest.
+const { WITHOUT, ONLY, WITHOUT_TESTS = '' } = process.env
 
 /** The files that list the features by an import, an export or a command. */
 const LISTS = [
@@ -15,14 +22,6 @@ const LISTS = [
   'dashboard/views.ts',
 ]
 
-/** Files outside a feature's folder that serve it alone, besides `src/NAME.ts` and `sim/NAME`. */
-const BELONGINGS: Record<string, string[]> = {
-  dashboard: ['dashboard'],
-  offline: ['sim/tills'],
-  pivot: ['sim/replacement'],
-  rollouts: ['sim/rollout.ts'],
-}
-
 /** The lines of the simulator that add a feature to a scenario. */
 const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
   offline: [['sim/scenarios.ts'], /^.*tillsScenario.*\n/gm],
@@ -31,15 +30,24 @@ const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
   indexes: [['sim/scenes/watching.ts', 'sim/audience.ts'], /^.*(with|check)Indexes.*\n/gm],
 }
 
-/** Tests of whole nodes that use no feature. `WITHOUT_TESTS` names others. */
-const TESTS = process.env['WITHOUT_TESTS'] ?? 'test/server/rest.test test/server/link.test'
+const DECLARED = sources()
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => ({ file, sets: declaredBy(file) }))
 
-/** `WITHOUT=each` deletes one feature after the other, and `WITHOUT=NAME` that one. */
-const CASES = process.env['WITHOUT'] === 'each' ? FEATURES : [process.env['WITHOUT'] ?? 'all']
-
-function withDependents(name: string): string[] {
-  const dependents = FEATURES.filter((other) => NEEDS[other]?.includes(name))
-  return [name, ...dependents.flatMap(withDependents)]
+/** A case keeps some features, and runs the named files or else all. */
+function cases(): [name: string, kept: string[], files: string[]][] {
+  if (ONLY === undefined) {
+    if (WITHOUT === undefined) return [['without any feature', [], []]]
+    return (WITHOUT === 'each' ? FEATURES : [WITHOUT]).map((gone) => {
+      return [`without ${gone}`, FEATURES.filter((name) => !withNeeds([name]).includes(gone)), []]
+    })
+  }
+  const sets = ONLY === 'each' ? DECLARED.flatMap(({ sets }) => sets) : [withNeeds(ONLY.split(','))]
+  const some = sets.filter(({ length }) => length > 0 && length < FEATURES.length)
+  return [...new Set(some.map(String))].sort().map((kept) => {
+    const files = DECLARED.filter(({ sets }) => sets.map(String).includes(kept))
+    return [`with only ${kept}`, kept.split(','), files.map(({ file }) => file)]
+  })
 }
 
 /** Copies the repository, with links to its packages and a cache of its own. */
@@ -72,32 +80,36 @@ function deleteFeatures(copy: string, features: readonly string[]): void {
     for (const file of files) cut(file, line!)
   }
   for (const [file, text] of texts) writeFileSync(join(copy, file), text)
-  for (const name of features) {
-    const paths = [`src/features/${name}`, `src/${name}.ts`, `sim/${name}`]
-    for (const path of [...paths, ...(BELONGINGS[name] ?? [])]) {
-      rmSync(join(copy, path), { recursive: true, force: true })
-    }
+  const tests = DECLARED.filter(({ sets }) => sets[0].some((name) => features.includes(name)))
+  for (const path of [...features.flatMap(pathsOf), ...tests.map(({ file }) => file)]) {
+    rmSync(join(copy, path), { recursive: true, force: true })
   }
 }
 
-test.each(CASES)(
-  'without features (%s) the rest builds, and nodes serve and keep in step',
-  { timeout: 900_000 },
-  (gone) => {
+test.for(cases())(
+  '%s, the rest builds and passes its tests',
+  { timeout: 1_800_000 },
+  async ([, kept, files], { annotate }) => {
+    const gone = FEATURES.filter((name) => !kept.includes(name))
+    expect([gone.length > 0, FEATURES]).toEqual([true, expect.arrayContaining(kept)])
     const copy = copyOfRepository()
-    deleteFeatures(copy, gone === 'all' ? FEATURES : withDependents(gone))
+    deleteFeatures(copy, gone)
     const node = (...args: string[]) => {
       const { status, stdout, stderr } = spawnSync(process.execPath, args, {
         cwd: copy,
+        env: { ...process.env, DELETED_FEATURES: gone.join() },
         encoding: 'utf8',
-        timeout: 800_000,
+        maxBuffer: Infinity,
+        timeout: 1_700_000,
       })
-      expect(status, stdout + stderr).toBe(0)
+      expect(status, stdout.replace(/^SKIPPED .*\n/gm, '') + stderr).toBe(0)
       return stdout
     }
     node('build.js')
-    expect(node('dist/src/cli/main.js', 'serve', '--help')).toContain('--data')
     const run = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'vitest.short.config.ts']
-    expect(node(...run, ...TESTS.split(' '))).toMatch(/^\d{2,} passed, 0 failed/m)
+    // Some sets of features are declared only by files that `npm test` leaves out.
+    if (ONLY === 'each') run.push('--passWithNoTests')
+    const printed = node(...run, ...files, ...(WITHOUT_TESTS.match(/\S+/g) ?? []))
+    await annotate(/^\d+ passed, 0 failed.*/m.exec(printed)![0])
   },
 )

@@ -142,7 +142,7 @@ test.each([
   await shows(office, 'a applied 1')
 })
 
-test('the leader shows which nodes serve its version of the app', async () => {
+test('the leader shows which nodes serve its version of the app', { tags: ['app'] }, async () => {
   const serving = (text: string) => {
     const app = scratchDir()
     writeFileSync(join(app, 'index.html'), `<!doctype html><head></head>${text}`)
@@ -155,22 +155,26 @@ test('the leader shows which nodes serve its version of the app', async () => {
   await becomes(states, ['applied', 'applied', 'waiting'])
 })
 
-test('a monitor sees the rollouts of the settings that it may read, and no others', async () => {
-  const tokenFile = join(scratchDir(), 'tokens.json')
-  const rights = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['settings/*'] }]
-  const token = 'monitor-0123456789abcdef'
-  writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'm', token, rights }] }))
-  const office = await officeWith({ tokenFile })
-  await office.state.set('wages', { version: 1 })
-  for (const path of [PATH, 'wages']) await office.applied(path)
-  const ask = (route: string) =>
-    fetch(`${office.url}/_skerry/${route}`, { headers: { authorization: `Bearer ${token}` } })
-  expect(await (await ask('rollout')).json()).toMatchObject([{ path: PATH }])
-  const routes = [PATH, APP_PATH, 'wages'].map(
-    async (path) => (await ask(`rollout/${path}`)).status,
-  )
-  expect(await Promise.all(routes)).toEqual([200, 200, 403])
-})
+test(
+  'a monitor sees the rollouts of the settings that it may read, and no others',
+  { tags: ['tokens'] },
+  async () => {
+    const tokenFile = join(scratchDir(), 'tokens.json')
+    const rights = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['settings/*'] }]
+    const token = 'monitor-0123456789abcdef'
+    writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'm', token, rights }] }))
+    const office = await officeWith({ tokenFile })
+    await office.state.set('wages', { version: 1 })
+    for (const path of [PATH, 'wages']) await office.applied(path)
+    const ask = (route: string) =>
+      fetch(`${office.url}/_skerry/${route}`, { headers: { authorization: `Bearer ${token}` } })
+    expect(await (await ask('rollout')).json()).toMatchObject([{ path: PATH }])
+    const routes = [PATH, APP_PATH, 'wages'].map(
+      async (path) => (await ask(`rollout/${path}`)).status,
+    )
+    expect(await Promise.all(routes)).toEqual([200, 200, 403])
+  },
+)
 
 test('bad reports and trials are refused, and change nothing', async () => {
   const office = await officeWith()

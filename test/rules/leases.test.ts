@@ -1,3 +1,4 @@
+// @module-tag cluster
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Cluster } from '../../src/features/cluster/cluster.ts'
 import { resolveClusterOptions } from '../../src/features/cluster/options.ts'

@@ -1,13 +1,9 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { NS_PER_MS } from '../../src/core/env.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { PeriodicTask } from '../../src/core/periodic-task.ts'
-import { Deadlines } from '../../src/features/events/put/deadlines.ts'
-import { EVERYONE } from '../../src/server/access/access.ts'
-import { Sessions } from '../../src/features/tokens/server/sessions.ts'
 import { Heartbeat, PING_INTERVAL_MS } from '../../src/server/sockets/heartbeat.ts'
 import { Backlog } from '../../src/state/live/backlog.ts'
 import { CommitQueue } from '../../src/store/commit/queue.ts'
@@ -61,20 +57,6 @@ test('an answered commit leaves no callback at its connection', async () => {
   expect(from.ended.size).toBe(0)
 })
 
-test('a renewed session ends with its new token, not with the old one', () => {
-  const env = new VirtualEnv()
-  const expiringIn = (ms: number) => ({
-    ...EVERYONE,
-    expiresMs: Number(env.now() / NS_PER_MS) + ms,
-  })
-  const end = vi.fn()
-  new Sessions(env, 0).begin(expiringIn(100), end).renew(expiringIn(200))
-  env.advance(199)
-  expect(end).not.toHaveBeenCalled()
-  env.advance(1)
-  expect(end).toHaveBeenCalledOnce()
-})
-
 test('sockets are pinged again after a time without any socket', async () => {
   const env = new VirtualEnv()
   const heartbeat = new Heartbeat(env)
@@ -93,15 +75,4 @@ test('sockets are pinged again after a time without any socket', async () => {
     await once(socket, 'close')
     expect(env.timers).toBe(0)
   }
-})
-
-test('each put expires at its own deadline, however many wait before it', () => {
-  const env = new VirtualEnv()
-  const expired: string[] = []
-  const puts = new Deadlines<string>(env, 100, (key) => expired.push(`${key} ${env.monotonicMs()}`))
-  puts.add('first', env.monotonicMs())
-  env.advance(30)
-  puts.add('second', env.monotonicMs())
-  env.advance(1000)
-  expect(expired).toEqual(['first 100', 'second 130'])
 })

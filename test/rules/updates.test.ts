@@ -1,14 +1,8 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { Ballot } from '../../src/features/cluster/keepers/ballot.ts'
-import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
-import { HeldKeys } from '../../src/features/cluster/work/held-keys.ts'
+import { expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { sharedValue } from '../../src/core/copy.ts'
-import { Records } from '../../src/features/events/log/records.ts'
-import { Hints } from '../../src/features/events/repair/hints.ts'
 import { atOnce } from '../../src/core/turns.ts'
 import { readingReceipts } from '../../src/state/writes/receipts.ts'
-import { MemoryEngine } from '../../src/store/memory.ts'
 import { Horizons } from '../../src/store/tombstones/horizons.ts'
 import { Partials } from '../../src/sync/parts/partials.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
@@ -50,38 +44,4 @@ test('overlapping parts from two peers make up the text once', () => {
   partials.take({ ...head, at: 0, bytes: packed.subarray(0, 10) }, { whole: () => undefined })
   partials.take({ ...head, at: 6, bytes: packed.subarray(6) }, taker)
   expect(taker.whole).toHaveBeenCalledExactlyOnceWith(head.id, text, packed.length)
-})
-
-test('an election reports the latest contact of any voter with the old leader', async () => {
-  const ballot = new Ballot({ voters: 5, needed: 3 }, 500)
-  for (const silentMs of [100, 900]) {
-    ballot.count({ term: 1, isGranted: true, position: { term: 0, index: 0 }, silentMs })
-  }
-  expect(await ballot.result).toBe(100)
-})
-
-test('a late reply of the registry does not replace the newer keys of a slot', async () => {
-  const env = new VirtualEnv()
-  const registry = new EmbeddedRegistry(env)
-  await registry.open(4)
-  onTestFinished(() => registry.close())
-  const keys = new HeldKeys(env, registry, 1000)
-  let reply = (): void => undefined
-  const delayed = new Promise<Map<number, string[]>>((resolve) => {
-    reply = () => resolve(new Map())
-  })
-  vi.spyOn(registry, 'keysIn').mockReturnValueOnce(delayed)
-  const early = keys.read([3])
-  await registry.addKeys(new Map([[3, ['job']]]))
-  await keys.read([3])
-  reply()
-  await early
-  expect(keys.of(3)).toEqual(['job'])
-})
-
-test('the hint of the first retained event outlives retention', async () => {
-  const hints = new Hints(new Records(new MemoryEngine()), new VirtualEnv(), 10)
-  for (const key of ['a', 'b', 'c']) await hints.add('peer', key, '1')
-  await hints.removeBefore('b')
-  expect((await hints.page('peer', undefined, 10)).map(({ key }) => key)).toEqual(['b', 'c'])
 })

@@ -1,17 +1,12 @@
 import { once } from 'node:events'
-import { readFile, writeFile } from 'node:fs/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { END_HEADER } from '../../src/core/headers.ts'
 import type { Server } from '../../src/index.ts'
-import { writeBackup } from '../../src/features/backup/server/backup.ts'
-import { restoreBackup } from '../../src/features/backup/server/restore.ts'
-import { joinedBackup } from '../../src/store/disk/backup.ts'
 import { heldKey } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { Caller } from '../rules/caller.ts'
-import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
 
 async function ask({ url }: Server, request: string, body?: string | Uint8Array, headers = {}) {
@@ -35,28 +30,32 @@ async function live(node: Server) {
   return { socket, heard, hears, send: (request: object) => socket.send(JSON.stringify(request)) }
 }
 
-test('malformed requests are refused with their code', async () => {
-  const node = await runningNode({ keys: ['a/*'] })
-  const line = '{"path":"a/1","created":1,"data":1}\n'
-  for (const [code, ...request] of [
-    ['RANGE_INVALID', 'GET /_skerry/changes?since=x'],
-    ['RANGE_INVALID', 'GET /_skerry/changes?after=-1'],
-    ['PATH_RESERVED', 'GET /metrics/*'],
-    ['REQUEST_INVALID', 'GET /_skerry/export', undefined, { [END_HEADER]: 'two words' }],
-    ['IMPORT_INVALID', 'POST /_skerry/import', line.repeat(10_001)],
-    ['IMPORT_INVALID', 'POST /_skerry/import', line.replace('"data"', '"by":1,"data"')],
-    ['REQUEST_INVALID', 'POST /_skerry/forget', '"node"'],
-    ['BATCH_INVALID', 'POST /_skerry/batch', '[{"op":"delete"}]'],
-    ['JSON_INVALID', 'POST /_pivot/pivot/a/1'],
-    ['JSON_INVALID', 'POST /_pivot/pivot/a/1', Buffer.from('{"data":"\xff"}', 'latin1')],
-    ['JSON_INVALID', 'POST /_pivot/pivot/a/1', '{"created":-1,"data":1}'],
-    ['REQUEST_INVALID', 'DELETE /_pivot/pivot/a/1/-1'],
-  ] satisfies [string, string, (string | Buffer)?, object?][])
-    expect((await ask(node, ...(request as [string]))).code, request[0]).toBe(code)
-  expect(await node.state.keys()).toEqual([])
-})
+test(
+  'malformed requests are refused with their code',
+  { tags: ['history', 'operator', 'pivot', 'transfer'] },
+  async () => {
+    const node = await runningNode({ keys: ['a/*'] })
+    const line = '{"path":"a/1","created":1,"data":1}\n'
+    for (const [code, ...request] of [
+      ['RANGE_INVALID', 'GET /_skerry/changes?since=x'],
+      ['RANGE_INVALID', 'GET /_skerry/changes?after=-1'],
+      ['PATH_RESERVED', 'GET /metrics/*'],
+      ['REQUEST_INVALID', 'GET /_skerry/export', undefined, { [END_HEADER]: 'two words' }],
+      ['IMPORT_INVALID', 'POST /_skerry/import', line.repeat(10_001)],
+      ['IMPORT_INVALID', 'POST /_skerry/import', line.replace('"data"', '"by":1,"data"')],
+      ['REQUEST_INVALID', 'POST /_skerry/forget', '"node"'],
+      ['BATCH_INVALID', 'POST /_skerry/batch', '[{"op":"delete"}]'],
+      ['JSON_INVALID', 'POST /_pivot/pivot/a/1'],
+      ['JSON_INVALID', 'POST /_pivot/pivot/a/1', Buffer.from('{"data":"\xff"}', 'latin1')],
+      ['JSON_INVALID', 'POST /_pivot/pivot/a/1', '{"created":-1,"data":1}'],
+      ['REQUEST_INVALID', 'DELETE /_pivot/pivot/a/1/-1'],
+    ] satisfies [string, string, (string | Buffer)?, object?][])
+      expect((await ask(node, ...(request as [string]))).code, request[0]).toBe(code)
+    expect(await node.state.keys()).toEqual([])
+  },
+)
 
-test('an export has one line for an entry with line breaks', async () => {
+test('an export has one line for an entry with line breaks', { tags: ['transfer'] }, async () => {
   const node = await runningNode()
   await node.state.text.set('a', '[1,\r\n2]')
   expect((await ask(node, 'GET /_skerry/export')).text).toMatch(/^.*"data":\[1, {2}2\]\}\n$/)
@@ -186,29 +185,3 @@ test.each([
     }
   },
 )
-
-describe('a backup', () => {
-  test.each([
-    [/does not know/, ['..', 'store']],
-    [/names no node/, ['events']],
-  ])('is not written if it %s', async (why, names) => {
-    const { store } = await runningNode()
-    const folder = await directory()
-    const parts = names.map((name) => [name, store.backup!()] as const)
-    await expect(writeBackup(folder, joinedBackup(parts))).rejects.toThrow(why)
-    await expect(readFile(`${folder}/backup.json`)).rejects.toThrow(/ENOENT/)
-  })
-
-  test.each([{ format: 3 }, { sha256: 1 }])(
-    'is not restored with %j in its manifest',
-    async (change) => {
-      const { store } = await runningNode()
-      const folder = await directory()
-      const manifest = await writeBackup(folder, store.backup!())
-      await writeFile(`${folder}/backup.json`, JSON.stringify({ ...manifest, ...change }))
-      await expect(restoreBackup(folder, `${folder}/data`)).rejects.toThrow(
-        /not one of this version/,
-      )
-    },
-  )
-})

@@ -8,6 +8,7 @@ import { machineEnv } from '../../src/server/machine/env.ts'
 import type { Logger } from '../../src/server/log.ts'
 import { decodeFrame, encodeFrame } from '../../src/sync/protocol/frame.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
+import { ifFeature } from '../repo/features.ts'
 import { hello, streamFrom } from '../sync/hand.ts'
 import { surviving } from '../surviving.ts'
 import { runningNode } from './running.ts'
@@ -104,7 +105,10 @@ async function sayRaw(url: string, path: string, hex: string): Promise<void> {
 }
 
 test('no message ends a node, whatever socket it comes by', async () => {
-  const { url } = await runningNode({ keys: ['users/*'], cluster: {}, events: {} })
+  const { url } = await runningNode({
+    keys: ['users/*'],
+    ...ifFeature('events', { cluster: {}, events: {} }),
+  })
   const paths = ['_skerry/live', '_skerry/link', '', 'users/*', 'users/a']
   await surviving(async () => {
     for (const path of paths) {
@@ -144,7 +148,7 @@ test('no answer ends a node that dials', async () => {
   })
 })
 
-test('no listener ends a node: what it throws is logged', async () => {
+test('no listener ends a node: what it throws is logged', { tags: ['events'] }, async () => {
   const faults: string[] = []
   const error = ({ err }: { err?: Error }): void => void faults.push(err!.message)
   const logger: Logger = { info: () => undefined, warn: error, error }

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, SkerryError, type ServerOptions } from '../../src/index.ts'
 import { resolveOptions } from '../../src/assembly/options.ts'
+import { ifFeature } from '../repo/features.ts'
 import { runningNode } from './running.ts'
 
 async function directory(): Promise<string> {
@@ -54,14 +55,6 @@ test.each([
   [{ bodyLimitBytes: 1e12 }, 'SKERRY_OPTION_INVALID', "'bodyLimitBytes'"],
   [{ allowedOrigins: ['app.example'] }, 'SKERRY_OPTION_INVALID', "'allowedOrigins'"],
   [{ allowedHosts: 'proxy' }, 'SKERRY_OPTION_INVALID', "'allowedHosts'"],
-  [{ tokenFile: '' }, 'SKERRY_OPTION_INVALID', "'tokenFile'"],
-  [{ tokenFile: '/no/such/file' }, 'SKERRY_OPTION_INVALID', "'tokenFile'"],
-  [{ jwt: 'https://x' }, 'SKERRY_OPTION_INVALID', "'jwt'"],
-  [{ jwt: { ...JWT, jwks: 'http://x/keys' } }, 'SKERRY_OPTION_INVALID', "'jwt.jwks'"],
-  [{ jwt: { ...JWT, jwks: '/no/such/file' } }, 'SKERRY_OPTION_INVALID', "'jwt.jwks'"],
-  [{ jwt: { ...JWT, algorithms: ['HS256'] } }, 'SKERRY_OPTION_INVALID', "'jwt.algorithms'"],
-  [{ jwt: { ...JWT, secret: 'x' } }, 'SKERRY_OPTION_UNKNOWN', "'jwt.secret'"],
-  [{ jwt: { jwks: 'https://x' } }, 'SKERRY_OPTION_INVALID', "'jwt.issuer'"],
   [{ tls: { cert: 'x' } }, 'SKERRY_OPTION_INVALID', "'tls.key'"],
   [{ tls: { cert: '/no/such/file', key: 'x' } }, 'SKERRY_OPTION_INVALID', "'tls'"],
   [{ peer: 'x:1', peers: ['x:2'] }, 'SKERRY_OPTION_INVALID', 'are one option'],
@@ -71,6 +64,16 @@ test.each([
   [{ host: '192.168.0.1' }, 'SKERRY_HOST_INSECURE', "'192.168.0.1'"],
   [{ host: '::' }, 'SKERRY_HOST_INSECURE', "'::'"],
   [{ host: 'example.org' }, 'SKERRY_HOST_INSECURE', "'example.org'"],
+  ...ifFeature('tokens', [
+    [{ tokenFile: '' }, 'SKERRY_OPTION_INVALID', "'tokenFile'"],
+    [{ tokenFile: '/no/such/file' }, 'SKERRY_OPTION_INVALID', "'tokenFile'"],
+    [{ jwt: 'https://x' }, 'SKERRY_OPTION_INVALID', "'jwt'"],
+    [{ jwt: { ...JWT, jwks: 'http://x/keys' } }, 'SKERRY_OPTION_INVALID', "'jwt.jwks'"],
+    [{ jwt: { ...JWT, jwks: '/no/such/file' } }, 'SKERRY_OPTION_INVALID', "'jwt.jwks'"],
+    [{ jwt: { ...JWT, algorithms: ['HS256'] } }, 'SKERRY_OPTION_INVALID', "'jwt.algorithms'"],
+    [{ jwt: { ...JWT, secret: 'x' } }, 'SKERRY_OPTION_UNKNOWN', "'jwt.secret'"],
+    [{ jwt: { jwks: 'https://x' } }, 'SKERRY_OPTION_INVALID', "'jwt.issuer'"],
+  ]),
 ] as const)('options %j are refused', async (options, code, named) => {
   const refused = createServer({ memory: true, ...(options as ServerOptions) })
   const error: unknown = await refused.catch((thrown: unknown) => thrown)

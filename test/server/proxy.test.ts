@@ -13,6 +13,7 @@ import { WebSocket } from 'ws'
 import { PING_INTERVAL_MS } from '../../src/server/sockets/heartbeat.ts'
 import { connected } from '../client/connected.ts'
 import { freePort } from '../free-port.ts'
+import { hasFeature, ifFeature } from '../repo/features.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
 
@@ -88,7 +89,11 @@ async function behind(
   language: string,
   run: (configuration: string, place: Place) => Promise<ChildProcess>,
 ): Promise<Front> {
-  const node = await runningNode({ allowedHosts: [NAME], cluster: {}, events: {} })
+  const node = await runningNode({
+    allowedHosts: [NAME],
+    ...ifFeature('cluster', { cluster: {} }),
+    ...ifFeature('events', { events: {} }),
+  })
   const extensions = [
     { name: 'basicConstraints' as const, cA: true },
     { name: 'subjectAltName' as const, altNames: [{ type: 2 as const, value: NAME }] },
@@ -130,9 +135,11 @@ async function expectItServes(front: Front): Promise<string> {
   await client.set('users/1', 3)
   await expect.poll(() => watch.value?.map(({ data }) => data)).toEqual([3])
 
-  // Its first line comes at once; the stream itself has no end.
-  const stream = await front.open('_skerry/cluster/events')
-  expect(String((await once(stream, 'data'))[0])).not.toBe('')
+  if (hasFeature('cluster')) {
+    // Its first line comes at once; the stream itself has no end.
+    const stream = await front.open('_skerry/cluster/events')
+    expect(String((await once(stream, 'data'))[0])).not.toBe('')
+  }
   return read.headers.etag!
 }
 

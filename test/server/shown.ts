@@ -1,6 +1,5 @@
 import { expect } from 'vitest'
 import type { Server } from '../../src/index.ts'
-import type { GoPeer } from '../pivot/go-peer.ts'
 
 /** How long things may take to come into step on a machine under load. */
 const LIMIT = { timeout: 20_000, interval: 20 }
@@ -23,7 +22,7 @@ export async function shows(
 
 /** Waits until the peer holds these values. */
 export async function holds(
-  peer: GoPeer,
+  peer: { data(path: string): string | undefined },
   values: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
   await expect

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import type { StoreOpener } from '../../src/redis.ts'
+import type { StoreOpener } from '../../src/store/opener.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'

@@ -1,16 +1,11 @@
 import { describe, expect, test, vi } from 'vitest'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
-import { backupPieces } from '../../src/features/backup/reader.ts'
-import { withChecksum } from '../../src/store/disk/checksum.ts'
-import { crc32 } from '../../src/core/crc32.ts'
-import { pack, type Packable } from '../../src/core/codec.ts'
 import type {
   DamageListener,
   LossListener,
   Trouble,
   TroubleListener,
 } from '../../src/store/engine.ts'
-import { allOf } from '../../src/store/engine.ts'
 import { heldKey, packHeld, unpackHeld } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -321,35 +316,4 @@ test('a digest whose scan has failed is built again', async () => {
   })
   await expect(store.digest('**')).rejects.toThrow('EIO')
   await expect(store.digest('**')).resolves.toBeDefined()
-})
-
-describe('a backup', () => {
-  function frame(content: Packable): Buffer {
-    const payload = withChecksum('', pack(content), crc32)
-    return Buffer.concat([Buffer.of(0, 0, 0, payload.length), payload])
-  }
-  async function* arriving(frames: Uint8Array[]) {
-    yield* frames
-  }
-  const record = frame([['k', Uint8Array.of(1)]])
-
-  test.each([
-    [/records are missing/, [record, frame(2)]],
-    [/behind its end/, [record, frame(1), record]],
-    [/not as written/, [record.with(record.length - 1, 2), frame(1)]],
-  ])('is refused with %s', async (why, frames) => {
-    await expect(allOf(backupPieces(arriving(frames)))).rejects.toThrow(why)
-  })
-
-  test('names the damaged records that it lacks', async () => {
-    const { store, engine } = await scene()
-    const walk = engine.walk.bind(engine)
-    vi.spyOn(engine, 'walk').mockImplementation((asked) => {
-      asked.damaged?.('broken')
-      return walk(asked)
-    })
-    const missing: string[] = []
-    for await (const [, , keys] of backupPieces(store.backup())) missing.push(...keys)
-    expect(missing).toEqual(['broken'])
-  })
 })

@@ -11,7 +11,6 @@ import { prefixRange } from '../../src/store/layout.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { backupPieces } from '../../src/features/backup/reader.ts'
 import type { Store } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { put, seen } from '../../tools/testing/store/scene.ts'
@@ -175,10 +174,11 @@ describe('a delete of more than one step', () => {
     expect(live).toBe(2)
   })
 
-  test('is in a backup, and done after it is restored', async () => {
+  test('is in a backup, and done after it is restored', { tags: ['backup'] }, async () => {
     const store = await open(new MemoryEngine())
     await fill(store, 10)
     const engine = new MemoryEngine()
+    const { backupPieces } = await import('../../src/features/backup/reader.ts')
     const bytes = store.deleteAll('s/*', allowed).then(() => store.backup())
     for await (const [, items] of backupPieces(await bytes)) {
       await engine.write(stepsOf(items))

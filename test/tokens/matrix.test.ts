@@ -5,6 +5,7 @@ import { WebSocket } from 'ws'
 import type { Server } from '../../src/index.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
 import { FORMATS } from '../../src/sync/protocol/frame.ts'
+import { ifFeature } from '../repo/features.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -109,9 +110,11 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
 const SOCKETS: Record<string, string> = {
   '': KNOWN,
   'users/*': READERS,
-  'pivot/status': 'operator',
   '_skerry/live': KNOWN,
   '_skerry/link': 'caretaker edge operator',
+  ...ifFeature('pivot', {
+    'pivot/status': 'operator',
+  }),
 }
 
 /** Messages of the client on its socket, about `users/a`. */
@@ -137,7 +140,11 @@ async function start(): Promise<Server> {
   })
   const tokenFile = `${await directory()}/tokens.json`
   await writeFile(tokenFile, JSON.stringify({ tokens }))
-  return runningNode({ tokenFile, cluster: {}, events: {}, keys: ['users/*'] })
+  return runningNode({
+    tokenFile,
+    ...ifFeature('events', { cluster: {}, events: {} }),
+    keys: ['users/*'],
+  })
 }
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
@@ -151,29 +158,33 @@ async function letIn(asked: (name: string) => Promise<boolean>): Promise<string>
 }
 
 describe('callers x ways in', () => {
-  test('every route declares what it asks for, and lets in who is written down', async () => {
-    const server = await start()
-    expect(server.routes.undeclared).toEqual([])
-    expect([...server.routes.keys].sort()).toEqual(Object.keys(ROUTES).sort())
-    const seen: Record<string, string> = {}
-    for (const [route, [, sent = {}]] of Object.entries(ROUTES)) {
-      const [method = '', url = ''] = route.split(' ')
-      const { target = url.slice(1).replace('*', 'users/a').replace(/:\w+/, 'a'), body = '[]' } =
-        sent
-      seen[route] = await letIn(async (name) => {
-        const end = new AbortController()
-        const answer = await fetch(`${server.url}/${target}`, {
-          ...{ method, signal: end.signal, headers: headersOf(name) },
-          ...(method !== 'GET' && { body }),
+  test(
+    'every route declares what it asks for, and lets in who is written down',
+    { tags: ['all-features'] },
+    async () => {
+      const server = await start()
+      expect(server.routes.undeclared).toEqual([])
+      expect([...server.routes.keys].sort()).toEqual(Object.keys(ROUTES).sort())
+      const seen: Record<string, string> = {}
+      for (const [route, [, sent = {}]] of Object.entries(ROUTES)) {
+        const [method = '', url = ''] = route.split(' ')
+        const { target = url.slice(1).replace('*', 'users/a').replace(/:\w+/, 'a'), body = '[]' } =
+          sent
+        seen[route] = await letIn(async (name) => {
+          const end = new AbortController()
+          const answer = await fetch(`${server.url}/${target}`, {
+            ...{ method, signal: end.signal, headers: headersOf(name) },
+            ...(method !== 'GET' && { body }),
+          })
+          // Some answers have no end of their own.
+          end.abort()
+          return answer.status !== 401 && answer.status !== 403
         })
-        // Some answers have no end of their own.
-        end.abort()
-        return answer.status !== 401 && answer.status !== 403
-      })
-    }
-    const expected = Object.entries(ROUTES).map(([route, [callers]]) => [route, callers])
-    expect(seen).toEqual(Object.fromEntries(expected))
-  })
+      }
+      const expected = Object.entries(ROUTES).map(([route, [callers]]) => [route, callers])
+      expect(seen).toEqual(Object.fromEntries(expected))
+    },
+  )
 
   test('sockets open for who is written down', async () => {
     const { url } = await start()

@@ -15,8 +15,8 @@ import { Readable } from 'node:stream'
 import { text as textOf } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { expect, onTestFinished, test } from 'vitest'
-import { exportLines } from '../../src/features/events/reading/export.ts'
 import { freePort } from '../free-port.ts'
+import { ifFeature } from '../repo/features.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -211,7 +211,12 @@ test('an export into a pipe or device is written there, and takes nothing away',
   execFileSync('mkfifo', [pipe])
   const exports = [
     () => run(['export', pipe, '--url', url]),
-    () => exportLines(Readable.from([['1', '2'], ['3']]), pipe),
+    ...ifFeature('events', [
+      async () => {
+        const { exportLines } = await import('../../src/events.ts')
+        return exportLines(Readable.from([['1', '2'], ['3']]), pipe)
+      },
+    ]),
   ]
   for (const exported of exports) {
     const reader = spawn('cat', [pipe])

@@ -1,15 +1,11 @@
 import { expect, test } from 'vitest'
-import { NS_PER_MS } from '../../../src/core/env.ts'
 import { OriginPolicy } from '../../../src/server/access/origin.ts'
-import { Holder } from '../../../src/features/tokens/server/rights.ts'
-import { Sessions } from '../../../src/features/tokens/server/sessions.ts'
 import {
   signature,
   SIGNATURE_WINDOW_MS,
   SignatureCheck,
 } from '../../../src/server/trust/signature.ts'
 import { readSecrets } from '../../../src/sync/trust/secrets.ts'
-import { VirtualEnv } from '../../../tools/testing/env.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 import { withhold } from '../withheld.ts'
@@ -58,30 +54,23 @@ test('a signed request counts once, whenever it comes again', () => {
   }
 })
 
-test.each([500, 2000])('a renewed session ends with its new token, after %i ms', (lifeMs) => {
-  const env = new VirtualEnv()
-  const holderFor = (ms: number) =>
-    new Holder('ada', [], { expiresMs: Number(env.now() / NS_PER_MS) + ms })
-  const endedMs: number[] = []
-  const session = new Sessions(env, 0).begin(holderFor(1000), () => endedMs.push(env.monotonicMs()))
-  session.renew(holderFor(lifeMs))
-  env.advance(5000)
-  expect(endedMs).toEqual([lifeMs])
-})
-
 test.each([
   ['release', 'write', 'delete'],
   ['drop', 'delete', 'write'],
-])('to %s a withheld version takes the right to %s', async (decision, needed, other) => {
-  const rightsOf = (verb: string) => [{ verbs: ['admin', 'read', verb] }]
-  const node = await runningNode({
-    tokenFile: await tokenFileOf({ ada: rightsOf(needed), eve: rightsOf(other) }),
-  })
-  await withhold(node, ['a'])
-  const decide = (name: string) =>
-    new Caller(node, name).ask('POST', '/_skerry/withheld', `{"${decision}":["a"]}`)
-  expect(await decide('eve')).toContain('SKERRY_FORBIDDEN')
-  expect(node.store.withheldCount).toBe(1)
-  await decide('ada')
-  expect(node.store.withheldCount).toBe(0)
-})
+])(
+  'to %s a withheld version takes the right to %s',
+  { tags: ['operator', 'tokens'] },
+  async (decision, needed, other) => {
+    const rightsOf = (verb: string) => [{ verbs: ['admin', 'read', verb] }]
+    const node = await runningNode({
+      tokenFile: await tokenFileOf({ ada: rightsOf(needed), eve: rightsOf(other) }),
+    })
+    await withhold(node, ['a'])
+    const decide = (name: string) =>
+      new Caller(node, name).ask('POST', '/_skerry/withheld', `{"${decision}":["a"]}`)
+    expect(await decide('eve')).toContain('SKERRY_FORBIDDEN')
+    expect(node.store.withheldCount).toBe(1)
+    await decide('ada')
+    expect(node.store.withheldCount).toBe(0)
+  },
+)
