@@ -40,8 +40,8 @@ export type PutCallback = (error?: SkerryError, result?: PutResult) => void
 /**
  * Replicates immutable events to peers, and maintains their replication factor. Created by `createCoordinator`.
  *
- * A put is acknowledged once enough distinct nodes have the event. If a peer fails or times out, another peer
- * substitutes for it, and a hint is stored for later handoff.
+ * A put is acknowledged once enough distinct nodes have the event. If a peer fails or times out, another peer takes its
+ * replica. The failed peer gets the event later, by hinted handoff.
  */
 export class Coordinator extends Emitter<CoordinatorEvents> {
   readonly #options: ResolvedOptions
@@ -62,8 +62,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   #state: 'opening' | 'open' | 'closed' = 'opening'
 
   /**
-   * @param storage stores the local replicas. `put` is enough for writing; `get`, `scan` and `repair` need a
-   * `ReplicaStore`.
+   * Creates a coordinator, and starts loading its pending repair work.
+   * @param storage stores the local replicas; `get`, `scan` and `repair` need a `ReplicaStore`
    */
   constructor(storage: EventStorage | ReplicaStore, options: CoordinatorOptions) {
     super(options.env)
@@ -141,8 +141,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Removes a peer, and copies its events to other nodes in the background. The second argument is
-   * ignored; the older alldata library had it.
+   * Removes a peer, and copies its events to other nodes in the background.
+   * @param _location ignored; accepted for programs written for the alldata library
    */
   dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
     if (!this.#peers.drop(peer.id)) return
@@ -162,10 +162,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#placement.weight = weight
   }
 
-  /**
-   * Set to false while the list of peers is incomplete. Reads then fail instead of silently missing
-   * events.
-   */
+  /** Tells the coordinator whether all peers have been added. While false, reads that could miss events fail. */
   set knowsPeers(known: boolean) {
     this.#peers.isComplete = known
   }

@@ -35,8 +35,8 @@ export interface CoordinatorOptions {
   /** Maximum number of under-replicated events; at the limit, puts are refused. Default 1,000,000. */
   readonly maxUnderReplicated?: number | undefined
   /**
-   * The retention of a write for hinted handoff, in milliseconds. After that, repair delivers it.
-   * Default 3 hours.
+   * Maximum time that a write is kept for an absent peer (hinted handoff), in milliseconds; default 3 hours. Older
+   * writes reach the peer by repair.
    */
   readonly hintWindowMs?: number | undefined
   /** Rate limit of hinted handoff, per second and peer; default 2,000. */

@@ -8,7 +8,7 @@ import type { RetentionStatus } from './retention/retention.ts'
 export interface CoordinatorEvents {
   /** Asks the application's listener to send an event to a peer. It must call `callback` or return a promise. */
   _put: [peer: Peer, key: string, event: unknown, callback: Answer]
-  /** Emitted when an event is found to have too few replicas. */
+  /** Emitted when an event is added to the list of under-replicated events. */
   underReplicated: [event: UnderReplicated]
   /** Emitted when nodes have different events under one key. */
   conflict: [key: string, nodes: readonly string[]]

@@ -182,7 +182,7 @@ function inRange(target: string, { from, to, maxUnreachable, subject }: RangeFla
 
 const PROGRESS_FORMAT = '{bar} {percentage} % | {events} events | {duration_formatted}'
 
-/** Shows a progress bar for a scan, estimated from the times in the event keys. */
+/** A progress bar for an export or a repair. Estimates the progress from the times in the event keys. */
 class EventProgress {
   readonly #progress = new Progress(PROGRESS_FORMAT, 100, { events: 0 })
   readonly #endMs: number

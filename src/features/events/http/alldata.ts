@@ -17,7 +17,7 @@ export interface AlldataServerOptions {
   readonly bodyLimit?: number | undefined
 }
 
-/** The default destination and HTTP settings of the client that sends event replicas to peers. */
+/** The destination and HTTP settings of requests that send event replicas to a peer. */
 export interface AlldataClientOptions {
   readonly hostname?: string | undefined
   /** The peer's port; default 80. */
@@ -97,9 +97,8 @@ abstract class AlldataHttpServer<
   protected abstract failed(error: Error): void
 
   /**
-   * Delivers an HTTP request's body to the event listeners. Passes an error to `callback` if there is no listener, or
-   * if a listener throws.
-   * @param emitted a function that emits the event, and returns false if there is no listener
+   * Passes a posted event to the listeners. Calls `callback` with an error if there is no listener, or if one throws.
+   * @param emitted emits the event, and returns false if there is no listener
    */
   protected deliver(emitted: () => boolean, callback: Answer): void {
     try {

@@ -15,7 +15,7 @@ import {
 export interface HttpTransportOptions {
   /** Timeout of a request in milliseconds; default 5,000. */
   readonly timeoutMs?: number | undefined
-  /** Headers for a request, for instance its signature. */
+  /** Returns extra headers for a request, such as its signature. */
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
   /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: (() => SecureContextOptions) | undefined
@@ -187,10 +187,7 @@ function readPage(value: unknown): ReplicaPage {
   return { rows, more, log: isLogExtent(log) ? log : undefined }
 }
 
-/**
- * True if a value from a peer is a valid pair of retention cutoffs. Nodes running Skerry 0.1 send
- * none.
- */
+/** True if a peer sent both its current and its proposed retention cutoff. Skerry 0.1 sends neither. */
 function isLogExtent(value: unknown): value is LogExtent {
   const { start, droppable } = (value ?? {}) as Readonly<Record<keyof LogExtent, unknown>>
   return typeof start === 'string' && typeof droppable === 'string'

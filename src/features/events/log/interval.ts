@@ -22,13 +22,10 @@ export interface Interval {
   readonly below: string
 }
 
-/**
- * Partitions an event log into intervals of equal length, in UTC. The previous and current intervals accept events, and
- * so does the next one, to allow for clock skew.
- */
+/** Divides time into the event log's partitions (intervals), which have equal length and are aligned to UTC. */
 export class IntervalCalendar {
   readonly #lengthMs: number
-  /** Caches the key range open to new events. `current` is the start of the time partition it was computed in. */
+  /** The cached result of `openAt`, valid during the time partition that starts at `current`. */
   #open: { readonly current: number; readonly keys: Interval } | undefined
 
   constructor(length: IntervalLength) {
@@ -36,8 +33,8 @@ export class IntervalCalendar {
   }
 
   /**
-   * Returns the range of time-based keys allowed for new events at `nowMs`. The range spans three time partitions of
-   * the log: the previous, the current and the next.
+   * Returns the range of keys that new events may have at `nowMs`. It spans the previous, the current and the next time
+   * partition. The next one is included to allow for clock skew.
    */
   openAt(nowMs: number): Interval {
     const current = this.#startOf(nowMs)

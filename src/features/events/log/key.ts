@@ -122,7 +122,7 @@ function daysOf(year: number, month: number, day: number): number | undefined {
   return sameYear === year && sameMonth === month && sameDay === day ? days : undefined
 }
 
-/** Days from the start of a 400-year cycle to the start of a year in it. */
+/** Counts the days from the start of the calendar's 400-year leap cycle to the start of a year in that cycle. */
 function daysBefore(yearOfEra: number): number {
   return yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100)
 }

@@ -3,8 +3,8 @@ import type { RecordChange, Records } from './records.ts'
 const START = 'start/at'
 
 /**
- * The retention cutoff of a log. The cutoff only advances, and is saved before events below it are deleted. So a
- * dropped event can't return, and an interrupted deletion resumes.
+ * The retention cutoff of an event log: the key below which events are deleted. The cutoff is saved before the deletion
+ * starts, so an interrupted deletion can resume after a restart.
  */
 export class LogStart {
   readonly #records: Records
@@ -15,6 +15,7 @@ export class LogStart {
   #isClean = false
 
   /**
+   * Loads the saved retention cutoff.
    * @param prefix the prefix of the storage keys of all events
    * @param indexChanges returns the changes that remove a deleted event from the indexes
    */

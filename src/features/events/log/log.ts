@@ -28,7 +28,7 @@ export interface EventLogOptions {
   /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
   /**
-   * Delay between the end of a time partition and the announcement that it is closed, in milliseconds; default 10,000.
+   * Delay before a time partition that accepts no more events is announced as closed, in milliseconds; default 10,000.
    * The delay lets pending writes finish. It must exceed `putTimeoutMs` plus clock skew.
    */
   readonly closeGraceMs?: number | undefined
@@ -43,13 +43,13 @@ export interface IntervalStatus extends Interval {
 export interface EventLogEvents {
   /** Emitted when a time partition of the log accepts no more events, and can be exported. */
   intervalClosed: [interval: Interval]
-  /** Emitted when closing a time partition failed. It is tried again. */
+  /** Emitted when closing a time partition fails. Closing is then retried. */
   error: [error: unknown]
 }
 
 /**
- * The result of starting to store a copy of an event. `done` resolves once the copy is durable. `error` is set if the
- * write was refused. Neither is set if this node already had the event.
+ * The state of one write in a batch. `done` resolves once the event is durable, and `error` is set if the event was
+ * refused. Neither is set if this node already had the event.
  */
 interface Written {
   readonly done?: Promise<void> | undefined
@@ -123,8 +123,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Stores an event durably.
-   * @throws (or calls back with) SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW, SKERRY_EVENTS_CONFLICT
+   * Stores an event durably. With a callback, errors are passed to it instead.
+   * @throws SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW, SKERRY_EVENTS_EXPIRED, SKERRY_EVENTS_CONFLICT
    */
   put(key: string, event: unknown): Promise<void>
   put(key: string, event: unknown, callback: Answer): void
@@ -344,5 +344,5 @@ export async function openEventLog(engine: Engine, options: EventLogOptions): Pr
 /** An upper bound that sorts after every event key. */
 const LAST = '~'
 
-/** Maximum timer delay, because the wall clock may be adjusted during the wait. */
+/** Maximum time between two checks for time partitions to close, since the wall clock may jump during a wait. */
 const MAX_WAIT_MS = 60_000

@@ -42,7 +42,7 @@ export class Records {
   #waiting: Group[] = []
   #isWriting = false
 
-  /** @param prefix separates these records from the engine's other keys */
+  /** Creates a view of the records in `engine` whose keys start with `prefix`. */
   constructor(engine: Engine, prefix = 'events/') {
     this.#engine = engine
     this.#prefix = prefix
@@ -120,7 +120,7 @@ export class Records {
     return { ops, changes: [], done, start }
   }
 
-  /** Commits the queued batches in order. A failure rejects only that batch's promise. */
+  /** Commits the queued groups of writes in order. If one group fails, the following ones are still tried. */
   async #flush(): Promise<void> {
     this.#isWriting = true
     await Promise.resolve()

@@ -33,7 +33,7 @@ export class SubjectIndex {
   }
 
   /**
-   * Rebuilds the index if the indexed field has changed.
+   * Rebuilds the index if it was built for another JSON field, or is incomplete.
    * @param events the storage key prefix of events
    */
   async open(events: string): Promise<void> {

@@ -21,19 +21,14 @@ export interface AttemptHost {
   take(attempt: Attempt, error: unknown): void
 }
 
-/**
- * One request to one node to store a replica. It is a class because closures would cost more
- * allocations per put.
- */
+/** One request to one node to store a replica. It is a class to save the allocation of closures for each put. */
 export class Attempt {
   readonly node: WriteNode
   /** The first attempt to write this replica. It is `this`, unless this attempt is a retry on another node. */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
-  /**
-   * True once this write or a retry on another node has stored the replica. Only the first attempt has this flag set.
-   */
+  /** True once the replica is stored, by its intended node or by a substitute. Set only on the first attempt. */
   isFilled = false
   readonly #host: AttemptHost
 
@@ -56,14 +51,14 @@ export class Attempt {
     return this.original !== this
   }
 
-  /** True if this write to a preferred replica node failed, timed out or found it down. False for fallback nodes. */
+  /** True if the replica's intended node failed, timed out or was down. Always false for a substitute node. */
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'
     return isGivenUp && !this.isSubstitute
   }
 
-  /** Records the node's reply: an error, or undefined for success. Further calls are ignored. */
+  /** Records the node's reply: an error, or undefined for success. Only the first reply counts. */
   answer(error?: unknown): void {
     this.#host.take(this, error)
   }

@@ -26,7 +26,7 @@ export interface PeerLocation {
 export interface PlacedPeer {
   readonly id: string
   readonly peer: Peer
-  /** The peer's zone; undefined if the peer is in this node's zone, or in another region. */
+  /** The peer's zone; undefined unless the peer is in another zone of this node's region. */
   readonly zone: string | undefined
   /** The peer's region; undefined if it is this node's region. */
   readonly region: string | undefined
@@ -85,10 +85,7 @@ export class PeerBook {
     return isNew
   }
 
-  /**
-   * Removes a peer.
-   * @returns the forgotten peer, if it was known
-   */
+  /** Removes a peer, and returns it if it was known. */
   drop(id: string): PlacedPeer | undefined {
     const dropped = this.#peers.get(id)
     this.#peers.delete(id)
@@ -129,10 +126,7 @@ function assertName(what: string, name: unknown): void {
   }
 }
 
-/**
- * 32-bit hash of a string: FNV-1a with the finaliser of MurmurHash3, without which FNV-1a spreads
- * similar ids badly.
- */
+/** Computes a 32-bit hash: FNV-1a, then the finaliser of MurmurHash3. FNV-1a alone spreads similar strings badly. */
 export function hashOf(text: string): number {
   let hash = 0x811c9dc5
   for (let index = 0; index < text.length; index++) {

@@ -13,8 +13,8 @@ export interface Recipient {
 }
 
 /**
- * A write-only storage for events. `put` signals completion by its callback or by a promise, and
- * may modify the event.
+ * A write-only storage for events. Its `put` signals completion by calling back or by returning a promise. It gets its
+ * own copy of the event.
  */
 export interface EventStorage {
   put(key: string, event: unknown, callback: Answer): unknown
@@ -39,8 +39,8 @@ export interface ReplicaRange {
 export type ReplicaRow = readonly [key: string, value: string]
 
 /**
- * A node's current and proposed retention cutoff. Nodes exchange them, so that all delete the same
- * events.
+ * A node's retention cutoffs: the keys below which it has deleted events, and is ready to delete them. Nodes exchange
+ * these keys, so that all delete the same events.
  */
 export interface LogExtent {
   /** The retention cutoff: this node has dropped all events with lower keys. */

@@ -9,9 +9,9 @@ export interface ReplicaCensus {
 
 export interface RepairPlan {
   readonly copies: readonly string[]
-  /** Fallback nodes, in case a copy fails. */
+  /** Further nodes to try if copying the event to a chosen node fails. */
   readonly spares: readonly string[]
-  /** The number of replicas that will still be missing after the planned copies (`copies`) are made. */
+  /** The number of replicas that the event will still lack after the planned copies are made. */
   readonly missing: number
   /** The number of the event's replicas that unreachable nodes are assumed to hold. */
   readonly unconfirmed: number

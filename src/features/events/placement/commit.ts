@@ -75,7 +75,7 @@ function inRegion(region: string | undefined, intended: IntendedNodes): Requirem
   return { needed: quorum(intended.filter(covers).length), covers }
 }
 
-/** The result of a put: `pending` while the put can still succeed or fail. */
+/** The result of a put; `pending` while it can still either succeed or fail. */
 export type Verdict = 'pending' | 'acknowledged' | 'failed'
 
 interface Counter {
@@ -93,7 +93,7 @@ function counterOf(requirement: Requirement): Counter {
  * Decides whether an event write has reached its consistency level. The write succeeds once enough distinct nodes have
  * acknowledged it, and fails once that is impossible. Replies may arrive in any order.
  *
- * Modelled on Cassandra's AbstractWriteResponseHandler, but also counts nodes that stand in for failed ones.
+ * Modelled on Cassandra's AbstractWriteResponseHandler. Unlike there, a substitute for a failed node counts too.
  */
 export class CommitTracker {
   readonly #counters: readonly Counter[]

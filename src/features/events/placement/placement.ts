@@ -8,7 +8,7 @@ export interface ReplicationStrategy {
 
 /** The peers chosen to store the remote replicas of one event. */
 export interface Placement {
-  /** The peers chosen to store replicas. Order: other zones first, then other regions, then this node's zone. */
+  /** The peers chosen to store the event's replicas. */
   readonly replicas: readonly PlacedPeer[]
   /** All other peers, in the order in which they replace a peer that fails. */
   readonly spares: readonly PlacedPeer[]

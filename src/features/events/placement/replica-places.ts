@@ -9,8 +9,8 @@ interface CopyOptions {
 }
 
 /**
- * A node with its region and zone. An empty region or zone defaults to that of the local node. In other regions, an
- * empty zone means unknown.
+ * A node with its region and zone. An empty name stands for the local node's region or zone. For a node in another
+ * region, an empty zone is unknown.
  */
 interface Site {
   readonly id: string
@@ -26,10 +26,7 @@ interface Share {
   readonly places: number
 }
 
-/**
- * The number of replicas that an event needs in its own zone, in other zones and in other regions. Its own zone is that
- * of the node that accepted it.
- */
+/** The replicas that an event needs in each kind of location, as seen from the node that accepted the event. */
 interface RequiredReplicas {
   readonly otherZones: Share
   readonly otherRegions: Share
@@ -39,21 +36,19 @@ interface RequiredReplicas {
 interface MissingReplicas {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
-  /** The number of replicas still needed outside the event's home zone or region (where it was written). */
+  /** The number of replicas still needed in other zones and regions than the one where the event was written. */
   readonly elsewhere: number
-  /**
-   * The number of replicas still missing in the event's zone of origin. Used only as a tie-breaker when choosing the
-   * node for the next replica.
-   */
+  /** The number of replicas still needed in the zone where the event was written. Only breaks ties between nodes. */
   readonly nearby: number
 }
 
 const MAX_SETS = 10_000
 
 /**
- * Checks that an event's replicas span enough zones and regions, and picks the node for the next replica. Placement
- * rules are relative to the node that first accepted the event. Since that node is not recorded, the rules may be met
- * relative to any node with a replica.
+ * Checks that an event's replicas span enough zones and regions, and picks the node for the next replica.
+ *
+ * Rules such as "one replica in another zone" depend on which node accepted the event. That node is not recorded. So
+ * the rules count as met if they hold from the viewpoint of any node with a replica.
  */
 export class ReplicaPlaces {
   readonly #options: CopyOptions

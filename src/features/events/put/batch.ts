@@ -9,8 +9,8 @@ import type { PutRequest } from './write.ts'
 const BATCH_EVENTS_MAX = 10_000
 
 /**
- * Limit on the total characters of the events in a batch. Also used as the byte limit of an HTTP batch request. Even
- * after JSON escaping, a batch then fits the 32 MiB limit on requests to peers.
+ * Limit on the size of a batch of events: characters in a program, bytes in an HTTP request. It is low enough that the
+ * batch fits one 32 MiB request to a peer, even after JSON escaping.
  */
 export const BATCH_CHARACTERS_MAX = 8 * 1024 * 1024
 
@@ -43,8 +43,8 @@ export interface BatchHost {
 }
 
 /**
- * Writes several events to the same replica nodes, with one request per node. A refused or timed-out event is retried
- * as a single write. Only single writes fall back to hinted handoff or to other nodes.
+ * Writes several events to the same replica nodes, with one request per node. If a node refuses an event or times out,
+ * that event is retried as a single write. The single write handles substitute nodes and hinted handoff.
  */
 export class Batch {
   readonly #host: BatchHost

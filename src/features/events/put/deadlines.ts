@@ -15,8 +15,8 @@ export class Deadline<Item> {
 }
 
 /**
- * A queue of timeouts that all have the same duration and share one timer. It uses a linked list, because a hash map
- * would be the main cost of storing an event.
+ * A queue of timeouts that all have the same duration and share one timer. It is a linked list, because updating a hash
+ * map for each put proved too slow.
  */
 export class Deadlines<Item> {
   readonly #env: Env

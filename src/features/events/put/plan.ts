@@ -30,8 +30,8 @@ export class Planner {
   readonly #peers: PeerBook
   readonly #local: LocalNode
   /**
-   * Cached replica placements, by commit level. Used only if every node stores every event. Cleared when the set of
-   * peers changes.
+   * Caches the replica placement for each commit level, until a peer changes. Used only if every node stores every
+   * event, since the placement otherwise depends on the key.
    */
   readonly #plans = new Map<CommitLevel, Plan>()
   #peerList: readonly PlacedPeer[] = []

@@ -72,10 +72,7 @@ export class Puts implements WriteHost {
     else this.#start(request)
   }
 
-  /**
-   * Starts many puts. Events with the same replica nodes are sent as one batch, if all those nodes
-   * are up.
-   */
+  /** Starts many puts. Events that go to the same nodes are sent as one batch, if all those nodes are up. */
   beginMany(requests: readonly PutRequest[]): void {
     const batches = new Map<string, { readonly plan: Plan; readonly requests: PutRequest[] }>()
     const single: PutRequest[] = []
@@ -234,7 +231,10 @@ export class Puts implements WriteHost {
     write.replicaDeadline = this.#writes.add(write, write.startedMs)
   }
 
-  /** Fails the replica requests of a write that have timed out. Starts the write's overall timeout on first use. */
+  /**
+   * Gives up on the replica nodes that have not answered a write in time. The first call also starts the timer for the
+   * write's overall deadline.
+   */
   #timeOut(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)

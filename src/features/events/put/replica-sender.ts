@@ -122,10 +122,7 @@ function settle(called: Promise<void> | void, recipient: Recipient): void {
   )
 }
 
-/**
- * Calls the user's function that sends a replica to a peer. Passes a fresh copy of the event, which
- * it may modify.
- */
+/** Calls a user's `_put` listener to send a replica to a peer. The listener gets its own copy of the event. */
 function call(listener: PutListener, peer: Peer, { key, text }: Replica, answer: Answer): void {
   const event: unknown = JSON.parse(text)
   answerOf((callback) => listener(peer, key, event, callback), listener.length > 3, answer)

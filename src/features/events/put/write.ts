@@ -11,9 +11,7 @@ export interface PutResult {
   readonly acknowledged: true
   /** Ids of the nodes that have the event so far. The other replicas are written in the background. */
   readonly replicas: readonly string[]
-  /**
-   * Ids of the peers whose write has failed so far. They get the event later, by hinted handoff.
-   */
+  /** Ids of the replica nodes that have failed so far. They get the event later, by hinted handoff. */
   readonly hinted: readonly string[]
 }
 
@@ -53,7 +51,7 @@ export interface PutRequest {
   /** The event's key and JSON text. Add no other fields, because this object is passed to user-defined transports. */
   readonly replica: Replica
   readonly level: CommitLevel
-  /** Settles the put's promise. Exactly one of `resolve` and `reject` is called, and neither may throw. */
+  /** Resolves the put's promise. It must not throw. */
   readonly resolve: (result: PutResult) => void
   readonly reject: (error: unknown) => void
 }
@@ -66,7 +64,7 @@ export interface PutRequest {
 export class Write {
   readonly request: PutRequest
   readonly startedMs: number
-  /** The timer that fires when the next of this put's pending replica writes times out. */
+  /** The timer for the next check of whether a replica node has failed to answer in time. */
   replicaDeadline: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
@@ -177,7 +175,7 @@ export class Write {
     this.#drainAnswers()
   }
 
-  /** Times out this event write at its deadline. No further fallback replicas are tried. */
+  /** Ends this write at its deadline. An undecided write fails with a timeout, and no further node is tried. */
   expire(): void {
     this.#isExpired = true
     if (!this.#decided) this.#decide('timeout')

@@ -23,19 +23,19 @@ export interface ConsumerHost {
   /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
-  /** Returns the key below which the log accepts no new events. */
+  /** Returns the key below which the event log accepts no new events. */
   closedUpTo(): string
   failed(error: unknown): void
 }
 
-/** Each poll rereads this much of the time already polled, because events can arrive late. */
+/** Overlap between consecutive polls for new events. It catches events that arrive a little late. */
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node is unreachable. */
 const INCOMPLETE_MS = 60_000
 
 /**
  * Passes each event of a cluster to a handler once, and resumes after a restart. Rescans recent events to catch late
- * arrivals. Remembers the keys of recently handled events, so that a rescan skips them.
+ * arrivals. Stores the keys of handled events, so that a rescan skips them.
  */
 export class Consumer {
   readonly name: string

@@ -57,7 +57,7 @@ export class Nodes {
     }
   }
 
-  /** Fetches the key and digest of a peer's oldest event, along with the peer's retention cutoff. */
+  /** Fetches the smallest possible page of a peer's events. Each page also carries the peer's retention cutoffs. */
   first(peer: PlacedPeer): Promise<ReplicaPage> {
     return this.#sourceOf(peer).range({ from: '', limit: 1, digests: true })
   }

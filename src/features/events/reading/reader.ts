@@ -27,8 +27,8 @@ export interface ScanOptions {
   /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
   /**
-   * The number of unreachable nodes that the scan tolerates; with more, it fails. The default is one less than the
-   * number of replicas guaranteed for an acknowledged event.
+   * The number of unreachable nodes that the scan tolerates; with more, it fails. The default is the highest number at
+   * which no acknowledged event can be missed.
    */
   readonly maxUnreachable?: number | undefined
   /**

@@ -11,7 +11,7 @@ export interface TailOptions {
   readonly env: Env
   /** First key, inclusive. Default: the key for the current time. */
   readonly from?: string | undefined
-  /** Maximum number of unreachable nodes before a poll fails; see `ScanOptions`. */
+  /** The number of unreachable nodes that a poll tolerates; see `ScanOptions`. */
   readonly maxUnreachable?: number | undefined
   /** Polling interval in milliseconds; default 1,000. */
   readonly pollMs?: number | undefined

@@ -67,7 +67,7 @@ function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
 
 class Cursor {
   readonly id: string
-  /** The scanned node's latest retention cutoff: that node has deleted all events with lower keys. */
+  /** The retention cutoff last reported by the scanned node. It has deleted all events with lower keys. */
   start = ''
   readonly #source: WalkSource
   readonly #options: WalkOptions

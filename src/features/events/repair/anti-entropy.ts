@@ -16,9 +16,7 @@ import type { PeerBook } from '../peers/peers.ts'
 
 export interface AntiEntropyHost {
   readonly options: ResolvedOptions
-  /**
-   * Reads and writes the replicas on all nodes; absent if the storage or transport can't be read.
-   */
+  /** Reads and writes the replicas on all nodes; undefined if the storage or transport is write-only. */
   readonly nodes: Nodes | undefined
   readonly peers: PeerBook
   readonly places: ReplicaPlaces
@@ -39,7 +37,7 @@ export interface RepairCounts {
 
 const TOO_LONG_AWAY = 'was away for longer than hints are kept'
 
-/** The longest pause between two retries, as a multiple of the first one. */
+/** Limit on the backoff between retries, as a multiple of `retryIntervalMs`. */
 const MAX_RETRY_FACTOR = 32
 
 /**

@@ -21,10 +21,10 @@ export interface HandoffHost {
 const PAGE = 64
 
 /**
- * Delivers hints to peers that have returned, page by page and at a limited rate. After an interruption, at most one
- * page is sent again, which is harmless.
+ * Performs hinted handoff: delivers missed writes (hints) to peers that have returned, in pages and at a limited rate.
+ * After a crash, at most one page is sent twice, which is harmless.
  *
- * After Cassandra's HintsDispatcher.
+ * Modelled on Cassandra's HintsDispatcher.
  */
 export class Handoff {
   readonly #host: HandoffHost

@@ -4,7 +4,7 @@ import { segment, under, unsegment, type Records } from '../log/records.ts'
 /** A write kept for a peer that missed it, to be delivered by hinted handoff. */
 export interface Hint {
   readonly key: string
-  /** The event's JSON text, so that the hint does not depend on the local replica. */
+  /** The event's JSON text. It is stored with the hint, since this node may have no replica of the event. */
   readonly text: string
   /** The hint's creation time, in wall-clock milliseconds. */
   readonly sinceMs: number
@@ -12,10 +12,7 @@ export interface Hint {
 
 const PREFIX = 'hint/'
 
-/**
- * Durably stores the writes that peers have missed, for hinted handoff. Storing or delivering one
- * twice does no harm.
- */
+/** Durably stores hints: the writes that peers have missed. Storing or delivering a hint twice does no harm. */
 export class Hints {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>

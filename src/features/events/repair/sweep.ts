@@ -144,7 +144,9 @@ export class Sweep {
     throw failure
   }
 
-  /** True if the nodes' copies are equal as JSON. Digests can differ merely because fields are ordered differently. */
+  /**
+   * True if the nodes' copies of an event are equal as JSON. Unlike their digests, this ignores the order of fields.
+   */
   async #replicasAgree(key: string, holders: readonly string[]): Promise<boolean> {
     const asked = await Promise.allSettled(holders.map((id) => this.#fetch(key, [id])))
     const texts = asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))

@@ -8,7 +8,7 @@ import type { DroppingStore, LogExtent } from '../peers/storage.ts'
 export interface RetentionHost {
   readonly options: ResolvedOptions
   readonly store: DroppingStore
-  /** A client for querying peers. Absent if no transport is set; a node with peers then deletes no events. */
+  /** Reads from peers. Undefined without a transport, in which case a node with peers deletes no events. */
   readonly nodes: Nodes | undefined
   readonly peers: PeerBook
   /** The lowest event key in the range, across all nodes. */
@@ -25,8 +25,8 @@ export interface RetentionStatus {
   /** The retention cutoff: events with lower keys were deleted. Empty until the first deletion. */
   readonly start: string
   /**
-   * Ids of the nodes that block the deletion of expired events: they are unreachable, still
-   * exporting, or have no retention set.
+   * Ids of the nodes that block the deletion of expired events. A node blocks it while it is unreachable, is still
+   * exporting, or has no retention set.
    */
   readonly waitingFor: readonly string[]
 }
@@ -36,15 +36,15 @@ type PeerExtents = ReadonlyMap<string, LogExtent | undefined>
 const CHECK_INTERVAL_MS = 60_000
 const TRUST_MS = 3_600_000
 
-/** The time that deleting expired events waits for an unreachable node, as a fraction of the retention period. */
+/** The time for which an unreachable node delays the deletion of events, as a fraction of the retention period. */
 const ABSENCE_SHARE = 0.1
 
 /**
  * Deletes expired events in whole time partitions, consistently across nodes.
  *
- * A partition is deleted only once all nodes agree, so a single fast clock deletes nothing. A node
- * that is still exporting, or too old to know retention, blocks the deletion. An unreachable node
- * blocks it for a tenth of the retention period, and catches up when it returns.
+ * A partition is deleted only once all nodes agree, so a single fast clock deletes nothing. A node blocks the deletion
+ * while it is exporting, or if it runs Skerry 0.1. An unreachable node blocks it for a tenth of the retention period,
+ * and catches up when it returns.
  */
 export class Retention {
   readonly #host: RetentionHost
@@ -109,9 +109,9 @@ export class Retention {
   }
 
   /**
-   * Delays advances of the retention cutoff, so that a briefly wrong clock deletes no events. The delay is one hour or
-   * a tenth of the retention period, whichever is shorter. Takes the newest cutoff, `start`, and returns the one to
-   * apply now.
+   * Returns the retention cutoff to apply now, given `start`, the cutoff by the current wall clock. A new cutoff
+   * applies only after a delay, so that a briefly wrong clock deletes no events. The delay is a tenth of the retention
+   * period, and at most one hour.
    */
   #trustedCutoff(start: string): string {
     const { env, retentionMs = 0 } = this.#host.options

@@ -124,8 +124,8 @@ export class EventNode {
   }
 
   /**
-   * Returns the byte streams of a backup: first the hinted-handoff queue, then the event log. The log comes last so
-   * that it contains every event referenced by the saved queue.
+   * Returns the byte streams of a backup: first the pending repair work, then the event log. In this order, the saved
+   * log has every event that the saved repair work refers to.
    */
   backup(): BackupPart[] {
     const { engine, hints } = this.#opened

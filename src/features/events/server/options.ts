@@ -11,8 +11,8 @@ export interface ServerEventsOptions extends Omit<
   /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
   /**
-   * The delay between the end of a time partition and the announcement that it is closed. This lets running writes
-   * finish. In milliseconds; default 10,000.
+   * Delay before a time partition that accepts no more events is announced as closed, in milliseconds; default 10,000.
+   * The delay lets pending writes finish.
    */
   readonly closeGraceMs?: number | undefined
   /** Directory to which expired events are exported before they are deleted; default: none. */

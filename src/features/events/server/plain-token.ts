@@ -2,7 +2,7 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import { isLoopback } from '../../../server/access/host.ts'
 import type { Logger } from '../../../server/log.ts'
 
-/** The most peer URLs to remember, so that each gets only one warning. With more peers, warnings repeat. */
+/** Limit on the peer URLs remembered as already warned about. Beyond it, warnings may repeat. */
 const MAX_WARNED = 1_024
 
 /**
