@@ -3,6 +3,7 @@ import { Coordinator } from '../../src/features/events/coordinator.ts'
 import { keyAt, wallMs } from '../../src/features/events/log/key.ts'
 import { type EventLog, openEventLog } from '../../src/features/events/log/log.ts'
 import type { CoordinatorOptions } from '../../src/features/events/options.ts'
+import type { Answer } from '../../src/features/events/peers/storage.ts'
 import type { PeerTransport } from '../../src/features/events/peers/transport.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -42,6 +43,28 @@ export async function trio(options: Partial<CoordinatorOptions> = {}) {
     key: (afterMs = 0) => keyAt(startMs + afterMs),
     pass: (ms = 0, stepMs = ms) => passTime(env, ms, stepMs),
   }
+}
+
+/**
+ * The coordinator `a` on a write-only storage, with these peers. Nodes in `failing` refuse events. Nodes in `silent`
+ * leave their callback in `answers`. `sent` has the id of each node that was asked.
+ */
+export async function plain(options: Partial<CoordinatorOptions>, ...peers: string[]) {
+  const env = new VirtualEnv()
+  const [failing, silent] = [new Set<string>(), new Set<string>()]
+  const [sent, answers] = [[] as string[], [] as Answer[]]
+  const take = (id: string, answer: Answer) => {
+    sent.push(id)
+    if (silent.has(id)) answers.push(answer)
+    else answer(failing.has(id) ? new Error('full') : undefined)
+  }
+  const storage = { put: (_key: string, _event: unknown, answer: Answer) => take('a', answer) }
+  const coordinator = new Coordinator(storage, { env, id: 'a', ...options })
+  coordinator.on('_put', ({ id }, _key, _event, answer) => take(id, answer))
+  for (const id of peers) coordinator.addPeer({ id })
+  await coordinator.settled()
+  const pass = (ms = 0, stepMs = ms) => passTime(env, ms, stepMs)
+  return { env, coordinator, failing, silent, sent, answers, pass }
 }
 
 export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {

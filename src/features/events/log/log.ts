@@ -11,7 +11,7 @@ import {
 import { keyAt, keyTimeMs, wallMs } from './key.ts'
 import { Records } from './records.ts'
 import { LogStart } from './log-start.ts'
-import { SubjectIndex } from './subjects.ts'
+import { invalidateSubjectIndex, SubjectIndex } from './subjects.ts'
 import {
   eventText,
   sameEvent,
@@ -54,6 +54,11 @@ export interface EventLogEvents {
 interface Written {
   readonly done?: Promise<void> | undefined
   readonly error?: unknown
+}
+
+interface DueIntervals {
+  readonly upTo: string
+  readonly intervals: readonly Interval[]
 }
 
 const EVENTS = 'log/'
@@ -103,16 +108,18 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Opens the event log, and starts the timer that closes old time partitions. Also notifies listeners of the
-   * partitions that ended while the node was down.
+   * Opens the event log, and starts the timer that closes old time partitions. Partitions that ended while the node was
+   * down are closed only after `closeGraceMs`, so that the caller can add listeners first.
    */
   async open(): Promise<void> {
-    await this.#subjects?.open(EVENTS)
+    await (this.#subjects?.open(EVENTS) ?? invalidateSubjectIndex(this.#records))
     await this.#findOldest()
     const end = { from: EVENTS, below: EVENTS + LAST, limit: 1, reverse: true }
     const [newest] = await this.#records.range(end)
     if (newest) this.#newest = newest[0].slice(EVENTS.length)
-    await this.#rotate()
+    const due = await this.#dueIntervals()
+    if (due.intervals.length > 0) return this.#scheduleRotation(this.#graceMs)
+    await this.#closeIntervals(due)
     this.#scheduleRotation()
   }
 
@@ -304,24 +311,30 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return below <= this.#openInterval().from ? 'closing' : 'open'
   }
 
-  async #rotate(): Promise<void> {
+  /** Finds the time partitions with events that are due to be closed. All of them end by the key `upTo`. */
+  async #dueIntervals(): Promise<DueIntervals> {
     const upTo = this.#calendar.openAt(wallMs(this.#env) - this.#graceMs).from
-    if (upTo <= this.#closedUpTo) return
-    const closing: Interval[] = []
-    for await (const interval of this.intervals(this.#closedUpTo)) {
-      if (interval.below <= upTo) closing.push(interval)
-      else break
+    const intervals: Interval[] = []
+    if (upTo <= this.#closedUpTo) return { upTo, intervals }
+    for await (const { from, below } of this.intervals(this.#closedUpTo)) {
+      if (below > upTo) break
+      intervals.push({ from, below })
     }
-    await this.#records.write([{ key: CLOSED, value: upTo }])
-    this.#closedUpTo = upTo
-    for (const { from, below } of closing) this.emit('intervalClosed', { from, below })
+    return { upTo, intervals }
   }
 
-  #scheduleRotation(): void {
+  async #closeIntervals({ upTo, intervals }: DueIntervals): Promise<void> {
+    if (upTo <= this.#closedUpTo) return
+    await this.#records.write([{ key: CLOSED, value: upTo }])
+    this.#closedUpTo = upTo
+    for (const interval of intervals) this.emit('intervalClosed', interval)
+  }
+
+  #scheduleRotation(waitMs = this.#calendar.untilNextMs(wallMs(this.#env) - this.#graceMs)): void {
     if (this.#isClosed) return
-    const waitMs = this.#calendar.untilNextMs(wallMs(this.#env) - this.#graceMs)
     this.#cancelRotation = this.#env.setTimer(Math.min(waitMs, MAX_WAIT_MS), () => {
-      void this.#rotate()
+      void this.#dueIntervals()
+        .then((due) => this.#closeIntervals(due))
         .catch((error: unknown) => this.emit('error', error))
         .finally(() => this.#scheduleRotation())
     })

@@ -62,6 +62,11 @@ export class SubjectIndex {
   }
 }
 
+/** Marks a stored index as incomplete, since the events that are written from now on will not be indexed. */
+export async function invalidateSubjectIndex(records: Records): Promise<void> {
+  if (records.get(MEMBER) !== undefined) await records.write([{ key: MEMBER }])
+}
+
 function folderOf(subject: string): string {
   return `${BY_SUBJECT}${segment(subject)}/`
 }

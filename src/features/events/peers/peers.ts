@@ -65,10 +65,9 @@ export class PeerBook {
 
   /**
    * Adds a peer or updates its address and location, and marks the peer available.
-   * @returns true if the peer is new
    * @throws SKERRY_EVENTS_PEER_INVALID
    */
-  add(peer: Peer, location: PeerLocation = {}): boolean {
+  add(peer: Peer, location: PeerLocation = {}): void {
     const { zone, region, zoneInRegion, weight = 1 } = location
     assertId(peer)
     assertName('zone', zone)
@@ -76,13 +75,11 @@ export class PeerBook {
     assertName('zoneInRegion', zoneInRegion)
     assertWeight(weight)
     const { id } = peer
-    const isNew = !this.#peers.has(id)
     this.#set({
       ...{ id, peer, weight, zone, available: true, seed: hashOf(id) },
       region: zone === undefined ? region : undefined,
       zoneInRegion: zone === undefined && region !== undefined ? zoneInRegion : undefined,
     })
-    return isNew
   }
 
   /** Removes a peer, and returns it if it was known. */

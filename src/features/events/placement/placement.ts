@@ -79,11 +79,10 @@ export function spread(ranked: readonly PlacedPeer[], count: number): readonly P
     else domains.set(domain, [peer])
   }
   const chosen: PlacedPeer[] = []
-  const wanted = Math.min(count, ranked.length)
-  for (let round = 0; chosen.length < wanted; round++) {
+  for (let round = 0; chosen.length < count; round++) {
     for (const members of domains.values()) {
       const peer = members[round]
-      if (peer && chosen.length < wanted) chosen.push(peer)
+      if (peer && chosen.length < count) chosen.push(peer)
     }
   }
   return chosen

@@ -46,7 +46,7 @@ export class Tail {
     const { env, pollMs = 1_000, overlapMs = 10_000, maxUnreachable, failed } = this.#options
     const { signal } = this.#closing
     while (!signal.aborted) {
-      const beganMs = wallMs(env)
+      const windowStart = keyAt(wallMs(env) - overlapMs)
       try {
         const range = { from: this.#from, maxUnreachable }
         for await (const batch of this.#source.scanTexts(range)) {
@@ -54,10 +54,13 @@ export class Tail {
           for (const { key } of fresh) this.#seen.add(key)
           if (fresh.length > 0) yield fresh
           if (signal.aborted) return
+          // Moving on after each old batch keeps a long backlog out of memory.
+          const last = batch.at(-1)?.key
+          if (last !== undefined && last < windowStart) this.#advance(`${last}\0`)
         }
-        this.#advance(keyAt(beganMs - overlapMs))
+        this.#advance(windowStart)
       } catch (error) {
-        // The next poll covers the same range again.
+        // The next poll covers the rest of the range.
         failed?.(error)
       }
       await sleep(env, pollMs, signal)
@@ -69,8 +72,8 @@ export class Tail {
     this.#closing.abort()
   }
 
-  #advance(horizon: string): void {
-    if (horizon > this.#from) this.#from = horizon
+  #advance(from: string): void {
+    if (from > this.#from) this.#from = from
     for (const key of this.#seen) if (key < this.#from) this.#seen.delete(key)
     if (this.#seen.size <= SEEN_MAX) return
     for (const key of this.#seen) if (key >= this.#from) this.#from = `${key}\0`

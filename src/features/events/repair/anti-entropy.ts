@@ -127,18 +127,19 @@ export class AntiEntropy {
   }
 
   /** Adds an event to the list of under-replicated events, or removes the event if it has all its replicas. */
-  async list(key: string, found: readonly string[], why: string, text?: string): Promise<void> {
-    if (this.#host.isDropped(key)) {
+  list(key: string, found: readonly string[], why: string, text?: string): Promise<void> {
+    const holders = new Set([...(this.underReplicated.get(key)?.holders ?? []), ...found])
+    return this.#record(key, [...holders], why, text)
+  }
+
+  /** Records that exactly the nodes `holders` have an event. An event that is listed already keeps its start time. */
+  async #record(key: string, holders: readonly string[], why: string, text?: string) {
+    const missing = this.#host.places.missing(holders)
+    if (missing === 0 || this.#host.isDropped(key)) {
       await this.underReplicated.remove(key)
       return
     }
     const known = this.underReplicated.get(key)
-    const holders = [...new Set([...(known?.holders ?? []), ...found])]
-    const missing = this.#host.places.missing(holders)
-    if (missing === 0) {
-      await this.underReplicated.remove(key)
-      return
-    }
     const keepText = this.#host.nodes === undefined
     const event = await this.underReplicated.set({
       ...{ key, holders, missing },
@@ -166,7 +167,7 @@ export class AntiEntropy {
     for (;;) {
       const page = await this.hints.page(target, undefined, 500)
       if (page.length === 0) break
-      for (const hint of page) await this.#abandon(target, hint, `${target} was dropped`)
+      for (const hint of page) await this.#abandon(target, hint, 'was dropped')
     }
     if (this.#host.nodes) await this.repair({}, true)
   }
@@ -183,7 +184,7 @@ export class AntiEntropy {
       ...this.#host,
       nodes,
       underReplicated: this.underReplicated,
-      list: (key, holders, reason) => this.#replaceHolders(key, holders, reason),
+      list: (key, holders, reason) => this.#record(key, holders, reason),
       isClosed: () => this.#isClosed,
     })
     const report = await sweep.run(options, shared)
@@ -196,18 +197,11 @@ export class AntiEntropy {
     return { sweeps: this.#sweeps, copied: this.#copied }
   }
 
-  /** Updates the record of an under-replicated event with `holders`, the nodes found to have a copy. */
-  async #replaceHolders(key: string, holders: readonly string[], reason: string): Promise<void> {
-    if (this.underReplicated.has(key) && this.#host.places.missing(holders) > 0) {
-      await this.underReplicated.remove(key)
-    }
-    await this.list(key, holders, reason)
-  }
-
-  async #handOff(target: string): Promise<number> {
+  async #handOff(target: string): Promise<void> {
+    // A running handoff is counted by the call that started it.
+    if (this.#handoff.isRunning(target)) return
     const taken = await this.#handoff.run(target)
     if (taken > 0) this.#host.handedOff(target, taken)
-    return taken
   }
 
   /**

@@ -46,6 +46,10 @@ export class Handoff {
     return started
   }
 
+  isRunning(target: string): boolean {
+    return this.#running.has(target)
+  }
+
   /** Resolves once no handoff is running. */
   async settled(): Promise<void> {
     while (this.#running.size > 0) await Promise.allSettled(this.#running.values())

@@ -7,11 +7,9 @@ const LATEST = 'latest'
 /** Persists the last known cluster members, so that the node can start while the registry is unreachable. */
 export class KnownMembers {
   readonly #records: Records
-  #savedText: string | undefined
 
   constructor(engine: Engine) {
     this.#records = new Records(engine, 'members/')
-    this.#savedText = this.#records.get(LATEST)
   }
 
   /**
@@ -19,8 +17,9 @@ export class KnownMembers {
    * before the first join.
    */
   read(): EventMember[] | undefined {
-    if (this.#savedText === undefined) return undefined
-    const members = JSON.parse(this.#savedText) as EventMember[]
+    const text = this.#records.get(LATEST)
+    if (text === undefined) return undefined
+    const members = JSON.parse(text) as EventMember[]
     return members.map((member) => ({ ...member, status: 'alive' }))
   }
 
@@ -30,8 +29,7 @@ export class KnownMembers {
         return { id, address, port, zone, region, weight }
       }),
     )
-    if (text === this.#savedText) return
-    this.#savedText = text
+    if (text === this.#records.latest(LATEST)) return
     await this.#records.write([{ key: LATEST, value: text }])
   }
 }
