@@ -30,6 +30,8 @@ export interface ClusterParts {
    * that time.
    */
   readonly waiting?: (() => Error) | undefined
+  /** Called once the registry answers again after an `error` event, with the message of that error. */
+  readonly recovered?: (message: string) => void
 }
 
 const POLLS_PER_LEASE = 10
@@ -381,7 +383,10 @@ export class Cluster extends EventStream<ClusterEvent> {
   #onNotice(notice: Notice): void {
     if (notice.type !== 'changed') return
     for (const worker of this.#workers.values()) worker.look()
-    this.#replica.refresh().catch((error: unknown) => this.#report(error))
+    this.#replica.refresh().then(
+      () => this.#clearError(),
+      (error: unknown) => this.#report(error),
+    )
   }
 
   #newMonitor(): Monitor {
@@ -397,14 +402,21 @@ export class Cluster extends EventStream<ClusterEvent> {
         leaseMs: options.leaseMs,
       },
       onError: (error) => this.#report(error),
+      onPolled: () => this.#clearError(),
     })
   }
 
+  /** Emits an `error` event. A lasting failure is emitted only once. */
   #report(error: unknown): void {
     const event = errorEvent(this.#parts.options.id, error)
     if (this.#state === 'destroyed' || event.error.message === this.#lastError) return
     this.#lastError = event.error.message
     this.publish(event)
+  }
+
+  #clearError(): void {
+    if (this.#lastError !== '') this.#parts.recovered?.(this.#lastError)
+    this.#lastError = ''
   }
 
   #assertNotDestroyed(): void {

@@ -22,6 +22,8 @@ export interface MonitorParts {
   readonly prober: Prober
   readonly options: MonitorOptions
   readonly onError: (error: unknown) => void
+  /** Called after each poll of the cluster's shared state that had no error. */
+  readonly onPolled: () => void
 }
 
 /** Number of times per lease period that a monitor polls the cluster's shared state. */
@@ -105,6 +107,7 @@ export class Monitor {
       else if (this.#isDeposed(leaderTerm, head)) this.#stepDown()
       else if (await this.#parts.registry.lead(leaderTerm.term)) await leaderTerm.supervise(head)
       else this.#stepDown()
+      this.#parts.onPolled()
     } catch (error) {
       this.#parts.onError(error)
     }

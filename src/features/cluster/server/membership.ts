@@ -38,7 +38,7 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly registry: string
   /** The state of this node's membership. While `joining`, it has not reached the cluster yet, and keeps retrying. */
   readonly state: 'joining' | 'joined' | 'left'
-  /** The latest error, such as the reason for a failed join. */
+  /** The latest error, such as the reason for a failed join. A connection error is cleared once it is over. */
   readonly lastError?: string
 }
 
@@ -254,6 +254,9 @@ export class Membership {
       }),
       options: cluster,
       waiting: () => this.#joiningError(),
+      recovered: (message) => {
+        if (message === this.#lastError) this.#lastError = undefined
+      },
     })
   }
 
