@@ -1,46 +1,15 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Cluster } from '../../src/features/cluster/cluster.ts'
 import { Keeper } from '../../src/features/cluster/keepers/keeper.ts'
 import type { KeeperMessage } from '../../src/features/cluster/keepers/messages.ts'
 import { RowStore } from '../../src/features/cluster/keepers/row-store.ts'
 import { SeveralRegistry } from '../../src/features/cluster/keepers/several.ts'
-import { type ClusterOptions, resolveClusterOptions } from '../../src/features/cluster/options.ts'
 import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
 import { RenewedRegistry } from '../../src/features/cluster/registry/renewed.ts'
-import type { Job } from '../../src/features/cluster/work/jobs.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
-
-const at = (id: string) => ({ id, address: id, port: 1 })
-
-/** A started cluster in simulated time, whose members all answer their probes. */
-async function started(
-  given: ClusterOptions = {},
-  env = new VirtualEnv(),
-  shared?: EmbeddedRegistry,
-) {
-  const registry = shared ?? new EmbeddedRegistry(env)
-  const probe = vi.fn(() => Promise.resolve({ outcome: 'alive' as const, tookMs: 0 }))
-  const prober = { probe, close: vi.fn() }
-  const options = resolveClusterOptions({ slots: 4, leaseMs: 1000, ...given }, 'own')
-  const cluster = new Cluster({ env, registry, prober, options })
-  const errors: string[] = []
-  cluster.on('error', ({ error }) => errors.push(error.message))
-  await cluster.start()
-  return { env, registry, prober, cluster, errors, pass: (ms: number) => passTime(env, ms, 50) }
-}
-
-/** A cluster whose only worker runs the job `k`. */
-async function working() {
-  const scene = await started()
-  await scene.cluster.join(at('a'))
-  await scene.cluster.distribute(['k'])
-  const [worker, jobs] = [scene.cluster.worker('a'), [] as Job[]]
-  await worker.run((_, job) => jobs.push(job))
-  return { ...scene, worker, jobs, job: jobs[0]! }
-}
+import { at, started, working } from './virtual.ts'
 
 describe('a cluster', () => {
   test('leaves no timer, session, leader or reader behind', async () => {
@@ -48,6 +17,7 @@ describe('a cluster', () => {
     const readers = [cluster.events(), worker.events()]
     await pass(500)
     await cluster.destroy()
+    readers.push(cluster.events())
     expect([env.timers, job.signal.aborted, registry.isOpen]).toEqual([0, true, false])
     expect(await registry.sessions()).toEqual([])
     expect((await registry.head()).leadership.monitor).toBe('')
@@ -59,12 +29,23 @@ describe('a cluster', () => {
     expect(calls.map(({ mock }) => mock.calls.length)).toEqual([0, 1])
   })
 
-  test('reports a lasting failure of its registry once', async () => {
-    const { registry, errors, pass } = await started()
-    vi.spyOn(registry, 'head').mockRejectedValue(new Error('away'))
-    await pass(500)
-    expect(errors).toEqual(['away'])
-  })
+  test.each([true, false])(
+    'reports each outage of its registry once (monitor: %s)',
+    async (monitor) => {
+      const { registry, errors, pass } = await started({ monitor })
+      const poll = async () => {
+        if (!monitor) await registry.publish({ type: 'changed' })
+        await pass(100)
+      }
+      for (const expected of [['away'], ['away', 'away']]) {
+        const head = vi.spyOn(registry, 'head').mockRejectedValue(new Error('away'))
+        await poll().then(poll)
+        head.mockRestore()
+        await poll()
+        expect(errors).toEqual(expected)
+      }
+    },
+  )
 
   test('gives each join, stop and reset a higher incarnation, even within a millisecond', async () => {
     const { cluster } = await started()
@@ -108,7 +89,7 @@ describe('a cluster', () => {
     const ask = (asked: number) => registry.publish({ type: 'ask', id: 'a', incarnation: asked })
     await ask(incarnation - 1)
     await Promise.all([ask(incarnation), ask(incarnation), pass(1)])
-    prober.probe.mockResolvedValue({ outcome: 'missed', tookMs: 0 } as never)
+    prober.probe.mockResolvedValue({ outcome: 'missed', tookMs: 0 })
     await Promise.all([ask(incarnation), pass(1)])
     expect(notices).toEqual(['ask', 'ask', 'ask', 'vouch', 'ask'])
     expect([prober, leader.prober].map(({ probe }) => probe.mock.calls.length)).toEqual([2, 0])

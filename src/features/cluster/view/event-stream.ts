@@ -21,6 +21,7 @@ type ByType<E extends Typed> = { readonly [T in E['type']]: [event: OfType<E, T>
 export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   readonly #asError: (error: unknown) => E
   readonly #readers = new Set<Reader<E>>()
+  #isClosed = false
 
   constructor(env: Pick<Env, 'setTimer'>, asError: (error: unknown) => E) {
     super(env)
@@ -40,6 +41,7 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   events(): AsyncIterableIterator<E> {
     const reader = new Reader<E>(() => this.#readers.delete(reader))
     this.#readers.add(reader)
+    if (this.#isClosed) reader.end()
     return reader
   }
 
@@ -61,6 +63,7 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
 
   /** Ends every `for await` loop once it has read its buffered events. */
   protected close(): void {
+    this.#isClosed = true
     for (const reader of this.#readers) reader.end()
   }
 }
@@ -77,8 +80,9 @@ class Reader<E> implements AsyncIterableIterator<E> {
   }
 
   push(event: E): void {
-    if (this.#buffer.length < BUFFER_MAX) this.#buffer.push(event)
-    else this.#overrun = true
+    // Takes nothing after a lost event, so that the loop fails exactly at the gap.
+    this.#overrun ||= this.#buffer.length === BUFFER_MAX
+    if (!this.#overrun) this.#buffer.push(event)
     this.#wake?.()
   }
 
