@@ -1,4 +1,4 @@
-import type { Env } from '../../../core/env.ts'
+import type { CancelTimer, Env } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { LEASE_MARGIN } from '../health/monitor.ts'
 import { EmbeddedRegistry } from '../registry/embedded.ts'
@@ -25,6 +25,7 @@ export interface KeptRegistryParts {
 export class KeptRegistry extends ForwardingRegistry {
   readonly #parts: KeptRegistryParts
   readonly #keeper: Keeper
+  #cancelRecoveryEnd: CancelTimer = () => {}
   #leaderTerm: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
 
   /** @param KeeperClass lets tests substitute a faulty Raft implementation */
@@ -38,7 +39,7 @@ export class KeptRegistry extends ForwardingRegistry {
       elected: (term, silentMs) => {
         this.#beginTerm(term, silentMs).catch((error: unknown) => parts.failed(error))
       },
-      deposed: () => (this.#leaderTerm = undefined),
+      deposed: () => this.#endTerm(),
     })
   }
 
@@ -85,13 +86,17 @@ export class KeptRegistry extends ForwardingRegistry {
     // By then, workers have re-registered the slot leases of earlier leaders, or those have
     // expired.
     const restMs = Math.max(0, leaseMs * LEASE_MARGIN - silentMs)
-    env.setTimer(restMs, () => {
+    this.#cancelRecoveryEnd = env.setTimer(restMs, () => {
       this.#endRecovery(registry).catch((error: unknown) => this.#parts.failed(error))
     })
   }
 
+  #endTerm(): void {
+    this.#leaderTerm = undefined
+    this.#cancelRecoveryEnd()
+  }
+
   async #endRecovery(registry: EmbeddedRegistry): Promise<void> {
-    if (this.#leaderTerm?.registry !== registry) return
     const { run, leadership } = await registry.head()
     await registry.endRecovery(leadership.term, run)
     await registry.publish({ type: 'changed' })
