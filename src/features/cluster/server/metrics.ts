@@ -14,7 +14,6 @@ export function clusterMetrics(registry: Registry, membership: Membership): void
     const metric: Gauge = new Gauge({ name, help, registers, collect: () => metric.set(value()) })
   }
   const status = () => membership.status()
-  const self = () => status().members?.find(({ id }) => id === status().id)
   gauge('skerry_cluster_joined', '1 while this node is a member of its cluster.', () =>
     status().state === 'joined' ? 1 : 0,
   )
@@ -25,7 +24,10 @@ export function clusterMetrics(registry: Registry, membership: Membership): void
   gauge('skerry_cluster_recovering', '1 while the registry recovers and grants nothing.', () =>
     status().recovering ? 1 : 0,
   )
-  gauge('skerry_cluster_slots', 'Slots that are assigned to this node.', () => self()?.slots ?? 0)
+  gauge('skerry_cluster_slots', 'Slots that are assigned to this node.', () => {
+    const { id, members } = status()
+    return members?.find((member) => member.id === id)?.slots ?? 0
+  })
   memberGauge(registers, () => status().members ?? [])
   eventCounter(registers, membership)
 }
