@@ -15,13 +15,14 @@ import type { RolloutState } from './rollout.ts'
 export function versionOf(entry: Entry, hash: Hash): SettingVersion {
   const stamp = String(stampOf(entry))
   // The id covers the data too, since a merge of members may change the data but not the stamp.
-  return { id: hash(`${stamp} ${entry.data}`).slice(0, 16), name: labelOf(entry) ?? stamp }
+  const id = hash(`${stamp} ${entry.data}`).slice(0, 16)
+  return { id, name: oneLine(labelOf(entry) ?? stamp, MAX_VERSION_CHARACTERS) }
 }
 
 function labelOf({ data }: Entry): string | undefined {
   const member = data?.trimStart().startsWith('{') ? jsonMembers(data).get('version') : undefined
   if (member === undefined || !/^["\d]/.test(member)) return undefined
-  return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
+  return String(JSON.parse(member))
 }
 
 /**
@@ -31,7 +32,7 @@ function labelOf({ data }: Entry): string | undefined {
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
-  if (name === present.name || name === String(stampOf(entry))) return present
+  if ([present.name, labelOf(entry), String(stampOf(entry))].includes(name)) return present
   return { id: '', name: oneLine(name, MAX_VERSION_CHARACTERS) }
 }
 

@@ -5,7 +5,7 @@ import { untilDone } from '../../core/once.ts'
 import { matches, pathFault } from '../../core/path.ts'
 import { APP_PATH, type Applied, trialPath } from '../../core/rollout.ts'
 import { serial } from '../../core/serial.ts'
-import type { SequencedEntry } from '../../store/store.ts'
+import type { Commit, SequencedEntry } from '../../store/store.ts'
 import type { Fleet } from '../../sync/fleet/fleet.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
 import type { Link } from '../../sync/link/link.ts'
@@ -111,6 +111,13 @@ export class Rollouts implements SyncExtension {
       }
       await this.#trials.begin(setting, data, [...new Set(nodes)])
     })
+  }
+
+  /** Ends a running canary release at once if this commit changes or deletes its setting. */
+  noteCommit({ changes, deleted = [] }: Commit): Promise<void> | undefined {
+    const isTried = (path: string) => this.#trials.of(path)?.state === 'running'
+    if (deleted.length === 0 && !changes.some(({ entry }) => isTried(entry.path))) return undefined
+    return this.#enqueue(() => Promise.resolve())
   }
 
   cancelTrial(path: string): Promise<void> {

@@ -4,7 +4,7 @@ import { counted, listed, spanOf } from '../../core/fleet/words.ts'
 
 const MAX_NAMED = 5
 
-/** Summarises a rollout: `prices, version 12: applied by 41 of 43 nodes; missing shop8 (away for 3 days) and …`. */
+/** Summarises a rollout: `prices, version 12: applied by 41 of 43 nodes; missing shop8 (away for 3 d) and …`. */
 export function rolloutWords({ path, version, nodes }: Rollout, nowMs: number): string {
   const name = path === APP_PATH ? 'the app' : path
   if (version === undefined) return `${name}: this node has no version to compare with`

@@ -43,11 +43,12 @@ export const operations: NonNullable<BuiltInFeature['operations']> = {
 }
 
 /** Adds the routes, methods and metric of rollouts to a node. */
-export function rolloutFeature({ env, options }: NodeContext): BuiltInFeature {
+export function rolloutFeature({ env, options, store }: NodeContext): BuiltInFeature {
   // These exist only once the node attaches the feature.
   let links: Links
   let features: readonly BuiltInFeature[]
   let rollouts: () => Rollouts
+  let unwatch = (): void => {}
   const site = () => features.find((feature) => feature.site)?.site
   const failed = (error: unknown) =>
     options.logger?.warn({ err: error }, 'rollouts are not up to date')
@@ -86,11 +87,17 @@ export function rolloutFeature({ env, options }: NodeContext): BuiltInFeature {
     },
     routes: (app, node) => rolloutRoutes(app, node, links, rollouts),
     start() {
+      unwatch = store.watch((commit) => {
+        if (links.running) void rollouts().noteCommit(commit)?.catch(failed)
+      })
       void appPolling.wake()
       // Without an app, one report is enough: it withdraws the version of an earlier start.
       if (site() === undefined) void appPolling.stop()
     },
-    stop: () => appPolling.stop(),
+    stop() {
+      unwatch()
+      return appPolling.stop()
+    },
   }
 }
 
