@@ -180,7 +180,6 @@ async function restart(
       )
     }
     state.close()
-    indexes.close()
     await store.close()
     const node = await open(dir)
     store = node.store

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
 import { type Entry, entryJson } from '../../src/core/entry.ts'
 import { Turns } from '../../src/core/turns.ts'
@@ -71,7 +71,11 @@ async function checkLists(state: State, glob: string, range: Range, all: Entry[]
 
 async function play(store: Store, writer: Store, { glob, first, later, emptied, ranges }: Scene) {
   await writer.write(first)
+  const watch = vi.spyOn(store, 'watch')
   const indexes = new Indexes({ store, env, index: { [GLOB]: ['a', 'c.d'] } })
+  // The next scene has the same store, and indexes of its own.
+  const unfollow = watch.mock.results[0]!.value as () => void
+  watch.mockRestore()
   const states = [new State({ store, env }), new State({ store, env, indexes })]
   try {
     // Indexes are built, views filled and lists read while the writes go on.
@@ -121,7 +125,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
   } finally {
     for (const each of ['x/0/*', 'x/1/*']) await states[0]!.delete(each)
     for (const state of states) state.close()
-    indexes.close()
+    unfollow()
   }
 }
 

@@ -36,7 +36,6 @@ async function start(dir: string, env: ManualEnv, prepare?: (store: LocalStore) 
   const state = new State({ store, env, indexes })
   const crash = async () => {
     state.close()
-    indexes.close()
     await store.close()
   }
   onTestFinished(crash)

@@ -33,7 +33,6 @@ export class Indexes implements SecondaryIndexes {
   readonly #all: readonly Index[]
   readonly #store: EntryStore
   readonly #env: Env
-  readonly #unwatch: (() => void) | undefined
 
   constructor(options: IndexOptions) {
     const { store, env, snapshots, index = {}, unique = {}, maxBytes = Infinity } = options
@@ -48,7 +47,7 @@ export class Indexes implements SecondaryIndexes {
       return new Index({ pattern, members, unique }, options, hasRoom)
     })
     if (this.#all.length > 0) {
-      this.#unwatch = store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
+      store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
     }
     const withUnique = this.#all.filter(({ definition }) => definition.unique.length > 0)
     if (withUnique.length > 0) this.uniqueness = new UniqueMembers(store, env, withUnique)
@@ -61,12 +60,6 @@ export class Indexes implements SecondaryIndexes {
   async save(): Promise<void> {
     for (const { snapshot } of this.#all) snapshot?.close()
     for (const { snapshot } of this.#all) await snapshot?.finish()
-  }
-
-  /** Stops following the store, without saving. */
-  close(): void {
-    this.#unwatch?.()
-    for (const { snapshot } of this.#all) snapshot?.close()
   }
 
   status(): IndexStatus[] {

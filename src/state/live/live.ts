@@ -223,8 +223,11 @@ export class Live {
 
   /** Returns the memory available to `view`, in characters: the shared limit minus the size of all other views. */
   #roomFor(view: View): number {
-    const used = this.views().reduce((sum, { characters }) => sum + characters, 0)
-    return this.#maxCharacters - used + view.characters
+    let room = this.#maxCharacters + view.characters
+    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
+      for (const other of views.values()) room -= other.characters
+    }
+    return room
   }
 
   #linger(view: View): void {
