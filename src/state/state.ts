@@ -305,11 +305,9 @@ export class State extends Queries {
 
   #follow({ store, env }: StateOptions): void {
     const announce = this.#rules.followsChanges ? announcer(this.#rules, env) : undefined
-    this.#unfollow = store.watch(({ changes }) => {
-      announce?.(changes)
-      for (const evictor of this.#evictors) {
-        for (const change of changes) if (change.before !== change.after) evictor.changed(change)
-      }
+    this.#unfollow = store.watch((commit) => {
+      announce?.(commit.changes)
+      for (const evictor of this.#evictors) evictor.follow(commit)
     })
   }
 }

@@ -1,4 +1,4 @@
-import type { Entry } from '../../core/entry.ts'
+import { compare, type Entry } from '../../core/entry.ts'
 import type { Place } from '../../core/query/query.ts'
 import { BTree } from '../../core/tree.ts'
 import {
@@ -51,12 +51,13 @@ export class CreationQueue implements ExpiryQueue {
     const expired: Place[] = []
     for (const place of this.#oldestFirst.keys()) {
       const expiry = expiryByAge(place, this.#limit)
-      if (expiry === undefined || expiry > now || expired.push(place) === MAX_EVICTIONS) break
+      if (expiry === undefined || expiry > now) break
+      // All expired entries must go before any other is evicted to make room.
+      if (expired.push(place) === MAX_EVICTIONS) return { evictions: expired, more: true }
     }
     const excess = this.size - expired.length - count
     const surplus = this.#surplus(expired.length, Math.min(excess, MAX_EVICTIONS))
-    const more = excess > surplus.length || expired.length === MAX_EVICTIONS
-    return { evictions: [...expired, ...surplus], more }
+    return { evictions: [...expired, ...surplus], more: excess > surplus.length }
   }
 
   async #fill(): Promise<void> {
@@ -94,6 +95,5 @@ export class CreationQueue implements ExpiryQueue {
 }
 
 function oldestFirst(a: Place, b: Place): number {
-  if (a.created !== b.created) return a.created < b.created ? -1 : 1
-  return a.path < b.path ? -1 : a.path > b.path ? 1 : 0
+  return compare(a.created, b.created) || compare(a.path, b.path)
 }

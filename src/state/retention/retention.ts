@@ -1,6 +1,7 @@
 import { stampOf } from '../../core/entry.ts'
 import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
-import type { Change, EntryStore, Write } from '../../store/entry-store.ts'
+import { intersect } from '../../core/path.ts'
+import type { Commit, EntryStore, Write } from '../../store/entry-store.ts'
 import type { HookFailure } from '../hooks.ts'
 import { CreationQueue } from './creation-queue.ts'
 import {
@@ -42,7 +43,7 @@ export class Evictor {
   readonly #context: RetentionContext
   readonly #rule: RetentionRule
   readonly #intervalMs: number
-  readonly #queue: ExpiryQueue
+  #queue: ExpiryQueue
   #cancelTimer: CancelTimer | undefined
   #dueMs = Infinity
   #isSweeping = false
@@ -50,32 +51,49 @@ export class Evictor {
   #closed = false
 
   constructor(rule: RetentionRule, context: RetentionContext) {
-    const { limit } = rule.retention
     this.#rule = rule
     this.#context = context
-    this.#intervalMs = limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
-    const visit: Visit = (visitor) =>
-      context.store.visit(rule.pattern, (entry) => void (rule.holds(entry.path) && visitor(entry)))
-    // A count limit needs an index in memory; for age alone, periodic scans are enough.
-    const isCounted = limit?.count !== undefined || limit?.countOf !== undefined
-    this.#queue = isCounted
-      ? new CreationQueue(visit, limit)
-      : new ExpiryScan(visit, rule.retention)
+    this.#intervalMs = rule.retention.limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
+    this.#queue = this.#newQueue()
     void this.#sweep()
   }
 
-  /** Updates the expiry queue after an entry has changed, and schedules an eviction if needed. */
-  changed({ entry, before, after }: Change): void {
-    if (!this.#rule.holds(entry.path)) return
-    this.#queue.changed(entry.path, after)
-    if (after === undefined) return
-    this.#scheduleSweep(expiryOf(after, this.#rule.retention))
-    if (before === undefined && this.#queue.size > this.#maxCount()) void this.#sweep()
+  /** Tracks the changes of a commit, and starts or schedules the evictions that they call for. */
+  follow({ changes, deleted = [], bulk, rewound }: Commit): void {
+    const { pattern, holds, retention } = this.#rule
+    // These deletes are listed only in later commits. Until then, the count would be too high.
+    const unlisted = [...deleted, ...(bulk?.patterns ?? [])]
+    const isMiscounted =
+      this.#queue instanceof CreationQueue && unlisted.some((glob) => intersect(glob, pattern))
+    if (rewound || isMiscounted) {
+      this.#queue = this.#newQueue()
+      // The scan must wait until the store has finished this commit.
+      void Promise.resolve().then(() => this.#sweep())
+    }
+    let hasGrown = false
+    for (const { entry, before, after } of changes) {
+      if (before === after || !holds(entry.path)) continue
+      this.#queue.changed(entry.path, after)
+      this.#scheduleSweep(after && expiryOf(after, retention))
+      hasGrown ||= before === undefined
+    }
+    // Count only now, since a later delete of the commit may have made room.
+    if (hasGrown && this.#queue.size > this.#maxCount()) void this.#sweep()
   }
 
   close(): void {
     this.#closed = true
     this.#cancelTimer?.()
+  }
+
+  #newQueue(): ExpiryQueue {
+    const { pattern, holds, retention } = this.#rule
+    const { limit } = retention
+    const visit: Visit = (visitor) =>
+      this.#context.store.visit(pattern, (entry) => void (holds(entry.path) && visitor(entry)))
+    // A count limit needs an index in memory; for age alone, periodic scans are enough.
+    const isCounted = limit?.count !== undefined || limit?.countOf !== undefined
+    return isCounted ? new CreationQueue(visit, limit) : new ExpiryScan(visit, retention)
   }
 
   #maxCount(): number {
@@ -124,11 +142,9 @@ export class Evictor {
     this.#sweepRequested = false
     this.#cancelTimer?.()
     this.#dueMs = Infinity
-    const {
-      evictions,
-      more,
-      advances = false,
-    } = await this.#queue.due(store.time(), this.#maxCount())
+    const queue = this.#queue
+    const { evictions, more, advances = false } = await queue.due(store.time(), this.#maxCount())
+    if (queue !== this.#queue) return
     const written = evictions.length === 0 ? [] : await store.write(evictions.map(writeOf))
     const removed = evictions.filter((_, at) => written[at]!.changed)
     for (const eviction of removed) this.#queue.evicted?.(eviction)
