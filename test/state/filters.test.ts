@@ -1,5 +1,14 @@
-import { expect, test } from 'vitest'
-import { code, scene } from './scene.ts'
+import { expect, test, vi } from 'vitest'
+import { Watcher } from '../../sim/watcher.ts'
+import { atOnce } from '../../src/core/turns.ts'
+import { restating } from '../../src/state/rules/exact.ts'
+import type { Filters } from '../../src/state/rules/filters.ts'
+import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
+import { Rules, type StateVerb } from '../../src/state/rules/rules.ts'
+import { Schema } from '../../src/state/rules/schema.ts'
+import type { State } from '../../src/state/state.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
+import { code, outcomeOf, pathsOf, scene, type SceneOptions } from './scene.ts'
 
 test.each<unknown>([
   null,
@@ -78,3 +87,161 @@ test.each([2, 9000])(
     await expect(set('a', [...items, 0])).rejects.toMatchObject(code('SCHEMA_VIOLATED'))
   },
 )
+
+test('the most specific pattern applies, whatever unrelated patterns stand between', async () => {
+  const patterns = ['a/*/*', 'b', 'c/d/e', 'a/x/*']
+  const filters = Object.fromEntries(patterns.map((pattern) => [pattern, { write: () => pattern }]))
+  const { values } = await scene({ filters })
+  expect((await values.set('a/x/1', '')).data).toBe('a/x/*')
+  const counts = Object.fromEntries(patterns.map((pattern, at) => [pattern, at]))
+  expect(new HistoryRetention(counts, {}).versions('a/x/1')).toBe(3)
+})
+
+const HOOKS = [
+  ...['write', 'afterWrite', 'read', 'readList', 'delete'],
+  ...['beforeRead', 'onChange', 'onSubscribe', 'onUnsubscribe'],
+]
+const CENTURY_MS = 100 * 366 * 86_400_000
+const many = (length: number) => Object.fromEntries(Array.from({ length }, (_, n) => [n, {}]))
+
+test.each<[string, object]>([
+  ...HOOKS.map((hook): [string, object] => ['OPTION_INVALID', { a: { [hook]: true } }]),
+  ['ok', { a: { write: undefined, open: false, ttlMs: CENTURY_MS } }],
+  ['OPTION_INVALID', { a: { ttlMs: CENTURY_MS + 1 } }],
+  ['OPTION_INVALID', { a: { limit: { count: 1, cleanupIntervalMs: 0 } } }],
+  ['OPTION_INVALID', { a: { schema: { type: 'nothing' } } }],
+  ['OPTION_INVALID', { a: { schema: { typo: 1 } } }],
+  ['OPTION_UNKNOWN', { a: { toString: 1 } }],
+  ['PATH_INVALID', { 'a//b': {} }],
+  ['PATH_RESERVED', { 'metrics/*': {} }],
+  ['ok', many(1024)],
+  ['OPTION_INVALID', many(1025)],
+])('the filters of a node are checked at its start: %s (%#)', async (outcome, filters) => {
+  expect(await outcomeOf(() => rulesWith(filters as Filters))).toBe(outcome)
+})
+
+function rulesWith(filters: Filters): Rules {
+  return new Rules(filters, {
+    env: new VirtualEnv(),
+    isStatic: true,
+    readOnly: [],
+    report: vi.fn(),
+  })
+}
+
+test('filters are described with what they open, their hooks and their limits', () => {
+  const [hook, schema] = [() => undefined, { type: 'object' }]
+  const rules = rulesWith({
+    '**': { open: false, onChange: hook, ttlMs: 5 },
+    a: { open: true },
+    b: { read: hook, limit: { count: 1 } },
+    c: { readList: () => [], limit: { countOf: () => 1, maxAgeMs: 2 } },
+    d: { write: hook, delete: hook },
+    e: { schema },
+  })
+  expect(rules.describe()).toStrictEqual([
+    { pattern: 'a', verbs: ['read', 'write', 'delete'], hooks: [] },
+    { pattern: 'b', verbs: ['read'], hooks: ['read'], limit: { count: 1 } },
+    { pattern: 'c', verbs: ['read'], hooks: ['readList'], limit: { countOf: true, maxAgeMs: 2 } },
+    { pattern: 'd', verbs: ['write', 'delete'], hooks: ['write', 'delete'] },
+    { pattern: 'e', verbs: ['write'], hooks: [], schema },
+    { pattern: '**', verbs: [], hooks: ['onChange'], ttlMs: 5 },
+  ])
+})
+
+/** Each way to use `a/1`, by what it needs. */
+const USES: Record<StateVerb, ((state: State) => unknown)[]> = {
+  read: [
+    (state) => state.get('a/1'),
+    (state) => state.list('a/*'),
+    (state) => state.count('a/*'),
+    (state) => state.keys('a/*'),
+    (state) => state.history('a/1'),
+    (state) => state.watch('a/1', new Watcher()),
+    (state) => state.assertOpen('a/1', 'read'),
+    (state) => state.assertUnfiltered('a/1'),
+  ],
+  write: [
+    (state) => state.set('a/1', '{}'),
+    (state) => state.push('a/*', '1'),
+    (state) => state.batch([{ op: 'patch', path: 'a/1', data: '{}' }]),
+    (state) => state.admitted('a/1', '1'),
+  ],
+  delete: [
+    (state) => state.delete('a/1'),
+    (state) => state.delete('a/*'),
+    (state) => state.batch([{ op: 'delete', path: 'a/*' }]),
+    (state) => state.assertDeletable('a/1'),
+  ],
+}
+const CLOSED = 'ROUTE_CLOSED'
+
+test.each<[SceneOptions, ...string[]]>([
+  [{ static: true, filters: { 'b/*': { open: true } } }, CLOSED, CLOSED, CLOSED],
+  [{ static: true, filters: { 'a/*': { open: true } } }, 'ok', 'ok', 'ok'],
+  [{ static: true, filters: { 'a/*': { schema: {} } } }, CLOSED, 'ok', CLOSED],
+  [{ static: true, filters: { 'a/*': { delete: () => 1 } } }, CLOSED, CLOSED, 'ok'],
+  [{ readOnly: ['b', '*/1'] }, 'ok', 'READ_ONLY', 'READ_ONLY'],
+  [{ readOnly: ['b/*'] }, 'ok', 'ok', 'ok'],
+])('with %j, reads, writes and deletes end as %s, %s and %s', async (options, ...expected) => {
+  const { state } = await scene(options)
+  for (const [at, uses] of Object.values(USES).entries()) {
+    for (const use of uses)
+      expect(await outcomeOf(() => use(state)), String(use)).toBe(expected[at])
+  }
+})
+
+test('open exempts its paths from broader functions, but not from a schema or a hook', async () => {
+  const refuse = () => expect.unreachable()
+  const afterWrite = vi.fn()
+  const broad = { write: refuse, read: refuse, readList: refuse, delete: refuse }
+  const { values } = await scene({
+    filters: { 'a/*': { ...broad, afterWrite, schema: { type: 'number' } }, 'a/1': { open: true } },
+  })
+  await values.set('a/1', 1)
+  expect(await outcomeOf(() => values.set('a/1', 'text'))).toBe('SCHEMA_VIOLATED')
+  expect([pathsOf(await values.list('a/*')), await values.delete('a/1')]).toEqual([['a/1'], 1])
+  expect(afterWrite).toHaveBeenCalledExactlyOnceWith('a/1')
+})
+
+test('an entry has the version of its stored data, whatever the filters show', async () => {
+  const { store, state } = await scene({
+    filters: { a: { read: () => ({ data: 2 }), readList: (path) => [{ path, data: 3 }] } },
+  })
+  // The version of an entry without an origin depends on its data.
+  const stored = { path: 'a', created: 1n, updated: 0n, origin: '', data: '1' }
+  await store.merge([stored], { peer: 'go' })
+  const [shown, version] = [(await state.get('a'))!, state.versionOf(stored)]
+  expect([state.versionOf(shown), state.isVersion(shown, ['0', version])]).toEqual([version, true])
+  expect(state.versionOf({ ...shown })).not.toBe(version)
+})
+
+const BIG = '9007199254740993'
+const nested = (levels: number, n: number) =>
+  `${'{"a":'.repeat(levels)}{"big":${BIG},"n":${n}}${'}'.repeat(levels)}`
+
+test.each<[string, unknown, string]>([
+  ['{ "a": 1.0 }', { a: 1 }, '{ "a": 1.0 }'],
+  ['{"a":1.0,"b":2.0}', { c: 3, a: 1 }, '{"c":3,"a":1.0}'],
+  ['{"a":1.0}', [1], '[1]'],
+  ['[1.0,2]', [1], '[1]'],
+  ['1.0', 2, '2'],
+  [nested(7, 1), JSON.parse(nested(7, 2)), nested(7, 2)],
+  [nested(8, 1), JSON.parse(nested(8, 2)), nested(8, 2).replace('993', '992')],
+])('a filter that makes of %s the value %j stores %s', (text, value, stored) => {
+  expect(atOnce(restating(text, value))).toBe(stored)
+})
+
+test.each<[object, string, string | undefined]>([
+  [{ properties: { a: { type: 'number' } } }, '{"a":"x"}', "'/a' must be number"],
+  [{ format: 'email' }, '"x"', 'the data must match format "email"'],
+  [{ prefixItems: [{ type: 'number' }] }, '["x"]', "'/0' must be number"],
+  [{ $schema: 'http://json-schema.org/draft-07/schema#', items: [{ const: 1 }] }, '[1]', undefined],
+  [{ uniqueItems: true }, '[{"a":1,"b":2},{"a:1,b":2},[1,2],["1,2"]]', undefined],
+])('the schema %j says of %s: %s', (schema, data, fault) => {
+  const checker = new Schema('it', schema as Record<string, unknown>)
+  expect([checker.faultOf(data), atOnce(checker.checking(data.padEnd(40_000)))]).toEqual([
+    fault,
+    fault,
+  ])
+})

@@ -1,3 +1,4 @@
+import { compare } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, EVERYTHING, isGlob, matches } from '../../core/path.ts'
 import type { Filter, Filters } from './filters.ts'
@@ -59,18 +60,14 @@ export class RuleMatcher {
 
 /** Orders paths and globs, the most specific first. From left to right, a name goes before `*`, and `*` before `**`. */
 export function bySpecificity(a: string, b: string): number {
-  if (a === EVERYTHING || b === EVERYTHING) return a === b ? 0 : a === EVERYTHING ? 1 : -1
-  const left = a.split('/')
-  const right = b.split('/')
-  for (const [at, segment] of left.entries()) {
-    const other = right[at]
-    if (segment === other || other === undefined) continue
-    for (const wide of [EVERYTHING, '*']) {
-      if (segment === wide) return 1
-      if (other === wide) return -1
-    }
+  const [left, right] = [a.split('/'), b.split('/')]
+  // A missing segment counts as a name. Skipping it would make the order cyclic, and the sort wrong.
+  const width = (segment = ''): number => ['*', EVERYTHING].indexOf(segment)
+  for (let at = 0; at < Math.max(left.length, right.length); at++) {
+    const order = width(left[at]) - width(right[at])
+    if (order !== 0) return order
   }
-  return a < b ? -1 : a > b ? 1 : 0
+  return compare(a, b)
 }
 
 type Check = (value: unknown) => string | undefined
