@@ -113,9 +113,10 @@ export class ReadFilter {
       yield void byPath.set(entry.path, entry)
     }
     const shown = this.#hooks.call('readList', this.#pattern, () => {
-      const listed = filter.readList!(this.#pattern, values)
-      if (!Array.isArray(listed)) throw new TypeError('it must return a list')
-      return listed as StateEntry[]
+      const listed: unknown = filter.readList!(this.#pattern, values)
+      // `call` refuses a promise itself, and handles its rejection.
+      if (Array.isArray(listed) || listed instanceof Promise) return listed as StateEntry[]
+      throw new TypeError('it must return a list')
     })
     for (const value of shown) {
       const entry = byPath.get(value.path)
