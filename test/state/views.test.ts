@@ -1,0 +1,318 @@
+import fc from 'fast-check'
+import { expect, test, vi } from 'vitest'
+import { Watcher } from '../../sim/watcher.ts'
+import { Query } from '../../src/core/query/query.ts'
+import { invalidRange } from '../../src/core/query/words.ts'
+import { Backlog } from '../../src/state/live/backlog.ts'
+import { differenceOf } from '../../src/state/live/difference.ts'
+import { dataPatch } from '../../src/state/live/patch.ts'
+import { ReplayBuffer } from '../../src/state/live/replay.ts'
+import { Router } from '../../src/state/live/router.ts'
+import type { View } from '../../src/state/live/view.ts'
+import type { Range } from '../../src/state/reads/range.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
+import { HurriedEnv } from '../budget/hurried.ts'
+import { pathsOf, scene, type SceneOptions } from './scene.ts'
+
+async function watched(options: SceneOptions = {}) {
+  const made = await scene(options)
+  const watch = (pattern: string, range?: Range) => {
+    const watcher = new Watcher()
+    return Object.assign(watcher, { own: made.state.watch(pattern, watcher, undefined, range) })
+  }
+  return { ...made, watch }
+}
+
+const shown = ({ copy }: Watcher) => pathsOf(copy as { path: string }[]).join()
+const kinds = ({ texts }: Watcher) =>
+  texts.map((text) => (text.startsWith('{"snapshot":true') ? 'snapshot' : 'patch')).join()
+
+test('globs beyond the first 128 follow too, and keep their one view when others go', async () => {
+  const { state, values, watch, pass } = await watched()
+  const watchers = Array.from({ length: 130 }, (_, n) => watch(`g${n}/*`))
+  watch('g127/*')
+  watchers[0]!.own.close()
+  await pass(30_000)
+  watchers.push(watch('g129/*'))
+  expect([state.watched, state.subscribers]).toEqual([129, 131])
+  expect(state.subscriptions(Infinity)).toContainEqual({ pattern: 'g129/*', subscribers: 2 })
+  for (const path of ['g127/a', 'g128/a', 'g129/a']) await values.set(path, 1)
+  expect(watchers.slice(127).map(shown)).toEqual(['g127/a', 'g128/a', 'g129/a', 'g129/a'])
+})
+
+test('of the views without subscribers the oldest goes first, and none leaves a timer', async () => {
+  const { env, state, store, watch, pass } = await watched()
+  const { timers } = env
+  for (let n = 0; n <= 64; n++) watch(`a/${n}`).own.close()
+  await pass()
+  const visit = vi.spyOn(store, 'visit')
+  for (const path of ['a/0', 'a/1', 'a/64']) watch(path)
+  await pass()
+  expect(visit.mock.calls.map(([pattern]) => pattern)).toEqual(['a/0'])
+  expect(state.subscriptions(9)).toHaveLength(3)
+  state.close()
+  expect([state.watched, env.timers]).toEqual([0, timers])
+})
+
+test('versions rise when the clock steps back', async () => {
+  const { env, values, watch, pass } = await watched()
+  const watcher = watch('a')
+  await pass()
+  env.stepClock(-1000)
+  await values.set('a', 1)
+  expect(watcher.versions[1]! > watcher.versions[0]!).toBe(true)
+})
+
+test('a watch waits for beforeRead, and fails with it', async () => {
+  const beforeRead = async (path: string) => {
+    await new Promise(setImmediate)
+    if (path === 'a/1') throw new Error('mine')
+    await values.set('a/made', 1)
+  }
+  const { values, watch } = await watched({ filters: { 'a/*': { beforeRead } } })
+  const [one, list] = [watch('a/1'), watch('a/*')]
+  await list.frames(1)
+  expect([one.reason, shown(list)]).toEqual(['failed', 'a/made'])
+})
+
+test.each([{}, { limit: 5 }])(
+  'a view with %j reads anew after a bulk commit that concerns it, and skips its late parts',
+  async (range) => {
+    const { store, fill, watch, announce } = await watched()
+    const [concerned, other] = [watch('a/*', range), watch('b/*', range)]
+    await fill(1)
+    const before = concerned.texts.length
+    await announce({ bulk: { patterns: ['a/*'], written: [] } })
+    const entry = store.readNow('a/0')!
+    const change = { seq: store.seq, entry, before: entry, after: undefined, from: '' }
+    await announce({ late: true, changes: [change] })
+    expect([concerned.texts.length, shown(concerned), kinds(other)]).toEqual([
+      before + 1,
+      'a/0',
+      'snapshot',
+    ])
+  },
+)
+
+test('a range delete sends nothing to the views that it takes nothing from', async () => {
+  const { values, fill, watch, pass } = await watched()
+  await fill(3)
+  await values.set('b/9', 1)
+  const watchers = [watch('a/9'), watch('*/9'), watch('*/9', { limit: 2 })]
+  await pass()
+  await values.delete('a/*').then(() => pass())
+  expect(watchers.map(kinds)).toEqual(['snapshot', 'snapshot', 'snapshot'])
+})
+
+test.each([
+  ['a/*', {}],
+  ['*/*', {}],
+  ['*/*', { orderBy: 'n' }],
+])('the memory of the view %s %j is free again after deletes', async (pattern, range) => {
+  const { values, fill, watch, pass } = await watched({ maxWatchedCharacters: 1000 })
+  const watcher = watch(pattern, range)
+  for (let round = 0; round < 3; round++) {
+    await fill(9)
+    await values.delete('a/0')
+    await values.delete('a/*').then(() => pass())
+  }
+  await fill(9)
+  expect(watcher.reason).toBeUndefined()
+  await fill(10)
+  expect(watcher.reason).toBe('large')
+})
+
+test.each([
+  ['big', {}],
+  ['*', {}],
+  ['*', { limit: 1 }],
+])('the view %s %j takes room from others, but not from its own reload', async (pattern, range) => {
+  const { values, fill, watch, pass, announce } = await watched({ maxWatchedCharacters: 1000 })
+  await values.set('big', 'x'.repeat(600))
+  await fill(4)
+  const first = watch(pattern, range)
+  await announce({})
+  await announce({ rewound: true })
+  const others = [watch('a/*'), watch('a/*', { limit: 9 })]
+  await pass()
+  expect([first, ...others].map(({ reason }) => reason)).toEqual([undefined, 'large', 'large'])
+})
+
+test('a watch with a limit keeps no more spare entries than it began with', async () => {
+  const { state, fill, watch } = await watched()
+  const watcher = watch('a/*', { orderBy: 'n', limit: 2 })
+  await fill(0)
+  await fill(50)
+  // This entry sorts behind the spare ones, so it must not take the place of those that were dropped.
+  await state.set('a/last', '{"n":99}')
+  const sent = watcher.texts.length
+  for (let n = 0; n < 33; n++) {
+    await state.delete(`a/${n}`)
+    await watcher.frames(sent + n + 1)
+    expect(shown(watcher)).toBe(`a/${n + 1},a/${n + 2}`)
+  }
+  expect(kinds(watcher)).toMatch(/(,patch){32},snapshot$/)
+})
+
+test('a watch with a limit reads again if its spare entries leave while it loads', async () => {
+  const { store, state, fill, watch } = await watched()
+  await fill(40)
+  const visit = store.visit.bind(store)
+  vi.spyOn(store, 'visit').mockImplementationOnce(async (...asked) => {
+    const seq = await visit(...asked)
+    for (let n = 0; n < 35; n++) await state.delete(`a/${n}`)
+    return seq
+  })
+  const watcher = watch('a/*', { orderBy: 'n', limit: 1 })
+  await watcher.frames(1)
+  expect([shown(watcher), kinds(watcher)]).toEqual(['a/35', 'snapshot'])
+})
+
+test.each([{}, { limit: 9 }])(
+  'changes during the load of a view with %j pass its read filter',
+  async (range) => {
+    const read = (path: string) => (path === 'a/hidden' ? undefined : { data: 'shown' })
+    const { store, state, watch } = await watched({ filters: { 'a/*': { read } } })
+    const visit = store.visit.bind(store)
+    vi.spyOn(store.creations, 'covers').mockReturnValue(false)
+    vi.spyOn(store, 'visit').mockImplementationOnce(async (...asked) => {
+      const seq = await visit(...asked)
+      for (const path of ['a/hidden', 'a/1']) await state.set(path, '"secret"')
+      return seq
+    })
+    const watcher = watch('a/*', range)
+    await watcher.frames(1)
+    expect(watcher.copy).toMatchObject([{ path: 'a/1', data: 'shown' }])
+  },
+)
+
+test('a change that is longer than the list is sent as a snapshot, and ends the replay', async () => {
+  const { state, values, fill, watch, pass } = await watched()
+  await fill(9)
+  const watcher = watch('a/*')
+  await pass()
+  await values.set('a/0', 1)
+  await fill(9).then(() =>
+    values.batch([...'012345678'].map((n) => ({ op: 'delete', path: `a/${n}` }))),
+  )
+  expect(kinds(watcher)).toMatch(/^snapshot,patch,.*snapshot$/)
+  await fill(9)
+  const back = new Watcher()
+  state.watch('a/*', back, watcher.versions.at(-3))
+  expect(kinds(back)).toBe('snapshot')
+})
+
+test('a long snapshot is built once for all subscribers, in parts that make up its text', async () => {
+  const env = new HurriedEnv()
+  const { state } = await watched({ env })
+  for (const name of 'abcde') await state.set(name, `"${name.repeat(300_000)}"`)
+  const frames = await Promise.all([subscribe(), subscribe()])
+  const { pauses } = env
+  expect([frames[1] === frames[0], (await subscribe()) === frames[0]]).toEqual([true, true])
+  expect(env.pauses).toBe(pauses)
+  const { parts, text } = frames[0]
+  expect([parts!.length, parts!.map((part) => part.text).join('') === text]).toEqual([5, true])
+
+  function subscribe() {
+    return new Promise<Parameters<Watcher['frame']>[0]>((frame) => {
+      state.watch('*', { frame, bufferedBytes: 0, ended: () => undefined })
+    })
+  }
+})
+
+test('a closed state follows the store no more', async () => {
+  const { store, state, values, watch, pass } = await watched()
+  state.close()
+  const watcher = watch('a')
+  await pass()
+  await values.set('a', 1)
+  expect([kinds(watcher), store.seq]).toEqual(['snapshot', 1])
+})
+
+test('a change is routed to the queries that it matches, until they are removed', () => {
+  const router = new Router()
+  const wheres = [
+    { n: { in: [1, 2] } },
+    { n: 2, m: 1 },
+    { n: 2 },
+    { n: { gt: 1 } },
+    { n: { in: [] } },
+  ]
+  const views = wheres.map((where) => {
+    const view = { pattern: 'a/*' } as View
+    router.add(view, new Query({ where }, invalidRange))
+    return view
+  })
+  const routed = (path: string, n: number) => {
+    const found: number[] = []
+    const entry = { path, created: 1n, updated: 0n, origin: '', data: `{"n":${n}}` }
+    Array.from(router.byEntry(entry, (view) => found.push(views.indexOf(view))))
+    return found.sort()
+  }
+  expect([routed('a/1', 1), routed('a/1', 2), routed('b/1', 2)]).toEqual([[0], [0, 2, 3], []])
+  for (const at of [0, 0, 3]) router.delete(views[at]!)
+  expect([routed('a/1', 1), routed('a/1', 2)]).toEqual([[], [2]])
+})
+
+test('a job that throws rejects, and the next one runs', async () => {
+  const backlog = new Backlog(new VirtualEnv())
+  function* job(fails: boolean) {
+    yield
+    if (fails) throw new Error('mine')
+    return 'done'
+  }
+  const results = await Promise.allSettled([backlog.run(job(true)), backlog.run(job(false))])
+  expect(results).toMatchObject([{ reason: { message: 'mine' } }, { value: 'done' }])
+})
+
+test('a replay buffer has all its room again after it was cleared', () => {
+  const buffer = new ReplayBuffer()
+  const patch = { text: 'x'.repeat(10) }
+  buffer.add('1', patch, 10)
+  buffer.clear()
+  buffer.add('2', patch, 10)
+  expect(buffer.since('2', 10)).toEqual([patch])
+})
+
+test('the difference of two objects has every changed member, even of names that occur twice', () => {
+  const member = fc.tuple(
+    fc.constantFrom(...'abcde'),
+    fc.constantFrom('1', '11', '{"a":1}', '"1,"'),
+  )
+  const members = fc.array(member, { maxLength: 3 })
+  const text = (...parts: (readonly [string, string])[][]) =>
+    `{${parts
+      .flat()
+      .map(([name, value]) => `"${name}":${value}`)
+      .join()}}`
+  const check = fc.property(members, members, members, members, (head, one, two, tail) => {
+    const [before, after] = [text(head, one, tail), text(head, two, tail)]
+    const [old, changed] = differenceOf(before, after)!
+    const patched = JSON.parse(before) as Record<string, unknown>
+    for (const name of old.keys()) delete patched[name]
+    for (const [name, value] of changed) patched[name] = JSON.parse(value)
+    expect(patched).toEqual(JSON.parse(after))
+  })
+  fc.assert(check, { numRuns: 2000 })
+})
+
+test('only the members between the common start and end of two objects are compared', () => {
+  const text = (n: number) => `{"a":1,"b":${n},"c":3}`
+  expect(differenceOf(text(1), text(22))).toEqual([new Map([['b', '1']]), new Map([['b', '22']])])
+})
+
+test.each([
+  [4, '/a/a/a/a', '2'],
+  [5, '/a/a/a/a', '{"a":2}'],
+])('a change %d objects deep replaces %s', (levels, pointer, value) => {
+  const text = (n: number) =>
+    `{"filler":"${'x'.repeat(300)}","a":${'{"a":'.repeat(levels - 1)}${n}${'}'.repeat(levels)}`
+  expect(dataPatch('', text(1), text(2))).toEqual([
+    `{"op":"replace","path":"${pointer}","value":${value}}`,
+  ])
+})
+
+test('a patch that would be longer than the data replaces it', () => {
+  const text = (n: number) => `{${Array.from({ length: 50 }, (_, at) => `"${at}":${n}`).join()}}`
+  expect(dataPatch('', text(1), text(2))).toEqual([`{"op":"replace","path":"","value":${text(2)}}`])
+})
