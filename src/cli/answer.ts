@@ -3,7 +3,7 @@ import { SkerryError } from '../core/errors.ts'
 import { END_HEADER } from '../core/headers.ts'
 import { bodyOf } from './request.ts'
 
-/** Interval of TCP keep-alive probes: a node that loses power closes no connection. */
+/** Interval of TCP keep-alive probes. They detect a node that has lost power without closing its connections. */
 const KEEP_ALIVE_MS = 10_000
 
 /** Limit on the bytes read from a response that is only quoted in an error. */
@@ -28,7 +28,9 @@ export class Answer {
     message.socket.setKeepAlive(true, KEEP_ALIVE_MS)
   }
 
-  /** True if the node ends this streamed response with a marker that reveals truncation; nodes before 0.2.0 do not. */
+  /**
+   * True if the node ends this response with a marker line, so that truncation can be detected. Skerry 0.1 does not.
+   */
   get hasEndMarker(): boolean {
     return this.headers[END_HEADER] !== undefined
   }
@@ -43,7 +45,10 @@ export class Answer {
     else yield* this.#received()
   }
 
-  /** @throws SKERRY_NODE_UNREACHABLE if the body is truncated */
+  /**
+   * Reads the whole body as text.
+   * @throws SKERRY_NODE_UNREACHABLE if it is truncated
+   */
   async text(): Promise<string> {
     const pieces: Uint8Array[] = []
     for await (const piece of this.pieces()) pieces.push(piece)

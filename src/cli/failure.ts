@@ -8,7 +8,7 @@ export interface Failure {
   readonly line?: string
 }
 
-/** Matches the error codes reported as usage errors (exit code 2). They occur before a command changes data. */
+/** Matches the error codes that mean wrong usage, and so give exit code 2. */
 const USAGE = /^SKERRY_(OPTION_|HOST_INSECURE)/
 
 const debug = debuglog('skerry')

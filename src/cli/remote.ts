@@ -18,7 +18,7 @@ export interface RemoteFlags extends TlsFlags {
 export interface Asked {
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>
-  /** Turns the timeout off, for streamed responses. Default false. */
+  /** Turns the timeout off, for slow or streamed responses. Default false. */
   readonly unhurried?: boolean
   /** The number of pipelined requests ahead of this one; each extends the timeout. Default 0. */
   readonly behind?: number
@@ -65,7 +65,7 @@ export class Remote {
   readonly token: string | undefined
   readonly #timeoutMs: number
   readonly #feature: RemoteFeature | undefined
-  /** True if the server omits the `x-skerry-node` header. It is then older than 0.2.0, or not a full Skerry node. */
+  /** True once a server has proved to be a Skerry node despite omitting the `x-skerry-node` header, as 0.1 does. */
   #lacksNodeHeader = false
 
   /**
@@ -201,7 +201,7 @@ export function refused(code: string, status: number, message: string): SkerryEr
   return new SkerryError(code as SkerryError['code'], status, said)
 }
 
-/** Describes a connection failure. A host with several addresses has an error for each. */
+/** Describes a connection failure. If the host has several addresses, describes the failure of the first. */
 function reasonOf(error: Error): string {
   const { cause = error } = error
   if ((cause as Error).name === 'TimeoutError') {

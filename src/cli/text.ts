@@ -13,7 +13,7 @@ export const NEWLINE = 10
 const UTF8_BOM = [0xef, 0xbb, 0xbf]
 
 /**
- * Converts UTF-8, or UTF-16 with a byte order mark, to UTF-8 chunks of whole characters, and drops the mark.
+ * Converts a stream of UTF-8 or UTF-16 to UTF-8 chunks of whole characters. Removes any byte order mark.
  * @throws TypeError for any other encoding, which would be stored garbled
  */
 export async function* utf8Of(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -47,7 +47,7 @@ export async function* decoded(pieces: AsyncIterable<Uint8Array>): AsyncGenerato
   for await (const bytes of utf8Of(pieces)) yield Buffer.from(bytes).toString()
 }
 
-/** Decodes a whole file from UTF-8, or from UTF-16 with a byte order mark. Throws for other encodings. */
+/** Decodes a whole file from UTF-8 or UTF-16. Throws a TypeError for other encodings. */
 export function decodedText(bytes: Uint8Array): string {
   return decode(decoderFor(bytes), bytes, 0)
 }

@@ -116,8 +116,8 @@ export class Client {
 
   /**
    * Creates or overwrites the entry at a path.
-   * @throws ClientError; after SKERRY_COMMIT_UNREACHED the entry is written, and `error.refusal` names the nodes with
-   * it
+   * @throws ClientError. With SKERRY_COMMIT_UNREACHED, the entry was written, but to too few nodes; `error.refusal`
+   * names them.
    * @example
    * await client.set('users/ada', { name: 'Ada' }, { commit: 'QUORUM' })
    */
@@ -134,7 +134,7 @@ export class Client {
   }
 
   /**
-   * Changes members of the data at a path, by RFC 7396: null removes one.
+   * Applies a JSON merge patch (RFC 7396) to the data at a path. A null value removes its field.
    * @throws ClientError
    */
   patch(path: string, changes: unknown, options?: WriteOptions): Promise<Written> {
@@ -163,7 +163,7 @@ export class Client {
   }
 
   /**
-   * Applies up to 1,000 writes atomically: if the node refuses one, it takes none.
+   * Applies up to 1,000 writes atomically: if the node refuses one, none is applied.
    * @throws ClientError
    * @example
    * await client.batch([{ op: 'push', path: 'sales/*', data: sale }, { op: 'delete', path: 'carts/1' }])
@@ -234,8 +234,8 @@ export class Client {
   }
 
   /**
-   * Ends all watches and the connection. With `offline`, pending writes are delivered first, for at most 5 s and
-   * while the node is reachable; the rest stay on this device.
+   * Closes all watches and the connection. In offline mode, first waits up to 5 s for pending writes to be delivered,
+   * if the node is reachable. Undelivered writes stay on this device.
    * @returns the number of undelivered writes
    */
   async close(): Promise<number> {
@@ -252,8 +252,8 @@ export class Client {
   /**
    * Closes the client, and erases the signed-in user's data from this device.
    * @param options.unsent true to erase undelivered writes too
-   * @throws SKERRY_WRITES_UNSENT if there are such writes, leaving the client open; SKERRY_STORAGE_FAILED,
-   * SKERRY_CLIENT_CLOSED
+   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost; the client then stays open
+   * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
     this.#assertOpen()
@@ -272,7 +272,7 @@ export class Client {
     return this.#offline?.close(erase)
   }
 
-  /** True if the client may still have writes to send, and is connected or making its first connection attempt. */
+  /** True if writes may be pending and can still be sent: the client is connected, or on its first attempt. */
   #isDelivering(): boolean {
     const { ready, pending } = this.sync.state
     return this.#hasTriedConnecting
@@ -299,8 +299,7 @@ export class Client {
   /**
    * Answers a read from the offline cache while the client is disconnected. Returns undefined if the read must go to
    * the server.
-   * @param find performs the cache lookup. It receives `whole`, the current data of an unfiltered watch on the same
-   * path, if one is open.
+   * @param find looks up the cache; for a query, `whole` holds all entries of its glob if that glob is being watched
    */
   #readLocally<T>(
     target: string,

@@ -14,7 +14,7 @@ import {
 
 const CONNECT_TIMEOUT_MS = 10_000
 
-/** The timeout for the app to supply an access token. After it, the client opens offline storage without one. */
+/** The time to wait for the app's access token. After that, the client opens the last user's offline storage. */
 const TOKEN_WAIT_MS = 2000
 
 /** The time without any message from the node after which the client sends a ping. */
@@ -42,7 +42,7 @@ export interface Hello {
   readonly leader?: LeaderStanding
   /** True if the node supports conditions, ordering and paging when listing entries. */
   readonly finds?: boolean
-  /** True if the node accepts receipts: a client's reports that it has applied a version of a settings entry. */
+  /** True if the node accepts a client's reports that it has applied a configuration entry. */
   readonly receipts?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
@@ -107,7 +107,7 @@ export class Connection {
     return true
   }
 
-  /** Replaces an open connection by a new one. */
+  /** Closes the connection, if it is open, and reconnects after a short delay. */
   renew(): void {
     if (this.#online) this.#reconnectLater()
   }

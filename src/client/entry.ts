@@ -4,7 +4,7 @@ import type { Refusal } from './error.ts'
 export interface Entry<T = unknown> extends StateEntry<T> {
   /** Set while the entry includes a local write that no node has confirmed. */
   readonly pending?: true
-  /** The node's refusal of the write. The entry exists only on this device until it is retried or dismissed. */
+  /** Set if the node refused to store this entry. It then exists only on this device. */
   readonly refused?: Refusal
 }
 

@@ -7,7 +7,7 @@ export interface Refusal {
   readonly code: string
   readonly status: number
   readonly message: string
-  /** The path of a write that too few nodes acknowledged (SKERRY_COMMIT_UNREACHED). Never set for a delete. */
+  /** The path of the write, if too few nodes acknowledged it (SKERRY_COMMIT_UNREACHED). Absent for a delete. */
   readonly path?: string
   /** The ids of the nodes that have stored the write. Set only for the error SKERRY_COMMIT_UNREACHED. */
   readonly committed?: readonly string[]

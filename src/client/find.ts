@@ -7,7 +7,7 @@ import type { Hello } from './connection.ts'
 import { type ClientError, clientError } from './error.ts'
 
 /**
- * Encodes a path pattern and its query options as one string, like a URL with a query string.
+ * Encodes a path or glob and its query options as one string, the target of a read or watch.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function targetFor(pattern: string, options: object | undefined): string {

@@ -13,12 +13,15 @@ export interface OfflineMode {
    * the token is unavailable.
    */
   identify(token: string | undefined): void
-  /** Starts sending queued writes on a new connection. Watches must await it, as it may switch offline databases. */
+  /**
+   * Starts sending queued writes on a new connection. It may switch to another user's storage, so await it before
+   * subscribing.
+   */
   opened(hello: Hello): Promise<void>
   lost(): void
   /**
    * Reads a path, glob or query from the cache, and applies pending writes. Returns undefined on a cache miss.
-   * @param whole the glob's current entries, if a subscription has them. They are used instead of the older cache.
+   * @param whole for a query, all entries of its glob from an open watch; they replace the older cache
    */
   read(target: string, whole?: Value): Promise<Value | undefined>
   count(target: string, whole?: Value): Promise<Count | undefined>
@@ -29,7 +32,7 @@ export interface OfflineMode {
   /** Fills a new watch with the locally cached value, then subscribes the watch at the node. */
   openWatch(shared: SharedWatch): Promise<void>
   write(drafts: readonly Draft[], options: WriteOptions): Promise<Written[]>
-  /** Counts undelivered writes by reading the storage. A cached count may be stale at startup or with many tabs. */
+  /** Counts undelivered writes in the storage. The count in the sync state can be stale, as when tabs share it. */
   unsent(): Promise<number>
   /** Retries or discards the refused writes at a path or glob. */
   decide(what: 'retry' | 'dismiss', pattern: string): Promise<void>

@@ -10,8 +10,8 @@ export interface ClientOptions {
   readonly WebSocket?: SocketClass
   /**
    * Enables offline mode, which caches reads and queues writes while disconnected. A string names the local storage,
-   * and `true` names it after the node's address. Browsers store in IndexedDB, and Node.js in a file in {@link
-   * ClientOptions.directory}. Default false.
+   * and `true` names it after the node's address. Browsers store the data in IndexedDB, and Node.js stores it in the
+   * folder `directory`. Default false.
    */
   readonly offline?: boolean | string
   /**

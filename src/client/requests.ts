@@ -21,7 +21,10 @@ export class Requests {
   #waiting = new Map<number, Waiting>()
   readonly #nextId: () => number
 
-  /** @param send sends one message to the node; returns false if there is no connection */
+  /**
+   * Creates an empty set of pending requests.
+   * @param send sends one message to the node; returns false if there is no connection
+   */
   constructor(send: (text: string) => boolean, nextId: () => number) {
     this.#send = send
     this.#nextId = nextId

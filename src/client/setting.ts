@@ -3,11 +3,11 @@ import type { Client } from './client.ts'
 import { stampOf } from './entry.ts'
 
 /**
- * Calls `apply` with each version of a setting (an entry with configuration), one at a time, and reports the outcome to
- * the node. If `apply` throws, the version is reported as refused. While the client's node takes part in a trial (a
- * canary release), `apply` gets the trial's data.
+ * Calls `apply` with each version of a configuration entry, one at a time, and reports the outcome to the node. If
+ * `apply` throws, the version is reported as refused. If a new version is being tried on this client's node first (a
+ * canary release), `apply` gets that version.
  * @param failed called if reading or reporting fails; both are retried at the next change or connection
- * @returns a function that stops watching the setting
+ * @returns a function that stops watching the entry
  * @example
  * applySetting<Till>(client, 'settings/till', (till) => printer.open(till.printer), console.error)
  */

@@ -14,7 +14,7 @@ export type Overlay = (target: string, value: Value, whole?: Value) => Value
 /** The shared state of a watched path or glob: the node's value with local writes applied. */
 export class SharedWatch implements Watched<ClientError> {
   readonly id: number
-  /** The watched path or glob. Any query options follow it as JSON, after a line feed. */
+  /** The watched path or glob. For a query, a line feed and the options as JSON follow. */
   readonly pattern: string
   /** For a watched query, all entries of its glob before filtering; undefined if this device lacks some. */
   whole: Value | undefined
@@ -129,14 +129,16 @@ export class SharedWatch implements Watched<ClientError> {
     return this.#cached === undefined ? this.#blank() : this.#cached
   }
 
-  /** Returns an empty placeholder for data not yet loaded. Returns undefined unless local writes would change it. */
+  /** Returns an empty value to apply pending writes to, while no data is loaded. Undefined if none affects it. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank
   }
 }
 
-/** Finds an open watch on the whole glob that the query `target` filters. Undefined if `target` has no query. */
+/**
+ * Finds the unfiltered watch on the glob of the query `target`. Undefined if there is none, or `target` is no query.
+ */
 export function wholeOf(
   watches: ReadonlyMap<string, SharedWatch>,
   target: string,

@@ -19,9 +19,7 @@ export interface LeaderStanding {
 
 /** A frozen snapshot of a client's connection and pending writes. */
 export interface SyncState {
-  /**
-   * True while there is a connection; in offline mode only once {@link SyncState.ready} is true.
-   */
+  /** True while there is a connection. In offline mode, the pending writes must have been loaded too. */
   readonly online: boolean
   /** False until the outbox is loaded; until then `pending` is 0 and `refused` empty. */
   readonly ready: boolean
@@ -38,7 +36,7 @@ export interface SyncState {
    * until {@link SyncStatus.dismiss}.
    */
   readonly refused: readonly RefusedWrite[]
-  /** The token's principal and rights, as of the last connection. */
+  /** The name under which the node knows this client's token, as of the last connection. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
   /** The server's replication state relative to its leader. Undefined if it has no leader or runs an old release. */
@@ -105,7 +103,7 @@ export class SyncStatus {
 /** The time that a closing client waits for its pending writes to be delivered. */
 const DELIVERY_MS = 5000
 
-/** Waits for pending writes to be sent, until `isDelivering` is false or {@link DELIVERY_MS} has passed. */
+/** Waits until `isDelivering` returns false, for at most {@link DELIVERY_MS}. */
 export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

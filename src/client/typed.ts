@@ -24,7 +24,8 @@ type Covers<Key, P> = Key extends '**'
         : false
 
 /**
- * The type of the data at the path `P` in the schema `S`; `unknown` for a plain `string`, `never` for an unknown path.
+ * Looks up the data type of the path `P` in the schema `S`. Yields `never` if the schema lacks that path, and `unknown`
+ * if `P` is just `string`.
  */
 export type DataAt<S, P> = string extends P
   ? unknown

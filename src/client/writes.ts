@@ -23,8 +23,11 @@ export interface Written {
   /** The last segment of the path. */
   readonly index: string
   /**
-   * The outcome. `written`: a node has stored the write durably. `pending`: the write waits on this device for a
-   * connection. `overruled`: a node has a newer version, which stays. `known`: the node had the write already.
+   * The outcome of the write:
+   * - `written`: a node has stored it durably
+   * - `pending`: it waits on this device for a connection
+   * - `overruled`: a node has a newer version, which stays
+   * - `known`: the node had it already
    */
   readonly outcome: WriteOutcome
 }
@@ -45,18 +48,18 @@ export interface PendingWrite {
   /** The path to write; only a `delete` may use a glob. For a batch, the path of its first write. */
   readonly path: string
   /**
-   * The payload: a value for `set`, increments for `add`, a merge patch (RFC 7396) for `patch`, a list of `{ kind,
-   * path, data }` for `batch`.
+   * The payload: a value for `set`, increments for `add`, or a merge patch (RFC 7396) for `patch`. For `batch`, it is a
+   * list of `{ kind, path, data }`.
    */
   readonly data?: unknown
   /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
   /**
-   * Overrides the client id sent with this write. Set when a refused write is retried, or when the write came from
-   * another user's queue on this device.
+   * The client id to send this write under, if not the queue's own. It is set on a retried write, and on a write taken
+   * over from another user of this device.
    */
   readonly client?: string
-  /** The id of the original client. Set only if the write was moved to another user's queue on this device. */
+  /** The id of the client that first queued this write. Set only if another user of this device took it over. */
   readonly outbox?: string
 }
 
@@ -104,14 +107,13 @@ export function written(paths: readonly string[], outcome: WriteOutcome): Writte
 }
 
 /**
- * Refuses a path that is not a string, which would make the node disconnect again and again.
+ * Refuses a path that is not a string, since the node would close the connection on each attempt to send it.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function assertText(path: unknown): void {
   if (typeof path !== 'string') throw clientError('CLIENT_OPTION_INVALID', 'path', 'it is no text')
 }
 
-/** @throws SKERRY_VALUE_INVALID */
 function jsonText(value: unknown): string {
   try {
     return jsonOf(value)

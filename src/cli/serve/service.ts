@@ -5,7 +5,7 @@ import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
 import { inWords } from './words.ts'
 
-/** Deadline for shutdown. Acknowledged writes are on disk already. */
+/** Time limit for a graceful shutdown. Exiting after it is safe, since acknowledged writes are already on disk. */
 const STOP_LIMIT_MS = 10_000
 
 /** The time that a node serves on after SIGTERM in Kubernetes, where requests keep arriving for a moment. */

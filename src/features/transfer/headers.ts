@@ -1,7 +1,7 @@
-/** HTTP header with an upper bound on the number of exported entries. The bound also counts deleted entries. */
+/** The HTTP header with the expected number of entries in an export. It may include deleted entries. */
 export const TOTAL_HEADER = 'x-skerry-total'
 
-/** The number of entries missing from an export because they are damaged on disk. */
+/** The HTTP header with the number of entries that an export omits because they are damaged on disk. */
 export const DAMAGED_HEADER = 'x-skerry-damaged'
 
 /**

@@ -16,8 +16,8 @@ export interface Delivery {
 }
 
 /**
- * Splits the pending writes into messages for the server. Each write includes the timestamp of the write queued before
- * it. The server then knows that no write between the two is still to come.
+ * Splits the pending writes into messages for the server. Each write names the timestamp of the write queued before it,
+ * so that the server can tell whether it has missed one.
  */
 export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
@@ -56,7 +56,10 @@ export function byStamp(a: PendingWrite, b: PendingWrite): number {
   return a.stamp < b.stamp ? -1 : 1
 }
 
-/** The time that a tab waits for the delivery lock. Then it delivers anyway, since nodes ignore duplicates. */
+/**
+ * The time that a browser tab waits for its turn to send queued writes. After that it sends them anyway, since nodes
+ * ignore duplicates.
+ */
 const LOCK_TIMEOUT_MS = 10_000
 
 /** Runs a task under a lock shared by all browser tabs. Without the Web Locks API, runs the task unlocked. */

@@ -15,7 +15,7 @@ export { withLiveClock } from './stamps.ts'
 export { selectByPrincipal, selectByToken } from './storage-map.ts'
 export { overlaid, overlayOf } from './overlay.ts'
 
-/** The number of attempts to reopen IndexedDB. A browser may refuse while it is still clearing the database. */
+/** The number of attempts to reopen IndexedDB. Opening can fail while the browser is clearing the database. */
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
 
@@ -34,8 +34,8 @@ export function lifetimeOf(lasts: boolean): SyncState['storage'] {
 }
 
 /**
- * Moves an offline client's unsent writes to another local database. Each write keeps its original client id. The
- * server can thus detect a write sent from both databases.
+ * Moves unsent writes from one user's offline storage to another's, and returns their number. The writes keep their
+ * client id, so the server detects a duplicate if both storages send one.
  */
 export async function takeOver(
   from: Storage,
@@ -50,7 +50,7 @@ export async function takeOver(
   return writes.length
 }
 
-/** Makes a storage: in IndexedDB, in memory if the browser refuses that, or in a directory under Node. */
+/** Creates an offline storage. Node.js keeps it in `directory`. Browsers use IndexedDB, or else memory. */
 export function storageOf(name: string, directory: string): Storage {
   let wasOpen = false
   return new Storage(async (begin) => {

@@ -162,7 +162,7 @@ class DiskEngine extends MemoryEngine {
   }
 }
 
-/** Mimics IndexedDB's error for a closed database, which makes the storage reopen it. */
+/** Creates the error that IndexedDB throws for a closed database. Callers react to it by reopening the database. */
 function closed(): Error {
   return Object.assign(new Error('the file is closed'), { name: 'InvalidStateError' })
 }
@@ -187,7 +187,7 @@ function changesIn(line: string): readonly Change[] | undefined {
   return changes.map(([table, key, row]) => [table, key, row ?? undefined])
 }
 
-/** The prefix that marks a bigint in JSON. A string that begins with this prefix is escaped by a second one. */
+/** The first character of a string that encodes a bigint in JSON. In a real string, that character is doubled. */
 const ESCAPE = '\0'
 const BIGINT = `${ESCAPE}n`
 

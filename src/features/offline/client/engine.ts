@@ -1,4 +1,4 @@
-/** The tables of a client's storage, each with the name of its key member. */
+/** The tables of a client's offline storage, each with the name of its primary key field. */
 export const TABLES = { record: 'key', outbox: 'key', refused: 'key', copies: 'pattern' } as const
 
 export type TableName = keyof typeof TABLES
@@ -25,8 +25,8 @@ export interface Engine {
   readonly lasts: boolean
   /**
    * Runs a write transaction on the tables `names`, and resolves once the transaction is durable.
-   * @param isRepeatable pass true if the caller can redo the transaction after a crash. The promise then resolves
-   * without waiting for the disk. Transactions still become durable in order.
+   * @param isRepeatable true to resolve without waiting for the disk, because losing the transaction in a crash is
+   * harmless
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>

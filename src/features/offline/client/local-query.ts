@@ -9,8 +9,8 @@ import { clientError } from '../../../client/error.ts'
 
 /**
  * Runs a query on the entries in the offline cache.
- * @param confirmed entries that the server returned for this query. They are not filtered again, because the client
- * rounds long numbers and could wrongly exclude them.
+ * @param confirmed entries that the server returned for this query. They skip the filter, since JavaScript rounds long
+ * numbers and could wrongly exclude them.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function selected(

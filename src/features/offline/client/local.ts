@@ -33,9 +33,9 @@ export async function readLocally(
 }
 
 /**
- * Reads the value of a path, glob or query from the offline cache. For a query, the cache may also hold all entries of
- * the queried glob. If those are newer than the cached result, runs the query on them.
- * @param needsWhole false to return a cached query result without reading the glob's entries
+ * Reads the cached value of a path, glob or query, as `copy`. For a query, also returns all cached entries of its glob,
+ * as `whole`. If those entries are newer than the query's cached result, the result is computed from them.
+ * @param needsWhole false to skip reading the glob's entries if the query's result is cached
  */
 export async function copiesOf(
   storage: Storage,
@@ -77,7 +77,7 @@ async function fromList(storage: Storage, path: string): Promise<Entry | null | 
   return (list.value as readonly Entry[]).find((entry) => entry.path === path) ?? null
 }
 
-/** The delay that batches saves of watched values to the offline cache, since each save rewrites a whole value. */
+/** Delay before watched values are saved to the offline cache. It batches changes, since a save rewrites a value. */
 const KEEP_DELAY_MS = 500
 
 /** Saves the current value and version of each live subscription to the client's offline cache. */

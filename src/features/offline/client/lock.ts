@@ -5,7 +5,7 @@ import { after } from '../../../client/platform.ts'
 const TRIES = 50
 const PAUSE_MS = 100
 
-/** Limit on the length of a Unix socket's path, since the operating system truncates longer paths. */
+/** Limit on the length of a Unix socket's path. The operating system would truncate a longer one. */
 const MAX_SOCKET_BYTES = 100
 
 /**

@@ -27,14 +27,14 @@ interface OpenStorage {
   readonly copyWriter: CopyWriter
 }
 
-/** The status message meaning that no writes were refused. A node assumes this status for each new connection. */
+/** The client's report that the node has refused none of its writes. A node assumes this on each new connection. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 
 const REOPEN_MS = 1000
 
 /**
- * Selects the local database that an offline client opens next. Returns `storageMap` with its key `last` set to the
- * selected name. `before` describes the current database; `busy` is true if it has unsent writes.
+ * Chooses the offline storage to open next. Returns `storageMap` with the chosen name under the key `last`. `before`
+ * describes the storage in use, and `before.busy` is true if that has unsent writes.
  */
 type StorageChoice = (
   storageMap: StorageMap,
@@ -42,7 +42,7 @@ type StorageChoice = (
   before: { name: string; busy: boolean },
 ) => StorageMap
 
-/** Opens the offline mode of a client. Most of its code is loaded only then. */
+/** Opens the offline mode of a client. Most of the code for it is imported on demand. */
 export const offline = (user: OfflineUser): OfflineMode => new Offline(user)
 
 /** Offline mode: caches reads and queues writes in an outbox on this device. Each principal has a separate storage. */
@@ -61,7 +61,7 @@ class Offline implements OfflineMode {
   /** Identifies the current user's offline storage. It is the subject of the user's JWT, or a hash of the token. */
   #tokenKey: string | undefined
   #identified!: () => void
-  /** True while the client delivers writes made before sign-in. It then switches to the signed-in user's storage. */
+  /** True while a storage is open only to deliver the writes that were made before the node identified the user. */
   #isTemporary = false
   #cancelReopen: (() => void) | undefined
 
@@ -143,7 +143,10 @@ class Offline implements OfflineMode {
     void this.opened(this.#hello)
   }
 
-  /** Reports the number of refused offline writes to the server. Zero is reported only once no write is pending. */
+  /**
+   * Tells the server how many of this client's writes it has refused. Zero is reported only once no write is pending,
+   * since a pending write may be a retry of a refused one.
+   */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}
@@ -275,7 +278,7 @@ class Offline implements OfflineMode {
     }
   }
 
-  /** Reopens the user's offline storage, then reconnects to refetch the user's identity and the server's time. */
+  /** Reopens the user's offline storage after a failure. Then reconnects, to learn the user and the server's time. */
   async #reopen(): Promise<void> {
     this.lost()
     await this.#switchStorage()
@@ -372,7 +375,9 @@ class Offline implements OfflineMode {
   }
 }
 
-/** Derives a lookup key from a token without revealing it. All tokens of one JWT subject have the same key. */
+/**
+ * Derives a lookup key from an access token, so that the token itself is not stored. JWTs of one subject share a key.
+ */
 function tokenKey(token: string): string {
   try {
     const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))

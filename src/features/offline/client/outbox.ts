@@ -30,7 +30,8 @@ const FIRST_REQUEUE_MS = 2000
 const MAX_REQUEUE_MS = 3_600_000
 
 /**
- * The time that a write waits for its answer before it is reported as pending; the connection may be dead unnoticed.
+ * The time that a write waits for the node's answer. It is then reported as pending, since the connection may have
+ * died.
  */
 const ANSWER_TIMEOUT_MS = 5000
 
@@ -71,10 +72,10 @@ export class Outbox {
   #cancelRefresh: (() => void) | undefined
   #cancelRequeue: (() => void) | undefined
   #requeues = 0
-  /** The number of writes being saved locally. Server replies that beat the save wait in `#earlyOutcomes`. */
+  /** The number of writes that are being saved to the outbox. An outcome that arrives meanwhile is buffered. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
-  /** The number of writes saved to local storage. If it changes while the queue is loading, the load is repeated. */
+  /** Counts the writes added to the outbox, so that a reload can detect that it has missed one. */
   #appended = 0
   #closed = false
 
@@ -428,10 +429,7 @@ function isTransient({ status, code }: ClientError): boolean {
   return status >= 500 || status === 429 || status === 408 || code === 'SKERRY_STAMP_AHEAD'
 }
 
-/**
- * True if a refused write may succeed on a later retry. Possible remedies are a change of rights, filters or schemas, a
- * node upgrade, or a new client id.
- */
+/** True if a refused write may succeed later without being changed, for instance after its access rights are fixed. */
 function isRetryable({ error: { status, code } }: RefusedWrite): boolean {
   return (
     status === 403 ||

@@ -19,7 +19,7 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
 }
 
 export interface ShownWrite extends PendingWrite {
-  /** The server's error, if it refused this write. Reads then show the stored entry instead, if there is one. */
+  /** The server's error, if it refused this write. A refused write is shown only if it would create an entry. */
   readonly refused?: Refusal
   /** True once this queued offline write has been delivered to the server. */
   readonly landed?: true
@@ -118,7 +118,7 @@ function written(before: Entry | null, path: string, write: ShownWrite): Entry |
   }
 }
 
-/** Applies a merge patch (RFC 7396). If `adds` is true, numbers are added up and rounded to nine decimals. */
+/** Applies a merge patch (RFC 7396). If `adds` is true, numbers are added instead of replaced. */
 function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
   if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
   if (!isObject(patch)) return patch

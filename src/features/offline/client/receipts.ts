@@ -24,7 +24,7 @@ export async function readReceipts(
   return rows.filter(Boolean) as ReceiptRow[]
 }
 
-/** Saves receipts: a node's confirmations of this client's counter increments. Other saved receipts stay. */
+/** Saves a node's confirmations of this client's counter increments, merging them with those already saved. */
 export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
   for (const row of rows) {
     const key = `${row.client} ${row.path}`
@@ -40,7 +40,7 @@ export async function dropReceipts(record: Table): Promise<boolean> {
   return rows.length > 0
 }
 
-/** Formats the request field `,"receipts":{…}`. A receipt is a node's record of this client's increments. */
+/** Formats the saved confirmations of counter increments as a request field: `,"receipts":{…}`. Empty if none. */
 export function receiptsMember(rows: readonly ReceiptRow[]): string {
   const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`

@@ -33,8 +33,8 @@ export class Stamps {
   }
 
   /**
-   * Gives new timestamps to queued writes that are too far ahead of the server's clock, keeping their order. This is
-   * safe, since no node can have accepted those writes.
+   * Gives new timestamps to queued writes that are too far ahead of the server's clock, and keeps their order. This is
+   * safe, since nodes refuse such timestamps and so can't have stored these writes.
    */
   corrected(
     record: ClientRecord,
@@ -69,8 +69,8 @@ export class Stamps {
 }
 
 /**
- * Returns a copy of a node's handshake message in which `time` always reads the node's estimated current time. Sends
- * one ping to correct for network latency.
+ * Returns a copy of a node's greeting whose `time` is a getter for the node's estimated current time. Sends one ping to
+ * correct the estimate for network latency.
  * @param ping asks the node for its time; nodes of release 0.1.0 answer `null`
  */
 export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {

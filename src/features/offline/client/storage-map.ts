@@ -5,7 +5,7 @@
 export type StorageMap = Readonly<Record<string, string>>
 
 export interface StorageUser {
-  /** The name of the device's original offline database. In release 0.1.0, all users shared that database. */
+  /** The name of the device's first offline database. Further users' databases get this name with a number. */
   readonly base: string
   /** The lookup key derived from the client's access token by `tokenKey`. It does not reveal the token. */
   readonly key: string
@@ -40,7 +40,7 @@ export function selectByPrincipal(
   return pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
 
-/** Drops the oldest access tokens from the map of offline databases. Each database stays listed by user name. */
+/** Forgets all but the newest 100 access tokens. Only tokens whose database is also listed by user name are removed. */
 function pruned(storageMap: StorageMap): StorageMap {
   const tokens = Object.keys(storageMap).filter(
     (key) => key[0] === 't' && isOwned(storageMap, storageMap[key]),

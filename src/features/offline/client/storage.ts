@@ -13,7 +13,7 @@ export interface ClientRecord {
   readonly client: string
   /** The highest timestamp that this client has given to a write. */
   readonly mark: bigint
-  /** The highest timestamp of a write acknowledged by a node. Later writes exceed it, even after a clock change. */
+  /** The highest timestamp of a write that a node has acknowledged. New timestamps must be above it. */
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
@@ -47,7 +47,7 @@ type OutboxRow = PendingWrite & {
   readonly landed?: true
 }
 
-/** A function that opens a storage engine and passes it to `begin` for setup. `begin` fails if it can't write. */
+/** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
 /** Limit on the cached paths, globs and queries; the least recently written is evicted first. */
@@ -127,8 +127,8 @@ export class Storage {
   }
 
   /**
-   * Moves the chosen refused writes back into the outbox, under the new client id `client`. A new id is needed because
-   * a node accepts a client's writes only in timestamp order. The node has already seen later writes under the old id.
+   * Moves the chosen refused writes back into the outbox, under the new client id `client`. Under the old id, the node
+   * would skip them as duplicates, since it has already seen later timestamps from that id.
    */
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
@@ -142,11 +142,10 @@ export class Storage {
   }
 
   /**
-   * Returns the pending offline writes, so that the caller can move them to another user's storage. The writes keep
-   * their client id. This storage switches to the new client id `name`.
+   * Prepares the pending writes for a move to another user's storage, and returns them. They keep their client id,
+   * while this storage switches to the new id `name`.
    *
-   * The switch keeps two storages from sharing an id. With a shared id, the server would skip older writes as
-   * duplicates.
+   * Two storages must not write under one id. The server would skip the writes with lower timestamps as duplicates.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
@@ -181,7 +180,7 @@ export class Storage {
   }
 
   /**
-   * Reads the saved server receipts for the counter increments in `writes`.
+   * Reads the server's saved confirmations of earlier counter increments, for the paths that `writes` increment.
    * @param client the client id for writes that carry none
    */
   async receipts(writes: readonly PendingWrite[], client?: string): Promise<ReceiptRow[]> {

@@ -38,10 +38,10 @@ interface ImportRoute {
  * Registers the export and import routes. Entries travel as NDJSON, with their timestamps and writer ids:
  *
  * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them
- * - `POST /_skerry/import?key=users/*` merges the body atomically; the last write wins
+ * - `POST /_skerry/import?key=users/*` merges the body atomically; the newer version of each entry wins
  *
- * An entry that exists throughout an export is sent once, in a version that was current during the export.
- * @param readOnly paths and globs that this node only pulls from its leader
+ * An export is not a snapshot. It has one version of each entry that existed throughout the export.
+ * @param readOnly paths and globs that this node only copies from its leader
  */
 export function transferRoutes(
   app: FastifyInstance,
@@ -179,7 +179,7 @@ function importedEntry(line: string): Entry {
   return entry
 }
 
-/** Fast path (twice the speed) for parsing a line formatted exactly as exports write it. Undefined otherwise. */
+/** Parses a line in the exact format of an export, twice as fast as general JSON. Undefined for other formats. */
 function exportedEntry(line: string): Entry | undefined {
   const [, path, created, updated, origin, data] = EXPORTED.exec(line) ?? []
   if (data === undefined) return undefined

@@ -12,10 +12,7 @@ export interface Batch {
   readonly upTo: number
 }
 
-/**
- * Limits on the lines and bytes of one import request. A single long line may exceed the byte limit. Smaller batches
- * slow an import by about 10 %, and larger ones delay other clients.
- */
+/** Limit on the lines of one import request. Smaller batches slow an import, and larger ones delay other clients. */
 const BATCH_LINES = 2000
 const BATCH_BYTES = 1024 * 1024
 

@@ -6,9 +6,9 @@ import { fileFailure } from '../../../../cli/file.ts'
 
 export interface Destination {
   readonly url: string
-  /** The id of the target node's change feed, if known. It is unique per node, and changes after data loss. */
+  /** The id of the target node's change feed; undefined if unknown. A new id means that the node may have lost data. */
   readonly epoch: string | undefined
-  /** The keys to import; undefined means all. */
+  /** The paths and globs to import; undefined means all. */
   readonly key?: readonly string[] | undefined
 }
 

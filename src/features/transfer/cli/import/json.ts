@@ -74,7 +74,7 @@ function isEntry(members: ReadonlyMap<string, string>): boolean {
   )
 }
 
-/** True if the first line is a value of its own, and others follow. */
+/** Detects NDJSON: true if the first line is valid JSON by itself, and more lines follow. */
 function isNdjson(text: string): boolean {
   const [first = '', second] = text.split('\n').filter((line) => line.trim() !== '')
   return second !== undefined && faultOf(first) === undefined
@@ -94,7 +94,10 @@ function faultOf(json: string): string | undefined {
   }
 }
 
-/** @throws SKERRY_FILE_INVALID with the line number of the first syntax error */
+/**
+ * Checks that `text` is valid JSON.
+ * @throws SKERRY_FILE_INVALID with the line number of the first syntax error
+ */
 export function assertWhole(text: string, file: string): void {
   const fault = faultOf(text)
   if (fault === undefined) return
@@ -108,7 +111,7 @@ export function assertWhole(text: string, file: string): void {
   throw lineFault(file, broken, fault)
 }
 
-/** True if the text is a prefix of valid JSON. `JSON.parse` gives a position for some errors only. */
+/** True if the text is valid JSON, or fails to parse only because it ends too early. */
 function isJsonPrefix(text: string): boolean {
   const fault = faultOf(text)
   if (fault === undefined || fault.startsWith('Unexpected end')) return true

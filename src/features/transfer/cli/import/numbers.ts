@@ -11,7 +11,10 @@ export class NumberFormat {
   readonly #file: string
   #decimal: string | undefined
 
-  /** @param decimal `.` or `,`; undefined: detected from the numbers */
+  /**
+   * Creates a parser for the numbers of one table.
+   * @param decimal the decimal separator, `.` or `,`; undefined to detect it from the numbers
+   */
   constructor(file: string, decimal: string | undefined) {
     this.#file = file
     this.#decimal = decimal
@@ -52,7 +55,7 @@ function exponent(text: string): readonly (string | undefined)[] {
   return /^([+-]?)(\d+)((?:\.\d+)?[eE][+-]?\d+)$/.exec(text) ?? []
 }
 
-/** The decimal separator of a number; undefined if ambiguous. */
+/** Detects the decimal separator from one number; undefined if that number does not reveal it. */
 function decimalIn(cell: string): string | undefined {
   const text = cell.replace(SPACERS, '')
   const signs = text.match(/[.,]/g) ?? []

@@ -9,7 +9,7 @@ import { allBytes } from './source.ts'
 /** Size limit of the unpacked file, which is validated in memory before anything is written. */
 const MAX_BYTES = 256 * 1024 * 1024
 
-/** Limits on the records and characters in one import batch. A single record may exceed the character limit. */
+/** Limit on the records in one request of an import. */
 const BATCH_RECORDS = 1000
 const BATCH_CHARACTERS = 1024 * 1024
 

@@ -5,9 +5,7 @@ import { skerryError } from '../../../../core/errors.ts'
 import { fileFailure } from '../../../../cli/file.ts'
 import { utf8Of } from '../../../../cli/text.ts'
 
-/**
- * The size of a file read. It is large, since each read wakes another thread, which costs more than handling 64 KiB.
- */
+/** Bytes read from a file at a time. Large reads are faster, since each one is handed to a worker thread. */
 const READ_BYTES = 1024 * 1024
 
 /**

@@ -12,7 +12,7 @@ export interface TableOptions extends Fields {
 
 const SAMPLE_ROWS = 50
 
-/** Matches the label of a totals row in common languages, or the closing fence of a table copied from a chat. */
+/** Matches the label of a totals row in common languages. Also matches the end of a Markdown code block. */
 const TOTAL =
   /^(grand |sub)?-?totale?s?\b|^(gesamt|zwischen)?summe\b|^gesamt\b|^insgesamt\b|^sum\b|^somme\b|^suma\b|^totaal\b|^итого|^合計|^总计|^```$/i
 
@@ -93,7 +93,7 @@ function findHeaderAndRecords(
   return { header, records }
 }
 
-/** The median number of filled fields. */
+/** Returns the median number of non-empty fields in the first lines of a table. */
 function typicalWidth(lines: readonly TableLine[]): number {
   const widths = lines.slice(0, SAMPLE_ROWS).map(({ cells }) => filled(cells).length)
   return widths.sort((a, b) => a - b)[widths.length >> 1] ?? 0
