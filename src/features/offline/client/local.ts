@@ -73,7 +73,8 @@ export async function countLocally(
 async function fromList(storage: Storage, path: string): Promise<Entry | null | undefined> {
   if (isGlob(path)) return undefined
   const list = await storage.copy(path.slice(0, path.lastIndexOf('/') + 1) + '*')
-  if (list === undefined) return undefined
+  // A list that has only this device's writes says nothing of other paths.
+  if (list?.keptAtMs === undefined) return undefined
   return (list.value as readonly Entry[]).find((entry) => entry.path === path) ?? null
 }
 
