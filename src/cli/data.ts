@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../core/errors.ts'
 import { jsonElements, jsonMembers } from '../core/json.ts'
 import { addListFlags, find, type ListFlags } from './find.ts'
+import { print } from './output.ts'
 import {
   addRemoteFlags,
   type Asked,
@@ -85,7 +86,7 @@ async function get(path: string, flags: DataFlags): Promise<void> {
     throw skerryError('PATH_INVALID', path, `a glob names many; use skerry list '${path}'`)
   }
   const answer = await new Remote(flags).text('GET', targetOf(path))
-  print(flags.json === true ? answer : dataOf(answer))
+  await print(flags.json === true ? answer : dataOf(answer))
 }
 
 async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
@@ -135,8 +136,8 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
   const response = await new Remote(flags).ask(method, target, { ...asked, unhurried })
   const answer = await response.text()
   const { index, committed, missing } = answer === '' ? {} : (JSON.parse(answer) as WriteAnswer)
-  if (json !== true) print(index === undefined ? path : path.replace(/\*$/, index))
-  else if (answer !== '') print(answer)
+  if (json !== true) await print(index === undefined ? path : path.replace(/\*$/, index))
+  else if (answer !== '') await print(answer)
   if (response.status === 202) throw skerryError('COMMIT_UNREACHED', committed ?? [], missing ?? [])
 }
 
@@ -155,10 +156,6 @@ async function jsonArgument(argument: string): Promise<string> {
     throw skerryError('JSON_INVALID', advice || (error as Error).message)
   }
   return argument
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
 }
 
 /** Returns the data as raw text, since parsing would round large numbers. */

@@ -143,7 +143,10 @@ describe('a setting', () => {
       }
     }
     await answer()
-    const reports = () => socket().all('applied').map(({ path, data }) => ({ path, data }))
+    const reports = () =>
+      socket()
+        .all('applied')
+        .map(({ path, data }) => ({ path, data }))
     return { socket, failed, answer, reports }
   }
 

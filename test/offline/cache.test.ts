@@ -126,7 +126,7 @@ describe('a write', () => {
   test('that is retried keeps the report of its refusal until it is delivered', async () => {
     const { client, socket, answer } = await online()
     const counts = () =>
-      socket().sent.flatMap(({ op, data }) => (op === 'ping' && data ? [data as object] : []))
+      socket().sent.flatMap(({ op, data }) => (op === 'ping' && data ? [data] : []))
     void client.set('a', 1).catch(String)
     await answer('deliver', { result: [{ error: { code: 'SKERRY_X', status: 400, message: '' } }] })
     await client.sync.retry()

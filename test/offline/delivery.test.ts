@@ -178,14 +178,17 @@ describe('a delivery', () => {
   })
 })
 
-test.each(['append', 'rewrite'] as const)('a failed %s of the storage is the last error', async (step) => {
-  const { outbox, storage, status, connect } = await outboxOf(() => WRITTEN)
-  const cause = new RangeError('full')
-  vi.spyOn(storage, step).mockRejectedValueOnce(cause)
-  await (step === 'append' ? outbox.write(set('a')).catch(String) : connect())
-  expect(status.state.lastError).toMatchObject({ code: 'SKERRY_STORAGE_FAILED', cause })
-  expect(status.state.lastError?.message).toContain('RangeError: full')
-})
+test.each(['append', 'rewrite'] as const)(
+  'a failed %s of the storage is the last error',
+  async (step) => {
+    const { outbox, storage, status, connect } = await outboxOf(() => WRITTEN)
+    const cause = new RangeError('full')
+    vi.spyOn(storage, step).mockRejectedValueOnce(cause)
+    await (step === 'append' ? outbox.write(set('a')).catch(String) : connect())
+    expect(status.state.lastError).toMatchObject({ code: 'SKERRY_STORAGE_FAILED', cause })
+    expect(status.state.lastError?.message).toContain('RangeError: full')
+  },
+)
 
 describe('stamps', () => {
   const SECOND = 1_000_000_000n
@@ -212,7 +215,12 @@ describe('stamps', () => {
     const offset = stamps.syncWith(hello)
     const record = { client: 'c', mark: 102n * SECOND, delivered: 0n, offset }
     const part = { kind: 'set', path: 'a', data: 1 }
-    const batch = { kind: 'batch', path: 'a', data: [part, part, part], stamp: record.mark } as const
+    const batch = {
+      kind: 'batch',
+      path: 'a',
+      data: [part, part, part],
+      stamp: record.mark,
+    } as const
     const stamp = 100n * SECOND + 2n
     expect(offset).toBe(50n * SECOND)
     expect(stamps.corrected(record, [batch])).toEqual([

@@ -36,7 +36,9 @@ describe('the file of a storage', () => {
   test('is private, and has a name that every system takes', async () => {
     const directory = `${scratchDir()}/new/till`
     await open(directory, 'a/*')
-    const modes = [directory, `${directory}/a%2F%2A.log`].map(async (path) => (await stat(path)).mode)
+    const modes = [directory, `${directory}/a%2F%2A.log`].map(
+      async (path) => (await stat(path)).mode,
+    )
     expect((await Promise.all(modes)).map((mode) => mode & 0o777)).toEqual([0o700, 0o600])
   })
 
@@ -65,7 +67,10 @@ describe('the file of a storage', () => {
 
   test('is shared within a process, and stays open until its last user closes it', async () => {
     const directory = scratchDir()
-    const [first, second] = [await diskEngine(directory, 'till'), await diskEngine(directory, 'till')]
+    const [first, second] = [
+      await diskEngine(directory, 'till'),
+      await diskEngine(directory, 'till'),
+    ]
     await put(first, 'a')
     first.close()
     await put(second, 'b')
@@ -78,7 +83,7 @@ describe('the file of a storage', () => {
 
 describe('a database that the browser has closed and emptied', () => {
   /** A storage with one pending write, whose database is closed. */
-  async function closed() {
+  async function closed(isErased = false) {
     vi.useFakeTimers({ toFake: ['setTimeout'] })
     const persist = vi.fn(() => Promise.resolve(true))
     vi.stubGlobal('indexedDB', {}).stubGlobal('navigator', { storage: { persist } })
@@ -91,6 +96,7 @@ describe('a database that the browser has closed and emptied', () => {
     const storage = storageOf('till', '')
     await storage.append((record) => [record, set('a', 7n)])
     expect(persist).toHaveBeenCalledOnce()
+    if (isErased) await storage.erase()
     vi.spyOn(first, 'change').mockRejectedValue(new DOMException('closed', 'InvalidStateError'))
     connect.mockClear().mockRejectedValue(new Error('busy'))
     return { storage, connect }
@@ -121,23 +127,20 @@ describe('a database that the browser has closed and emptied', () => {
   })
 
   test('does not get erased writes back', async () => {
-    const { storage, connect } = await closed()
+    const { storage, connect } = await closed(true)
     connect.mockResolvedValue(new MemoryEngine() as never)
-    const write = vi.spyOn(MemoryEngine.prototype as never, 'apply')
-    onTestFinished(() => write.mockRestore())
-    await storage.erase()
-    expect(write.mock.calls.flat(3)).not.toContain('outbox')
+    expect((await storage.outgoing()).writes).toEqual([])
   })
 })
 
 test('users get numbered storages, also if the choice can not be saved', async () => {
-  const engine = new MemoryEngine()
-  const storage = new Storage((begin) => begin(engine))
+  const keep = vi.fn(() => Promise.resolve())
+  const storage = new Storage((begin) => begin(Object.assign(new MemoryEngine(), { keep })))
   const choose = async (key: string) =>
     (await storage.updateStorageMap((map) => selectByToken(map, { base: 's', key })))['last']
   const names = []
   for (const key of ['ta', 'tb', 'tc', 'tb']) names.push(await choose(key))
-  const keep = vi.spyOn(engine as never, 'keep').mockRejectedValue(new Error('full'))
+  keep.mockClear().mockRejectedValue(new Error('full'))
   expect([await choose('tb'), keep.mock.calls]).toEqual(['s 2', []])
   expect([...names, await choose('td')]).toEqual(['s', 's 2', 's 3', 's 2', 's 4'])
 })

@@ -12,13 +12,12 @@ import { fileFailure } from '../../../cli/file.ts'
 import { count } from '../../../cli/output.ts'
 import { Progress } from '../../../cli/progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
+import { NEWLINE } from '../../../cli/text.ts'
 import { DAMAGED_HEADER, TOTAL_HEADER } from '../headers.ts'
 
 interface ExportFlags extends RemoteFlags {
   readonly key?: readonly string[]
 }
-
-const NEWLINE = 10
 
 export function addExport(program: Command): void {
   addRemoteFlags(program.command('export'))
