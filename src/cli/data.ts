@@ -25,7 +25,7 @@ interface WriteFlags extends DataFlags {
 
 interface WriteAnswer {
   readonly index?: string
-  /** Present only if the write did not reach its commit level. */
+  /** The nodes that have stored the write. Present only if they are fewer than `--commit` asked for. */
   readonly committed?: readonly string[]
   readonly missing?: readonly string[]
 }
@@ -158,7 +158,7 @@ async function jsonArgument(argument: string): Promise<string> {
   return argument
 }
 
-/** Returns the data as raw text, since parsing would round large numbers. */
+/** Extracts an entry's `data` field as JSON text. Parsing it would round large numbers. */
 function dataOf(entry: string): string {
   return jsonMembers(entry).get('data') ?? 'null'
 }

@@ -14,8 +14,8 @@ const USAGE = /^SKERRY_(OPTION_|HOST_INSECURE)/
 const debug = debuglog('skerry')
 
 /**
- * Turns anything that a command threw into its output and exit code.
- * @param command the command as typed, such as `skerry get`, for the hint at its help
+ * Converts any exception of a command to an error line and an exit code.
+ * @param command the command as typed, such as `skerry get`; usage errors refer to its `--help`
  */
 export function failureOf(thrown: unknown, command: string): Failure {
   if (thrown instanceof CommanderError) return misuseOf(thrown, command)

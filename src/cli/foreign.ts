@@ -52,7 +52,7 @@ function isPage({ headers, text }: ReadAnswer): boolean {
   return /html/i.test(headers['content-type'] ?? '') || /^\s*<(!doctype|html)/i.test(text)
 }
 
-/** Returns a phrase such as ` with the page 'Sign in'`; empty if the response is not HTML. */
+/** Describes an HTML response for an error message, as in ` with the page 'Sign in'`. Empty for other responses. */
 function pageIn(answer: ReadAnswer): string {
   if (!isPage(answer)) return ''
   const [, title = ''] = /<title[^>]*>([^<]*)/i.exec(answer.text) ?? []

@@ -2,8 +2,8 @@ import { skerryError } from '../core/errors.ts'
 import { momentIn } from '../core/moment.ts'
 
 /**
- * Parses a date or time into Unix milliseconds, in the local time zone unless it names one.
- * @param others further forms that the flag takes, for the error message
+ * Parses a date or time into Unix milliseconds. Uses the local time zone unless the text names one.
+ * @param others the other formats that the flag accepts, to list in the error message
  * @throws SKERRY_OPTION_INVALID if there is no such time
  */
 export function millisecondsAt(flag: string, text: string, others: string): number {

@@ -14,7 +14,6 @@ export interface RemoteFlags extends TlsFlags {
   readonly timeoutMs?: number
 }
 
-/** The options of one request. */
 export interface Asked {
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>

@@ -19,10 +19,7 @@ export interface Answered {
 
 const REDIRECTIONS = 5
 
-/**
- * Sends an HTTP or HTTPS request, and follows redirects. Avoids `fetch`, which takes longer to load than most
- * commands run.
- */
+/** Sends an HTTP or HTTPS request, and follows redirects. It avoids `fetch`, which is slow to load. */
 export async function request(address: string, asked: Request): Promise<Answered> {
   const headers = { ...asked.headers }
   for (let url = new URL(address), redirections = 0; ; redirections++) {
@@ -61,7 +58,7 @@ async function sent(url: URL, { method, headers, body, signal, tls }: Request) {
   })
 }
 
-/** Returns the location of a redirect that keeps method and body; otherwise undefined. */
+/** Returns the URL to follow for a redirect. Undefined if there is none, or if it would turn a write into a GET. */
 function redirectionOf({ statusCode, headers }: IncomingMessage, method: string) {
   const same = method === 'GET' ? [301, 302, 303, 307, 308] : [307, 308]
   return same.includes(statusCode!) ? headers.location : undefined

@@ -48,7 +48,7 @@ export class Client {
   #hasTriedConnecting = false
   #closed = false
 
-  /** Use {@link connect}. */
+  /** Creates a client. Applications call {@link connect} instead. */
   constructor(url: string, options: ClientOptions) {
     const resolved = resolveClientOptions(url, options)
     this.sync = new SyncStatus(
@@ -155,7 +155,7 @@ export class Client {
   }
 
   /**
-   * Deletes the entry at a path, or all that a glob matches. A missing entry is no error.
+   * Deletes the entry at a path, or all entries that match a glob. Succeeds even if there is none.
    * @throws ClientError
    */
   async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {

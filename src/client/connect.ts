@@ -14,7 +14,8 @@ import type { TypedClient } from './typed.ts'
  */
 export function connect(url: string, options?: ClientOptions): Client
 /**
- * Connects with the types of data by path or glob, so that the compiler checks each read and write.
+ * Connects to a node, and returns a typed client. `Paths` maps each path or glob to the type of its data, so that the
+ * compiler checks reads and writes.
  * @example
  * const client = connect<{ 'users/*': User }>('https://state.example')
  */

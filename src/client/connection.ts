@@ -21,7 +21,7 @@ const TOKEN_WAIT_MS = 2000
 const IDLE_MS = 25_000
 const PING_TIMEOUT_MS = 8000
 
-/** Size limit of a message: V8's longest string. The default of the package `ws` is only 100 MiB. */
+/** Size limit of an incoming message: the longest string that V8 supports. It overrides the 100 MiB limit of `ws`. */
 const MAX_MESSAGE_BYTES = 2 ** 29 - 24
 
 const OPEN = 1
@@ -31,7 +31,7 @@ export interface Hello {
   readonly node: string
   readonly epoch: string
   readonly maxClockDriftMs: number
-  /** The token's principal, empty if anonymous; omitted by nodes of release 0.1.0. */
+  /** The name of the authenticated user; empty if anonymous. Nodes of release 0.1.0 omit it. */
   readonly principal?: string
   /** True if the node accepts several requests in one message. */
   readonly joins?: boolean

@@ -11,7 +11,7 @@ export interface Refusal {
   readonly path?: string
   /** The ids of the nodes that have stored the write. Set only for the error SKERRY_COMMIT_UNREACHED. */
   readonly committed?: readonly string[]
-  /** The nodes that have not acknowledged the write, with SKERRY_COMMIT_UNREACHED. */
+  /** The nodes that have not acknowledged the write. Set only for the error SKERRY_COMMIT_UNREACHED. */
   readonly missing?: readonly string[]
 }
 

@@ -22,7 +22,7 @@ const NOTHING: Seen<unknown> = Object.freeze({ value: undefined, live: false, fa
 const nothing = (): Seen<unknown> => NOTHING
 const unconnected = (): SyncState => UNCONNECTED
 
-/** Adapts a watch to `useSyncExternalStore`: open while subscribed, with stable snapshots. */
+/** Adapts a watch to React's `useSyncExternalStore`. The watch is open while React is subscribed. */
 function watchStore(client: Client, target: string) {
   let seen = NOTHING
   const subscribe = (onChange: () => void): (() => void) => {

@@ -66,8 +66,8 @@ export class Requests {
   }
 
   /**
-   * Requeues idempotent requests after a lost connection, and fails the other sent ones.
-   * @param offline true to fail unsent requests too
+   * Handles a lost connection. Requests in flight are queued again if they are idempotent, and fail otherwise.
+   * @param offline true to also fail the requests that were still waiting to be sent
    */
   lost(offline: boolean): void {
     for (const [id, waiting] of this.#waiting) {

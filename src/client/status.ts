@@ -3,7 +3,7 @@ import { EVERYTHING } from '../core/path.ts'
 import { after, notify } from './platform.ts'
 import type { RefusedWrite } from './writes.ts'
 
-/** The paths and globs that a token allows, by verb. */
+/** The paths and globs that a token may access, for each kind of permission. */
 export type Rights = Readonly<
   Record<'read' | 'write' | 'delete' | 'monitor' | 'admin', readonly string[]>
 >
@@ -21,7 +21,7 @@ export interface LeaderStanding {
 export interface SyncState {
   /** True while there is a connection. In offline mode, the pending writes must have been loaded too. */
   readonly online: boolean
-  /** False until the outbox is loaded; until then `pending` is 0 and `refused` empty. */
+  /** False until the writes saved on this device are loaded. Until then, `pending` is 0 and `refused` is empty. */
   readonly ready: boolean
   /**
    * The lifetime of offline data on this device. `lasting`: indefinitely. `week`: Safari evicts it after seven days
@@ -41,7 +41,7 @@ export interface SyncState {
   readonly rights: Rights | undefined
   /** The server's replication state relative to its leader. Undefined if it has no leader or runs an old release. */
   readonly leader: LeaderStanding | undefined
-  /** The latest error, such as a failed connection, a full storage or a refused write; undefined after recovery. */
+  /** The latest error, such as a failed connection, a full storage or a refused write. A new connection clears it. */
   readonly lastError: ClientError | undefined
 }
 

@@ -5,7 +5,7 @@ import type { Requests } from './requests.ts'
 
 const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
 
-/** Size limit of a write: a node's limit for messages, less room for the envelope. */
+/** Size limit of a write in bytes: a node's limit for one message, minus 1 KiB for the request's other fields. */
 const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
 
 /** A write as the application requested it, before the client assigns a timestamp. */

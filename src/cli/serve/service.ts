@@ -8,7 +8,7 @@ import { inWords } from './words.ts'
 /** Time limit for a graceful shutdown. Exiting after it is safe, since acknowledged writes are already on disk. */
 const STOP_LIMIT_MS = 10_000
 
-/** The time that a node serves on after SIGTERM in Kubernetes, where requests keep arriving for a moment. */
+/** The time that a node keeps serving after SIGTERM in Kubernetes, which still routes requests to it for a moment. */
 const POD_DRAIN_MS = 5000
 
 const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'
@@ -56,7 +56,7 @@ function announce({ json, memory, data }: Settings, { url, id, store }: Server):
   process.stdout.write(`${line}\n`)
 }
 
-/** Logs to stderr, leaving stdout for the command's output: text on a terminal, else JSON. */
+/** Creates a logger that writes to stderr: readable text on a terminal, and JSON elsewhere or with `--json`. */
 function stderrLogger({ logLevel: level = serveOptions.logLevel.default, json }: Settings): Logger {
   const stderr = destination({ dest: process.stderr.fd, sync: true })
   // A closed log pipe is no reason to stop serving.

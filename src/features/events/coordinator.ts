@@ -120,10 +120,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#opening.catch((error: unknown) => this.#failed(error))
   }
 
-  /**
-   * Resolves once the pending repair work is loaded from the disk. Puts wait for this by
-   * themselves.
-   */
+  /** Resolves once the pending repair work is loaded from the disk. There is no need to await it before a put. */
   ready(): Promise<void> {
     return this.#opening
   }
@@ -352,7 +349,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     }
   }
 
-  /** Refuses new puts, waits for puts in flight, and stops. Stored hints survive a restart. */
+  /** Refuses new puts, waits for puts in flight, and stops. Pending repair work resumes after a restart. */
   async close(): Promise<void> {
     this.#state = 'closed'
     await this.#consumers.close()

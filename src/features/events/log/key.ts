@@ -16,10 +16,10 @@ const NS_PER_US = 1_000n
 const PROCESSES = 1_000_000
 
 /**
- * Creates a generator of unique, time-ordered event keys. A key is the UTC time to the microsecond
- * (`YYYYMMDDThhmmssffffff`) and six digits that identify the process. These include a hash of the
- * node's name, since containers often share the process id 1. Keys never repeat, even if the clock
- * stops or steps back.
+ * Creates a generator of unique, time-ordered event keys. Its keys never repeat, even if the clock steps back.
+ *
+ * A key is the UTC time to the microsecond (`YYYYMMDDThhmmssffffff`), plus six digits that identify the process. Those
+ * digits also depend on the node's name, since containers often share the process id 1.
  *
  * @example
  * const generateKey = createKeyGenerator({ env, process: 4242, node: 'n1' })
@@ -46,7 +46,7 @@ export function createKeyGenerator(options: KeyGeneratorOptions): KeyGenerator {
 const KEY = /^\d{8}T\d{18}$/
 const SECOND = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)$/
 
-/** Caches the last parsed second, which most keys of a batch share. */
+/** Caches the result for the date and time (to the second) of the last key parsed. Consecutive keys often share it. */
 let last: { readonly second: string; readonly ms: number | undefined } = { second: '', ms: 0 }
 
 /** The time in an event key, in milliseconds since the epoch; undefined for an invalid key. */

@@ -311,7 +311,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return below <= this.#openInterval().from ? 'closing' : 'open'
   }
 
-  /** Finds the time partitions with events that are due to be closed. All of them end by the key `upTo`. */
+  /** Finds the non-empty time partitions that are due to be closed, and the key (`upTo`) below which all are due. */
   async #dueIntervals(): Promise<DueIntervals> {
     const upTo = this.#calendar.openAt(wallMs(this.#env) - this.#graceMs).from
     const intervals: Interval[] = []

@@ -31,8 +31,8 @@ const MAX_GROUP = 1_000
 const PAGE = 1_000
 
 /**
- * A text key-value layer with group commit, used for the event log, hints and under-replicated events. Keys are
- * printable ASCII.
+ * Stores text values by key in a storage engine, and batches concurrent writes into one commit. Keys must be printable
+ * ASCII.
  */
 export class Records {
   readonly #engine: Engine

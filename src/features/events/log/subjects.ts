@@ -62,7 +62,7 @@ export class SubjectIndex {
   }
 }
 
-/** Marks a stored index as incomplete, since the events that are written from now on will not be indexed. */
+/** Forces a rebuild of the subject index at its next use. Called when the log is opened without indexing. */
 export async function invalidateSubjectIndex(records: Records): Promise<void> {
   if (records.get(MEMBER) !== undefined) await records.write([{ key: MEMBER }])
 }

@@ -24,7 +24,7 @@ export interface AttemptHost {
 /** One request to one node to store a replica. It is a class to save the allocation of closures for each put. */
 export class Attempt {
   readonly node: WriteNode
-  /** The first attempt to write this replica. It is `this`, unless this attempt is a retry on another node. */
+  /** The attempt on the replica's intended node: this one, or the failed attempt that this one substitutes for. */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'

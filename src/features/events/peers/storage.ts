@@ -159,7 +159,7 @@ export function eventText(event: unknown): string {
   return text
 }
 
-/** Compares two JSON texts by value, numbers to the last digit. Invalid JSON equals only itself. */
+/** Compares two JSON texts by value, without rounding numbers. Invalid JSON equals only the identical text. */
 export function sameEvent(a: string, b: string): boolean {
   try {
     return equalJson(a, b)

@@ -132,7 +132,7 @@ export class AntiEntropy {
     return this.#record(key, [...holders], why, text)
   }
 
-  /** Records that exactly the nodes `holders` have an event. An event that is listed already keeps its start time. */
+  /** Updates an event's entry in the list of under-replicated events, given all nodes known to have it (`holders`). */
   async #record(key: string, holders: readonly string[], why: string, text?: string) {
     const missing = this.#host.places.missing(holders)
     if (missing === 0 || this.#host.isDropped(key)) {
@@ -162,7 +162,7 @@ export class AntiEntropy {
     if (this.underReplicated.size > 0) this.runInBackground(() => this.#repairUnderReplicated())
   }
 
-  /** Drops the hints for a removed peer, and re-replicates the events that it stored. */
+  /** Discards the writes kept for a removed peer, and re-replicates the events that it stored. */
   async peerRemoved(target: string): Promise<void> {
     for (;;) {
       const page = await this.hints.page(target, undefined, 500)

@@ -13,8 +13,8 @@ export class KnownMembers {
   }
 
   /**
-   * Returns the saved members, all marked alive since their state may have changed. Undefined
-   * before the first join.
+   * Returns the saved cluster members; undefined if none were saved. All count as alive until the cluster says
+   * otherwise.
    */
   read(): EventMember[] | undefined {
     const text = this.#records.get(LATEST)

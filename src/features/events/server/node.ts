@@ -135,7 +135,7 @@ export class EventNode {
     ]
   }
 
-  /** Waits for puts in flight, and closes. Hints and under-replication records survive a restart. */
+  /** Waits for puts in flight, then closes the log. Pending repair work resumes after a restart. */
   async close(): Promise<void> {
     const { engine, hints, log, transport, coordinator } = this.#opened
     this.damage.close()

@@ -19,7 +19,9 @@ export { overlaid, overlayOf } from './overlay.ts'
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
 
-/** Returns a test for whether a write rejected by the node touches `pattern`. For a batch, any path counts. */
+/**
+ * Returns a predicate that selects the refused writes to `pattern`. A batch is selected if any of its paths matches.
+ */
 export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
   return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }

@@ -64,7 +64,9 @@ class DiskEngine extends MemoryEngine {
     return changed
   }
 
-  /** Reads tables once earlier transactions are on disk, so that only durable queued writes reach the server. */
+  /**
+   * Reads tables once earlier transactions are on disk. So the client never sends a write that it then fails to save.
+   */
   override read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
     const earlier = this.#settled
     const step: Step<T> = async (tables) => {

@@ -125,8 +125,8 @@ class Offline implements OfflineMode {
   }
 
   /**
-   * Updates all watches after a change to the queue of offline writes. Also switches from temporary storage to the
-   * signed-in user's storage, once the queue is empty.
+   * Updates all watches after the queue of offline writes has changed. If the storage was open only to deliver its
+   * writes and they are done, switches to the signed-in user's storage.
    */
   #changed(overlay: Overlay | undefined): void {
     const { watches } = this.#user

@@ -43,7 +43,7 @@ export interface OutboxUser {
   readonly status: SyncStatus
   readonly platform?: Platform
   ask(members: string): Promise<string>
-  /** Reconnects, to get the node's time again. */
+  /** Reconnects to the node, which makes the client correct its clock by the node's. */
   reconnect(): void
   /** Called with all pending and refused writes, whenever they change. */
   changed(writes: readonly ShownWrite[]): void

@@ -9,7 +9,7 @@ import { randomHex } from '../../../client/platform.ts'
 import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
 export interface ClientRecord {
-  /** The client id, 32 random hex digits: the origin of its writes. */
+  /** The client id: 32 random hex digits that identify this device as the author of its writes. */
   readonly client: string
   /** The highest timestamp that this client has given to a write. */
   readonly mark: bigint
@@ -50,7 +50,7 @@ type OutboxRow = PendingWrite & {
 /** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
-/** Limit on the cached paths, globs and queries; the least recently written is evicted first. */
+/** Limit on the cached read results. Query results are evicted first, and otherwise the oldest. */
 const MAX_COPIES = 500
 
 /**
@@ -75,7 +75,7 @@ export class Storage {
     return (await this.#engine()).lasts
   }
 
-  /** Queues the write built by `mint`. The same transaction saves the client's clock, as advanced by `mint`. */
+  /** Adds a write to the outbox. `mint` builds the write and advances the client's clock; both are saved atomically. */
   async append(
     mint: (record: ClientRecord) => [ClientRecord, PendingWrite],
   ): Promise<PendingWrite> {
@@ -301,7 +301,7 @@ export class Storage {
     return this.#run((engine) => engine.read(names, step))
   }
 
-  /** Runs a transaction. If the storage engine turns out to be closed, nothing has run: reopens it and retries. */
+  /** Runs a transaction. If the storage engine has been closed, reopens it and tries once more. */
   async #run<T>(step: (engine: Engine) => Promise<T>): Promise<T> {
     const opening = this.#engine()
     try {

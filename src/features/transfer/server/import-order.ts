@@ -16,7 +16,7 @@ interface Outcome {
 interface Import {
   /** The outcomes of recent requests, by request number. */
   readonly outcomes: Map<number, Outcome>
-  /** The highest request number in this import that has had its turn to write. Initially -1. */
+  /** The number of the latest request that was allowed to write; -1 before the first. */
   reached: number
 }
 

@@ -18,7 +18,7 @@ import { bodyText } from '../../../server/rest/body.ts'
 /** The number of entries that an export reads from the store at once. */
 const EXPORT_PAGE = 1000
 
-/** The most entries in one request to import. */
+/** Limit on the entries in one import request. */
 export const MAX_IMPORT_LINES = 10_000
 
 /** The lower bound of all path hashes, which are hexadecimal. An export starts paging here. */

@@ -7,7 +7,7 @@ import { bytesOf } from './source.ts'
 
 export interface Batch {
   readonly body: Uint8Array
-  /** The numbers of the batch's first and last line. */
+  /** The number of the batch's first line in the file. `upTo` is that of its last line. */
   readonly from: number
   readonly upTo: number
 }

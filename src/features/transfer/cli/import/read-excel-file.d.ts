@@ -1,7 +1,4 @@
-/**
- * Types for the used part of the package, whose own types confuse the `Date` class with an
- * instance.
- */
+/** Replaces the package's own types, which wrongly declare date cells as `typeof Date`. */
 declare module 'read-excel-file/node' {
   export interface Sheet {
     readonly sheet: string

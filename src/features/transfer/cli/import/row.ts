@@ -5,7 +5,7 @@ export interface Row {
   readonly line: number
   /** The record as JSON, with its numbers exactly as written. */
   readonly data: string
-  /** The record's key in the file: a member name, or the index of an exported entry. */
+  /** The id that the file gives the record: its name in a JSON object, or the last segment of an exported path. */
   readonly key?: string
 }
 

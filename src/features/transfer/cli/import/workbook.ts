@@ -35,7 +35,7 @@ async function read(bytes: Buffer, file: string): Promise<Sheet[]> {
   }
 }
 
-/** Formats a cell. Dates become `2026-12-24` or `2026-12-24T18:30:00`, since sheets have no time zones. */
+/** Converts a cell to text. Dates become `2026-12-24` or `2026-12-24T18:30:00`, without a time zone. */
 function textOf(cell: Sheet['data'][number][number]): string {
   if (!(cell instanceof Date)) return cell === null ? '' : String(cell)
   return cell.toISOString().replace(/T00:00:00\.000Z$|\.000Z$|Z$/, '')
