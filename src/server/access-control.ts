@@ -1,5 +1,6 @@
 import type { FastifyInstance } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Server as HttpsServer } from 'node:https'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import {
@@ -27,8 +28,12 @@ import { namesIn, OwnNames } from './trust/names.ts'
 import { ClusterSecrets } from './trust/secrets.ts'
 import { SignatureCheck } from './trust/signature.ts'
 
-/** The access-control components that watch credential files for changes, and so must be closed. */
-type Watched = [TokenAuthenticator?, Certificates?, ClusterSecrets?]
+/** The credentials that a node loads from files. Each watches its files for changes until it is closed. */
+interface Credentials {
+  tokens: TokenAuthenticator | undefined
+  certificates: Certificates | undefined
+  secrets: ClusterSecrets | undefined
+}
 
 /** Decides which requests a node accepts: it checks TLS, host names, origins, credentials and limits. */
 export class AccessControl {
@@ -42,24 +47,20 @@ export class AccessControl {
   readonly limits: Limits
   readonly #hosts: HostPolicy
   readonly #origins: OriginPolicy
-  readonly #authentication: TokenAuthenticator | undefined
+  readonly #tokens: TokenAuthenticator | undefined
   /** The IP addresses from which peers may connect without proving that they know the cluster secret. */
   readonly #unsignedAddresses: AddressList
 
-  /** Takes credentials that are already loaded. Callers should create instances with {@link open} instead. */
-  constructor(
-    options: ResolvedOptions,
-    env: Env,
-    [authentication, certificates, secrets]: Watched,
-  ) {
+  private constructor(options: ResolvedOptions, env: Env, credentials: Credentials) {
+    const { tokens, certificates, secrets } = credentials
     this.certificates = certificates
     this.secrets = secrets
-    this.#authentication = authentication
+    this.#tokens = tokens
     this.limits = new Limits(options)
     const { advertised } = options
     this.#hosts = new HostPolicy(options.host, options.allowedHosts, namesIn(advertised))
     this.#origins = new OriginPolicy(options.allowedOrigins)
-    const others = authentication ?? (options.static ? staticAccess : openAccess)
+    const others = tokens ?? (options.static ? staticAccess : openAccess)
     this.#unsignedAddresses = addressList(options.allowUnsigned)
     this.names = new OwnNames({
       host: options.host,
@@ -82,13 +83,13 @@ export class AccessControl {
   }
 
   /**
-   * Loads the TLS certificate and the cluster secrets. Takes ownership of `authentication`, and closes it later.
+   * Loads the TLS certificate and the cluster secrets. Takes ownership of `tokens`, and closes it later.
    * @throws SKERRY_OPTION_INVALID if the certificate or the secrets can't be read
    */
   static async open(
     options: ResolvedOptions,
     env: Env,
-    authentication?: TokenAuthenticator,
+    tokens?: TokenAuthenticator,
   ): Promise<AccessControl> {
     const { tls, secretFile, logger = silent } = options
     let certificates: Certificates | undefined
@@ -96,9 +97,9 @@ export class AccessControl {
     try {
       if (tls !== undefined) certificates = await Certificates.open(tls, env, logger)
       if (secretFile !== undefined) secrets = await ClusterSecrets.open(secretFile, env, logger)
-      return new AccessControl(options, env, [authentication, certificates, secrets])
+      return new AccessControl(options, env, { tokens, certificates, secrets })
     } catch (error) {
-      for (const part of [authentication, certificates, secrets]) part?.close()
+      for (const part of [tokens, certificates, secrets]) part?.close()
       throw error
     }
   }
@@ -109,7 +110,7 @@ export class AccessControl {
     return certificates && (() => certificates.clientOptions)
   }
 
-  /** Installs the checks for every HTTP request. */
+  /** Installs the checks for every HTTP request, and keeps the server's TLS certificate up to date. */
   guard(app: FastifyInstance): void {
     app.addHook('onRequest', (request, reply, done) => {
       const { host } = request.headers
@@ -119,6 +120,7 @@ export class AccessControl {
       this.#hosts.assertPermitted(host)
       if (!this.#origins.guard(request, reply)) done()
     })
+    this.certificates?.follow(app.server as HttpsServer)
     this.limits.guard(app)
     authenticate(app, this.authenticator)
     enforceAccess(app)
@@ -147,18 +149,18 @@ export class AccessControl {
    * Lists the errors from reloading tokens, keys, secrets and certificates. After an error, the old ones stay in use.
    */
   get faults(): string[] {
-    const parts = [this.#authentication, this.certificates, this.secrets]
+    const parts = [this.#tokens, this.certificates, this.secrets]
     return parts.flatMap((part) => part?.fault ?? [])
   }
 
   /** Calls `end` once the principal's token expires or is revoked. Returns undefined on a node without tokens. */
   follow(principal: Principal, end: (reason: string) => void): Session | undefined {
-    return this.#authentication?.follow({ principal, end })
+    return this.#tokens?.follow({ principal, end })
   }
 
   /** Aborts unfinished HTTP responses, as listed by `answers`, when their caller's token expires or is revoked. */
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
-    this.#authentication?.followAnswers(function* () {
+    this.#tokens?.followAnswers(function* () {
       for (const [response, request] of answers()) {
         const principal = principalOfRequest(request)
         if (principal !== undefined) yield { principal, end: () => response.destroy() }
@@ -171,7 +173,7 @@ export class AccessControl {
    * the link's handshake then verifies the peer. On a node without tokens, an allow-listed IP address is enough too.
    */
   #needsNoToken({ headers, socket }: IncomingMessage): boolean {
-    if (this.#authentication === undefined) {
+    if (this.#tokens === undefined) {
       return this.secrets !== undefined || this.#unsignedAddresses.has(socket.remoteAddress)
     }
     // A token limits the link's rights even if the peer also has the cluster secret.
@@ -180,6 +182,6 @@ export class AccessControl {
 
   /** Stops watching the files of tokens, certificates and cluster secrets. */
   close(): void {
-    for (const part of [this.#authentication, this.certificates, this.secrets]) part?.close()
+    for (const part of [this.#tokens, this.certificates, this.secrets]) part?.close()
   }
 }

@@ -1,21 +1,22 @@
 import type { ConversionListener } from '../store/conversion/conversion.ts'
-import type { Trouble } from '../store/engine.ts'
 import type { DamageHealth } from '../store/disk-health.ts'
+import type { Store } from '../store/store.ts'
 import type { Logger } from './log.ts'
 
 /** Maximum number of damaged records listed by name in one log message. */
 const MAX_NAMED = 5
 
-/** Logs a change in whether the disk accepts writes. */
-export function logDisk(logger: Logger, trouble: Trouble | undefined, medium?: 'redis'): void {
-  const disk = medium === 'redis' ? 'Redis' : 'the disk'
-  if (trouble === undefined) {
-    logger.info({}, `${disk} takes writes again`)
-    return
-  }
-  const { kind, why } = trouble
-  if (kind === 'full') logger.error({ why }, `${disk} is full: only deletes are taken`)
-  else logger.error({ why }, `${disk} takes no writes: reads go on, and it is tried again`)
+/** Logs when the store's disk stops or resumes accepting writes, and when damage is found on it. */
+export function logDisk(logger: Logger, { disk }: Pick<Store, 'disk'>): void {
+  if (disk === undefined) return
+  const medium = disk.medium === 'redis' ? 'Redis' : 'the disk'
+  disk.watch((trouble) => {
+    if (trouble === undefined) return logger.info({}, `${medium} takes writes again`)
+    const { kind, why } = trouble
+    if (kind === 'full') logger.error({ why }, `${medium} is full: only deletes are taken`)
+    else logger.error({ why }, `${medium} takes no writes: reads go on, and it is tried again`)
+  })
+  logDamage(logger, 'store', disk.damage)
 }
 
 /**

@@ -4,7 +4,6 @@ import {
   type FastifyRequest,
   type FastifyServerFactory,
 } from 'fastify'
-import type { Server as HttpsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
@@ -26,7 +25,7 @@ import { InFlight } from './health/inflight.ts'
 import { DiskSpace } from './health/space.ts'
 import { LagWatch } from './health/lag.ts'
 import { LiveSockets } from './sockets/live.ts'
-import { logDamage, logDisk } from './disk-log.ts'
+import { logDisk } from './disk-log.ts'
 import { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import { addNodeHeader } from './http/ending.ts'
@@ -52,6 +51,7 @@ const CLOSE_MS = 2000
 
 /** Time limit for a server shutdown, excluding the final step of closing the store. */
 const STOP_MS = 9000
+/** Time limit for a whole server shutdown. */
 const STOP_WITH_STORE_MS = 10_000
 
 /* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- built-in features add these members */
@@ -85,8 +85,6 @@ export class Server {
   readonly #space: DiskSpace
   readonly #inFlight: InFlight
   readonly #startedMs: number
-  /** The wall-clock time at which the server started, in milliseconds since the epoch. */
-  readonly #startedAtMs: number
   #phase: 'starting' | 'ready' | 'draining' | 'stopping' = 'starting'
   #endDrain: () => void = () => undefined
   readonly #closeHooks = new CloseHooks()
@@ -94,64 +92,37 @@ export class Server {
 
   /** Use {@link createServer}. */
   constructor(context: NodeContext, clock: SteadyClock, features: readonly BuiltInFeature[]) {
-    const { store, options, env, accessControl, headers } = context
-    const protocol = features.find((feature) => feature.protocol)?.protocol
+    const { store, options, env } = context
     this.store = store
-    this.#builtIn = features
-    this.#streams = context.streams
+    this.#options = options
+    this.#env = env
     this.#logger = options.logger ?? silent
+    this.#accessControl = context.accessControl
+    this.#streams = context.streams
+    this.#startedMs = env.monotonicMs()
+    this.#builtIn = features
+    this.#protocol = features.find((feature) => feature.protocol)?.protocol
+    this.#site = features.find((feature) => feature.site)?.site
+
     this.state = stateOn(store, env, options, {
       committer: { reserve: (asked) => this.#links.reserve(asked) },
       indexes: features.find((feature) => feature.indexes)?.indexes,
     })
     this.#text = this.state.text
-    this.#options = options
-    this.#env = env
-    this.#accessControl = accessControl
-    this.#protocol = protocol
-    this.#site = features.find((feature) => feature.site)?.site
-    this.#site?.watch(() => this.#links.tell())
-    this.#startedMs = env.monotonicMs()
-    this.#startedAtMs = Number(env.now() / NS_PER_MS)
-    store.disk?.watch((trouble) => logDisk(this.#logger, trouble, store.disk?.medium))
-    if (store.disk) logDamage(this.#logger, 'store', store.disk.damage)
+    logDisk(this.#logger, store)
+    this.#space = new DiskSpace(env, store, options.data, () => this.#links.reportChanged())
+    this.#site?.watch(() => this.#links.reportChanged())
+
     const log = new LinkLog(this.#logger)
-    this.#space = new DiskSpace(env, store, options.data, () => this.#links.tell())
-    const about = () => ({
-      version: VERSION,
-      startedMs: this.#startedAtMs,
-      disk: this.#space.report,
-      app: this.#site?.version(),
-      url: outsideUrl(this.url, options),
-    })
-    const native = syncOptions(store, env, options, {
-      ...{ accessControl, headers, log, about, clock },
-      conflict: (conflict) => features.forEach((feature) => feature.conflict?.(conflict)),
-    })
-    const sync = protocol?.adapt(native, () => this.#links.sync.peers) ?? native
-    this.#links = new Links(
-      store,
-      () => new Sync(sync),
-      (error) => this.#logger.error({ err: error }, 'links were not closed in order'),
-    )
+    this.#links = this.#createLinks(context, clock, log)
     this.#lag = this.#createLagWatch(log)
     this.#live = this.#createLiveSockets()
-    const board = protocol?.board ?? this.#text
-    const reached = { state: this.#text, board, env, links: this.#links }
-    const targets = new SocketTargets({ ...reached, live: this.#live })
-    this.#upgrades = new Upgrades(targets, accessControl, options)
-    const counting = features.filter((feature) => 'answered' in feature)
-    this.#inFlight = new InFlight(env, (request, response, elapsedMs) => {
-      for (const feature of counting) feature.answered!(request, response, elapsedMs)
-    })
-    this.app = this.#application()
+    this.#upgrades = this.#createUpgrades()
+    this.#inFlight = this.#createInFlight()
+
+    this.app = this.#createApp()
     this.#attach(features)
     this.#addRoutes(this.app)
-    accessControl.followAnswers(() => this.#inFlight.answers())
-    accessControl.certificates?.follow(this.app.server as HttpsServer)
-    this.app.server.on('upgrade', (request, stream, head) =>
-      this.#upgrades.handle(request, stream, head),
-    )
     for (const feature of features) this.#add(feature, feature.members)
   }
 
@@ -322,9 +293,47 @@ export class Server {
     for (const feature of this.#builtIn) feature.refused?.(code, request)
   }
 
+  #createLinks({ accessControl, headers }: NodeContext, clock: SteadyClock, log: LinkLog): Links {
+    const startedMs = Number(this.#env.now() / NS_PER_MS)
+    const about = () => ({
+      version: VERSION,
+      startedMs,
+      disk: this.#space.report,
+      app: this.#site?.version(),
+      url: outsideUrl(this.url, this.#options),
+    })
+    const own = syncOptions(this.store, this.#env, this.#options, {
+      ...{ accessControl, headers, log, about, clock },
+      conflict: (conflict) => this.#builtIn.forEach((feature) => feature.conflict?.(conflict)),
+    })
+    const options = this.#protocol?.adapt(own, () => this.#links.sync.peers) ?? own
+    return new Links(
+      this.store,
+      () => new Sync(options),
+      (error) => this.#logger.error({ err: error }, 'links were not closed in order'),
+    )
+  }
+
+  #createUpgrades(): Upgrades {
+    const targets = new SocketTargets({
+      ...{ state: this.#text, board: this.#protocol?.board ?? this.#text },
+      ...{ env: this.#env, links: this.#links, live: this.#live },
+    })
+    return new Upgrades(targets, this.#accessControl, this.#options)
+  }
+
+  #createInFlight(): InFlight {
+    const counting = this.#builtIn.filter((feature) => 'answered' in feature)
+    const inFlight = new InFlight(this.#env, (request, response, elapsedMs) => {
+      for (const feature of counting) feature.answered!(request, response, elapsedMs)
+    })
+    this.#accessControl.followAnswers(() => inFlight.answers())
+    return inFlight
+  }
+
   #createLagWatch(log: LinkLog): LagWatch {
     return new LagWatch(this.#env, {
-      asked: () => this.#links.look(),
+      asked: () => this.#links.pingQuietPeers(),
       measure: () => this.#links.measureLag().then(() => this.#protocol?.measureLag()),
       measured: () => {
         this.#live.sendLeaderState()
@@ -366,7 +375,7 @@ export class Server {
     })
   }
 
-  #application(): FastifyInstance {
+  #createApp(): FastifyInstance {
     const { bodyLimitBytes } = this.#options
     const app = fastify({
       serverFactory: this.#serverFactory(),
@@ -396,6 +405,9 @@ export class Server {
     })
     this.#accessControl.guard(app)
     addNodeHeader(app, this.id)
+    app.server.on('upgrade', (request, stream, head) =>
+      this.#upgrades.handle(request, stream, head),
+    )
     return app
   }
 

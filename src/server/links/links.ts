@@ -42,12 +42,12 @@ export class Links {
   }
 
   /** Signals that this node's report on its own health has changed, so that it is sent to the peers. */
-  tell(): void {
+  reportChanged(): void {
     if (this.#running) this.#sync.fleet.gossip.changed()
   }
 
   /** Pings quiet peers, so that a status request shows which of them are still reachable. */
-  look(): void {
+  pingQuietPeers(): void {
     if (this.#running) this.#sync.fleet.look()
   }
 

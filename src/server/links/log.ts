@@ -101,6 +101,6 @@ function repairOf({ peer, repairing }: RepairStatus): [string, RepairProgress][]
 }
 
 /** True if this link leads to the given peer, is open, and has finished the repair of the replicated glob `key`. */
-function isRepaired({ peer, open, unrepaired }: RepairStatus, of: string, key: string): boolean {
-  return peer === of && open && !unrepaired.includes(key)
+function isRepaired(link: RepairStatus, peer: string, key: string): boolean {
+  return link.peer === peer && link.open && !link.unrepaired.includes(key)
 }

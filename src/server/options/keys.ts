@@ -11,8 +11,7 @@ export interface KeyOptions {
   readonly path: string
   /**
    * A separate store for the entries under `path`. Default: the node's own store. A separate store is not served to
-   * clients, and replicates only over the HTTP protocol of the Go library pivot. Pass it to `node.pivot.attach`, so
-   * that its writes are replicated at once. The application must close it.
+   * clients, and replicates only over the HTTP protocol of the Go library pivot. The application must close it.
    */
   readonly store?: Store
   /**
