@@ -85,12 +85,15 @@ export class Streams {
       stream.send('')
       cancel = this.#env.setTimer(PULSE_MS, pulse)
     }
-    raw.once('close', () => {
+    const ended = (): void => {
       cancel()
       this.#perCaller.release(caller)
       this.#open.delete(stream)
       over()
-    })
+    }
+    // A caller that left while its token was checked causes no further `close`.
+    if (raw.destroyed) queueMicrotask(ended)
+    else raw.once('close', ended)
     this.#open.add(stream)
     pulse()
     return stream
