@@ -51,7 +51,8 @@ export class AccessControl {
   /** The IP addresses from which peers may connect without proving that they know the cluster secret. */
   readonly #unsignedAddresses: AddressList
 
-  private constructor(options: ResolvedOptions, env: Env, credentials: Credentials) {
+  /** Use {@link open}, which loads the credentials. */
+  constructor(options: ResolvedOptions, env: Env, credentials: Credentials) {
     const { tokens, certificates, secrets } = credentials
     this.certificates = certificates
     this.secrets = secrets

@@ -201,7 +201,7 @@ export class Server {
   }
 
   /**
-   * Starts listening, then starts replication and the features.
+   * Starts listening, then starts replication and the features. A {@link close} meanwhile skips the remaining steps.
    * @throws SKERRY_LISTEN_FAILED if the address can't be bound
    * @throws SKERRY_NOT_READY if the node is stopping
    */
@@ -213,13 +213,15 @@ export class Server {
     } catch (error) {
       throw skerryErrorFrom(error, 'LISTEN_FAILED', `${host}:${port}`, messageOf(error))
     }
+    // A shutdown during the bind found no port to close.
+    if (this.#closed) return void this.app.server.close()
     this.#phase = 'ready'
     this.#links.start()
     const { port: bound } = this.app.server.address() as AddressInfo
     this.#accessControl.names.listening(bound)
     this.#lag.start()
     void this.#space.start()
-    for (const feature of this.#features) await feature.start?.(this)
+    for (const feature of this.#features) if (!this.#closed) await feature.start?.(this)
   }
 
   /**

@@ -19,7 +19,7 @@ export function stateOn(
   parts: Pick<StateOptions, 'committer' | 'indexes'>,
 ): ValueState {
   const { bodyLimitBytes, filters, logger = silent } = options
-  warnOfOrder(options)
+  warnOfPitfalls(options)
   const text = new State({
     store,
     env,
@@ -38,13 +38,17 @@ export function stateOn(
   )
 }
 
-/** Warns of a retention limit with `order: 'asc'` and no `keep`. It evicts the newest entries, which may surprise. */
-function warnOfOrder({ filters, logger }: ResolvedOptions): void {
+/** Warns of options that are valid, but probably don't do what the user expects. */
+function warnOfPitfalls({ filters, logger, openRead, static: isStatic }: ResolvedOptions): void {
+  const warn = (pattern: string, message: string): void =>
+    logger ? logger.warn({ pattern }, message) : process.emitWarning(message)
+  for (const pattern of isStatic ? [] : openRead) {
+    warn(pattern, `'openRead' has no effect without 'static': '${pattern}' is not read-only`)
+  }
   for (const [pattern, filter] of Object.entries(filters)) {
     const { order, keep } = filter?.limit ?? {}
     if (order !== 'asc' || keep !== undefined) continue
     const message = `the limit of '${pattern}' has the order 'asc': it keeps the oldest entries and removes new ones; say keep: 'oldest' or keep: 'newest'`
-    if (logger) logger.warn({ pattern }, message)
-    else process.emitWarning(message)
+    warn(pattern, message)
   }
 }

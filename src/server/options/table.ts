@@ -192,7 +192,7 @@ const data = group('Data', {
   },
   openRead: {
     kind: list(pattern),
-    text: 'Path or glob that a static node serves to read only. Needs `--static`.',
+    text: 'Path or glob that a static node serves to read only. Without `--static` it has no effect, and the log warns.',
     default: [],
   },
 })

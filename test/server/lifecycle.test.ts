@@ -1,0 +1,144 @@
+import { writeFile } from 'node:fs/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createServer } from '../../src/index.ts'
+import { CloseHooks } from '../../src/server/close-hooks.ts'
+import { TimeBudget } from '../../src/server/http/budget.ts'
+import { faultsTo } from '../../src/server/log.ts'
+import { guarded, machineEnv } from '../../src/server/machine/env.ts'
+import { ClusterSecrets } from '../../src/server/trust/secrets.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { directory } from './directory.ts'
+import { containing, logbook } from './logbook.ts'
+import { runningNode } from './running.ts'
+
+test('a node that is closed while it binds its port starts nothing, and keeps no port', async () => {
+  const [env, start] = [new VirtualEnv(), vi.fn()]
+  const node = (await createServer({ memory: true, port: 0 }, env)).use({ name: 'mine', start })
+  await Promise.all([node.listen(), node.close()])
+  expect([start.mock.calls, node.status().ready, node.app.server.listening, env.timers]).toEqual([
+    [],
+    false,
+    false,
+    0,
+  ])
+})
+
+test('a node that is closed while one feature starts does not start the next', async () => {
+  const [node, start] = [await createServer({ memory: true, port: 0 }), vi.fn()]
+  await node
+    .use({ name: 'first', start: () => node.close() })
+    .use({ name: 'next', start })
+    .listen()
+  expect(start).not.toHaveBeenCalled()
+})
+
+test('a shutdown cuts the drain short, and runs its hooks once', async () => {
+  const [env, hook] = [new VirtualEnv(), vi.fn()]
+  const node = await runningNode({}, env)
+  node.onClose('stopped', hook)
+  await Promise.all([node.drain(60_000), node.close(), node.close()])
+  expect([hook.mock.calls.length, env.timers]).toEqual([1, 0])
+})
+
+test('the hooks of the application run first and in order, then those of features in reverse', async () => {
+  const [hooks, ran] = [new CloseHooks(), [] as string[]]
+  for (const [name, feature] of [['a', 'a'], ['1'], ['b', 'b'], ['2']])
+    hooks.add('drained', () => ran.push(name!), feature)
+  await hooks.run('drained', new TimeBudget(new VirtualEnv(), 1), logbook().logger)
+  expect(ran).toEqual(['1', '2', 'b', 'a'])
+})
+
+test('the status and the report to peers tell the age, version and address of a node', async () => {
+  const env = new VirtualEnv()
+  env.advance(500)
+  const startedMs = Number(env.now() / 1_000_000n)
+  const node = await runningNode({ advertise: 'shop.example:80' }, env)
+  node.state.watch('a/*', () => undefined)
+  env.advance(1200.4)
+  const { uptimeMs, watched, version, fleet } = node.status()
+  expect([uptimeMs, watched, version]).toEqual([1200, 1, expect.stringMatching(/^\d+\.\d+\.\d+/)])
+  expect(fleet).toMatchObject([{ version, startedMs, url: 'http://shop.example:80' }])
+})
+
+test('a start that fails stops watching the files that it has read', async () => {
+  const [env, secretFile] = [new VirtualEnv(), `${await directory()}/secret`]
+  await writeFile(secretFile, 's'.repeat(32))
+  const store = { open: () => Promise.reject(new Error('no store')) }
+  await expect(createServer({ secretFile, store }, env)).rejects.toThrow('no store')
+  expect(env.timers).toBe(0)
+})
+
+test(
+  'a secret that cannot be read stops the watch of the tokens',
+  { tags: ['tokens'] },
+  async () => {
+    const [env, tokenFile] = [new VirtualEnv(), `${await directory()}/tokens.json`]
+    await writeFile(tokenFile, '{"tokens":[]}')
+    const started = createServer({ memory: true, tokenFile, secretFile: await directory() }, env)
+    await expect(started).rejects.toThrow('EISDIR')
+    expect(env.timers).toBe(0)
+  },
+)
+
+test('a watched file is read again once for each change, and not after the watch has ended', async () => {
+  const [env, file, { logger, lines }] = [
+    new VirtualEnv(),
+    `${await directory()}/secret`,
+    logbook(),
+  ]
+  await writeFile(file, 'a'.repeat(32), { mode: 0o600 })
+  const secrets = await ClusterSecrets.open(file, env, logger)
+  const look = async () => {
+    env.advance(1000)
+    await expect.poll(() => env.timers, { interval: 2 }).toBe(1)
+  }
+  await look()
+  await writeFile(file, 'b'.repeat(33))
+  await look()
+  await look()
+  expect(lines).toEqual([['info', containing('read again'), {}]])
+  secrets.close()
+  expect(env.timers).toBe(0)
+})
+
+test('the error of a timer is logged, or without a logger is a warning of the process', () => {
+  const [env, { logger, lines }, err] = [new VirtualEnv(), logbook(), new Error('jam')]
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  for (const to of [logger, undefined]) {
+    guarded(env, faultsTo(to)).setTimer(1, () => {
+      throw err
+    })
+  }
+  env.advance(1)
+  expect([lines, warn.mock.calls]).toEqual([
+    [['error', containing('timer failed'), { err }]],
+    [[err]],
+  ])
+})
+
+test('the clocks of the machine reach a node unchanged, and a far timer does not fire at once', async () => {
+  const uptime = { boot: 'b', ms: 5 }
+  const env = guarded({ ...machineEnv, sleptMs: () => 7, uptime: () => uptime }, vi.fn())
+  expect([env.sleptMs!(), env.uptime!()]).toEqual([7, uptime])
+  const far = vi.fn()
+  onTestFinished(env.setTimer(2 ** 40, far))
+  await new Promise<void>((resolve) => env.setTimer(2, resolve))
+  expect(far).not.toHaveBeenCalled()
+})
+
+test.each([
+  [{ filters: { 'a/*': { limit: { count: 1, order: 'asc' } } } }, ["'a/*' has the order 'asc'"]],
+  [{ filters: { 'a/*': { limit: { count: 1, order: 'asc', keep: 'oldest' } } } }, []],
+  [{ filters: { 'a/*': { limit: { count: 1 } } } }, []],
+  [{ openRead: ['a/*'] }, ["'openRead' has no effect"]],
+  [{ openRead: ['a/*'], static: true }, []],
+] as const)('the options %j get the warnings %j', async (options, parts) => {
+  const { logger, lines } = logbook()
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  for (const more of [{ logger }, {}])
+    await (await createServer({ memory: true, ...options, ...more })).close()
+  expect(lines).toMatchObject(parts.map((part) => ['warn', containing(part), {}]))
+  expect(warn.mock.calls).toEqual(parts.map((part) => [containing(part)]))
+})
