@@ -42,7 +42,11 @@ export function countOf(query: URLSearchParams): CountOptions | undefined {
   return isAsked ? { groupBy, sum } : undefined
 }
 
-function single(query: URLSearchParams, name: string): string | undefined {
+/**
+ * Reads a URL parameter that may be given only once.
+ * @throws SKERRY_RANGE_INVALID if it is repeated
+ */
+export function single(query: URLSearchParams, name: string): string | undefined {
   const values = query.getAll(name)
   if (values.length > 1) throw skerryError('RANGE_INVALID', name, values.join(), 'give it once')
   return values[0]

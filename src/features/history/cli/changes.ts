@@ -56,6 +56,6 @@ function limitOf(text: string | undefined): number {
 /** Parses `24h`, `7d` or a local date such as `2026-01-31` into Unix milliseconds. */
 function timeOf(text: string): number {
   const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? []
-  if (unit !== undefined) return Date.now() - Number(count) * UNIT_MS[unit]!
+  if (unit !== undefined) return Math.max(0, Date.now() - Number(count) * UNIT_MS[unit]!)
   return millisecondsAt('--since', text, '24h or 7d')
 }

@@ -7,21 +7,13 @@ import type { State } from '../../../state/state.ts'
 import type { Store } from '../../../store/store.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
+import { targetQuery } from '../../../server/http/address.ts'
 import { JSON_TYPE } from '../../../server/rest/body.ts'
+import { single } from '../../../server/rest/query.ts'
 import { versionMembers } from './versions.ts'
 
 /** The maximum number of changed paths that one response of `GET /_skerry/changes` examines. */
 const MAX_LOOKED_PATHS = 1000
-
-interface ChangesRoute {
-  readonly Querystring: {
-    readonly key?: string
-    readonly origin?: string
-    readonly by?: string
-    readonly since?: string
-    readonly after?: string
-  }
-}
 
 interface Asked {
   readonly key: string
@@ -38,8 +30,9 @@ interface Asked {
  */
 export function changesRoute(app: FastifyInstance, store: Store, state: State): void {
   const operators = { config: { access: OPERATORS } }
-  app.get<ChangesRoute>('/_skerry/changes', operators, async ({ query, principal }, reply) => {
-    const { key = EVERYTHING, origin, by } = query
+  app.get('/_skerry/changes', operators, async ({ raw, principal }, reply) => {
+    const query = targetQuery(raw.url!)
+    const [key = EVERYTHING, origin, by] = ['key', 'origin', 'by'].map((one) => single(query, one))
     assertKey(key)
     const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
     const { changes, upTo } = await store.changesAfter(Number(after), MAX_LOOKED_PATHS)
@@ -86,8 +79,8 @@ async function written(
  * Parses a query parameter as a non-negative integer; default 0.
  * @throws SKERRY_RANGE_INVALID
  */
-function wholeIn(query: ChangesRoute['Querystring'], name: 'since' | 'after'): bigint {
-  const text = query[name] ?? '0'
+function wholeIn(query: URLSearchParams, name: 'since' | 'after'): bigint {
+  const text = single(query, name) ?? '0'
   if (/^\d{1,19}$/.test(text)) return BigInt(text)
   throw skerryError('RANGE_INVALID', name, text, 'use a whole number')
 }

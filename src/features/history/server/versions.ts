@@ -20,6 +20,7 @@ import { bodyText, JSON_TYPE, readBodiesAsJson } from '../../../server/rest/body
 import { commitAskedBy, commitShortfall } from '../../../server/rest/commit.ts'
 import { sendText } from '../../../server/rest/compression.ts'
 import { conditionOf, etagOf } from '../../../server/rest/conditions.ts'
+import { single } from '../../../server/rest/query.ts'
 
 const HISTORY_PATH = '_skerry/history/'
 
@@ -106,10 +107,8 @@ function rangeOf(query: URLSearchParams): HistoryOptions {
 }
 
 function whole(query: URLSearchParams, name: string): number | undefined {
-  const values = query.getAll(name)
-  const [value] = values
+  const value = single(query, name)
   if (value === undefined) return undefined
-  if (values.length > 1) throw skerryError('RANGE_INVALID', name, values.join(), 'give it once')
   // NaN is refused when the range is validated.
   return WHOLE.test(value) ? Number(value) : NaN
 }

@@ -7,6 +7,8 @@ import type { Store, Withheld } from '../../../store/store.ts'
 import { assertMay, type Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
 import { bodyMembers, JSON_TYPE } from '../../../server/rest/body.ts'
+import { single } from '../../../server/rest/query.ts'
+import { targetQuery } from '../../../server/http/address.ts'
 import type { Links } from '../../../server/links/links.ts'
 
 /** The maximum number of withheld (hidden) versions that one request can list, accept or discard. */
@@ -29,20 +31,17 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
     await links.forget(node)
     return { node }
   })
-  app.get<{ Querystring: { after?: string } }>(
-    '/_skerry/withheld',
-    operators,
-    async ({ principal, query: { after } }, reply) => {
-      void reply.header('content-type', JSON_TYPE)
-      if (after !== undefined) assertPattern(after)
-      const listed = await readablePage(store, principal, after)
-      const next = listed.length < MAX_WITHHELD_PATHS ? undefined : listed.at(-1)!.entry.path
-      return (
-        `{"count":${store.withheldCount},"withheld":[${listed.map(withheldJson).join(',')}]` +
-        `${horizonsJson(store, listed)}${next === undefined ? '' : `,"next":${JSON.stringify(next)}`}}`
-      )
-    },
-  )
+  app.get('/_skerry/withheld', operators, async ({ principal, raw }, reply) => {
+    const after = single(targetQuery(raw.url!), 'after')
+    void reply.header('content-type', JSON_TYPE)
+    if (after !== undefined) assertPattern(after)
+    const listed = await readablePage(store, principal, after)
+    const next = listed.length < MAX_WITHHELD_PATHS ? undefined : listed.at(-1)!.entry.path
+    return (
+      `{"count":${store.withheldCount},"withheld":[${listed.map(withheldJson).join(',')}]` +
+      `${horizonsJson(store, listed)}${next === undefined ? '' : `,"next":${JSON.stringify(next)}`}}`
+    )
+  })
   app.post<{ Body: Buffer | undefined }>(
     '/_skerry/withheld',
     operators,

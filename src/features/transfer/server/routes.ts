@@ -12,6 +12,8 @@ import type { Store } from '../../../store/store.ts'
 import { assertMay, type Verb } from '../../../server/access/access.ts'
 import { type Access, type Demand, writerIn } from '../../../server/access/policy.ts'
 import { ImportOrder } from './import-order.ts'
+import { targetQuery } from '../../../server/http/address.ts'
+import { single } from '../../../server/rest/query.ts'
 import { sendAll } from '../../../server/http/ending.ts'
 import { bodyText } from '../../../server/rest/body.ts'
 
@@ -24,10 +26,6 @@ export const MAX_IMPORT_LINES = 10_000
 /** The lower bound of all path hashes, which are hexadecimal. An export starts paging here. */
 const FIRST_HASH = '0'
 const AFTER_LAST_HASH = 'g'
-
-interface ExportRoute {
-  Querystring: { key?: string }
-}
 
 interface ImportRoute {
   Querystring: { key?: string | string[] }
@@ -51,8 +49,8 @@ export function transferRoutes(
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
   const exporting = { config: { access: onKeys('admin', 'read') } }
-  app.get<ExportRoute>('/_skerry/export', exporting, async (request, reply) => {
-    const { key = EVERYTHING } = request.query
+  app.get('/_skerry/export', exporting, async (request, reply) => {
+    const key = single(targetQuery(request.raw.url!), 'key') ?? EVERYTHING
     assertKey(key)
     void reply.header(TOTAL_HEADER, await countOf(store, key))
     void reply.header(DAMAGED_HEADER, damagedCount(store, key))
