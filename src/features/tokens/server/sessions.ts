@@ -1,9 +1,6 @@
 import { type Env, NS_PER_MS } from '../../../core/env.ts'
 import type { Open, Principal } from '../../../server/access/access.ts'
 
-/** The longest delay of Node's timers. */
-const MAX_TIMER_MS = 2 ** 31 - 1
-
 /** The interval between checks for expired tokens of streaming HTTP responses. */
 const LOOK_MS = 5_000
 
@@ -43,6 +40,8 @@ export class Sessions {
         return open.principal
       },
       renew: (next) => {
+        // Verifying the new token takes time, in which the connection may close.
+        if (!this.#open.has(open)) return
         cancel()
         open.principal = next
         cancel = this.#expire(open)
@@ -87,7 +86,7 @@ export class Sessions {
     const wait = (): void => {
       const leftMs = timeMs - Number(this.#env.now() / NS_PER_MS)
       if (leftMs <= 0) return end('the token has expired; connect again with a new one')
-      cancel = this.#env.setTimer(Math.min(leftMs, MAX_TIMER_MS), wait)
+      cancel = this.#env.setTimer(leftMs, wait)
     }
     wait()
     return () => cancel()

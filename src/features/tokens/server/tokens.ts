@@ -1,5 +1,5 @@
 import { Ajv } from 'ajv'
-import { hash, timingSafeEqual } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Principal, Verb } from '../../../server/access/access.ts'
 import { momentIn } from '../../../core/moment.ts'
 import { EVERYTHING } from '../../../core/path.ts'
@@ -79,7 +79,6 @@ const valid = new Ajv({ allowUnionTypes: true, strictRequired: false }).compile<
 )
 
 interface Known {
-  readonly digest: Buffer
   readonly principal: Principal
   /** The token's name, rights, expiry and nodes as one string. Compared on reload to detect a changed token. */
   readonly definition: string
@@ -101,8 +100,7 @@ export class Tokens {
   constructor(text: string, before?: Tokens) {
     const { tokens, anonymous } = parse(text)
     for (const { name, token, sha256, expires, nodes, rights } of tokens) {
-      const digest = token === undefined ? Buffer.from(sha256!, 'hex') : digestOf(token)
-      const key = digest.toString('hex')
+      const key = token === undefined ? sha256!.toLowerCase() : digestOf(token)
       if (this.#principals.has(key)) throw new Error(`'${name}' has a token that is there already`)
       const expiresMs = expires === undefined ? undefined : endOf(name, expires)
       const all = [...rights, ...(anonymous ?? [])]
@@ -112,7 +110,7 @@ export class Tokens {
         known?.definition === definition
           ? known.principal
           : new Holder(name, all, { expiresMs, nodes, subject: name })
-      this.#principals.set(key, { digest, principal, definition })
+      this.#principals.set(key, { principal, definition })
       this.#holders.add(principal)
     }
     if (anonymous === undefined) return
@@ -140,11 +138,7 @@ export class Tokens {
 
   /** Looks up a token. Only digests are compared, so timing reveals nothing about the tokens. */
   principalOf(token: string): Principal | undefined {
-    const digest = digestOf(token)
-    const found = this.#principals.get(digest.toString('hex'))
-    return found !== undefined && timingSafeEqual(found.digest, digest)
-      ? found.principal
-      : undefined
+    return this.#principals.get(digestOf(token))?.principal
   }
 }
 
@@ -154,8 +148,8 @@ function endOf(name: string, expires: string): number {
   return time
 }
 
-function digestOf(token: string): Buffer {
-  return hash('sha256', token, 'buffer')
+function digestOf(token: string): string {
+  return hash('sha256', token, 'hex')
 }
 
 function parse(text: string): TokenFile {

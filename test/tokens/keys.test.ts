@@ -1,0 +1,144 @@
+import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { resolveOptions } from '../../src/assembly/options.ts'
+import { Authentication } from '../../src/features/tokens/server/authentication.ts'
+import { RemoteKeys } from '../../src/features/tokens/server/jwks.ts'
+import { Jwt } from '../../src/features/tokens/server/jwt.ts'
+import type { JwtOptions } from '../../src/index.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { directory } from '../server/directory.ts'
+import { containing, logbook } from '../server/logbook.ts'
+
+const NOW_SECONDS = Number(new VirtualEnv().now() / 1_000_000_000n)
+const { privateKey, publicKey } = await generateKeyPair('ES256')
+const KEYS = JSON.stringify({ keys: [await exportJWK(publicKey)] })
+const ISSUER = { issuer: 'login', audience: 'skerry' }
+
+const signed = (claims: object = {}) =>
+  new SignJWT({ sub: 'ada', iss: 'login', aud: 'skerry', exp: NOW_SECONDS + 3600, ...claims })
+    .setProtectedHeader({ alg: 'ES256' })
+    .sign(privateKey)
+
+async function withKeyFile(options: Partial<JwtOptions> = {}) {
+  const [env, jwks] = [new VirtualEnv(), `${await directory()}/jwks.json`]
+  await writeFile(jwks, KEYS)
+  const jwt = new Jwt({ jwks, ...ISSUER, ...options }, env, logbook().logger)
+  await jwt.load()
+  return { env, jwt, jwks }
+}
+
+/** A server of keys whose answer the test changes; without one, it fails. */
+async function keyServer(keys?: string) {
+  const state = { keys, authorizations: [] as unknown[] }
+  const server = createServer(({ headers }, response) => {
+    state.authorizations.push(headers.authorization)
+    response.writeHead(state.keys ? 200 : 500, { connection: 'close' }).end(state.keys)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  return { state, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/` }
+}
+
+test('a token is verified again after a minute, and at once when the keys change', async () => {
+  const [{ env, jwt, jwks }, token] = [await withKeyFile(), await signed()]
+  const first = await jwt.principalOf(token)
+  env.advance(59_999)
+  expect(jwt.principalOf(token)).toBe(first)
+  env.advance(1)
+  expect(await jwt.principalOf(token)).not.toBe(first)
+  await writeFile(jwks, '{"keys":[]}')
+  await jwt.load()
+  await expect(jwt.principalOf(token)).rejects.toMatchObject({ code: 'SKERRY_UNAUTHENTICATED' })
+})
+
+test('the clock of the issuer may be 5 s off', async () => {
+  const { jwt } = await withKeyFile()
+  expect(await jwt.principalOf(await signed({ nbf: NOW_SECONDS + 5 }))).toMatchObject({
+    name: 'ada',
+  })
+  await expect(jwt.principalOf(await signed({ nbf: NOW_SECONDS + 6 }))).rejects.toThrow('nbf')
+})
+
+test('the options choose the algorithms and the claims of rights and nodes', async () => {
+  const mine = [{ verbs: ['read'], paths: ['{sub}/{node}'] }]
+  const token = await signed({ mine, mine_nodes: ['shop'], skerry: [{ verbs: ['read'] }] })
+  const holder = await (await withKeyFile({ rightsClaim: 'mine' })).jwt.principalOf(token)
+  expect([holder.paths!('read'), holder.nodes]).toEqual([['ada/shop'], ['shop']])
+  const { jwt } = await withKeyFile({ algorithms: ['RS256'] })
+  await expect(jwt.principalOf(token)).rejects.toMatchObject({ code: 'SKERRY_UNAUTHENTICATED' })
+})
+
+test('the log tells once that keys cannot be fetched and once that they can, and only new keys are a change', async () => {
+  const [{ state, url }, { logger, lines }, changed] = [await keyServer(), logbook(), vi.fn()]
+  const env = new VirtualEnv()
+  const keys = new RemoteKeys(url, env, logger, changed)
+  await keys.refresh()
+  for (const next of [undefined, KEYS, KEYS]) {
+    state.keys = next
+    env.advance(60_000)
+    await expect.poll(() => env.timers, { interval: 2 }).toBe(1)
+  }
+  expect(lines).toMatchObject([
+    ['warn', containing('can not be fetched'), {}],
+    ['info', containing('again'), {}],
+  ])
+  expect([changed.mock.calls.length, state.authorizations]).toEqual([1, Array(4).fill(undefined)])
+  state.keys = undefined
+  const last = keys.refresh()
+  keys.close()
+  await last
+  expect([lines.length, env.timers]).toEqual([2, 0])
+})
+
+test.each([undefined, '{"keys":7}', 'no JSON'])(
+  'with the keys %s, a signed token is not taken for an anonymous caller, and a stop ends the fetching',
+  async (keys) => {
+    const [env, tokenFile] = [new VirtualEnv(), `${await directory()}/tokens.json`]
+    await writeFile(tokenFile, '{"tokens":[],"anonymous":[]}')
+    const options = resolveOptions({
+      tokenFile,
+      jwt: { jwks: (await keyServer(keys)).url, ...ISSUER },
+    })
+    const all = await new Authentication(options, env).start()
+    const headers = { authorization: `Bearer ${await signed()}` }
+    await expect(all.principalOf({ headers })).rejects.toMatchObject({
+      code: 'SKERRY_KEYS_UNAVAILABLE',
+    })
+    await expect.poll(() => env.timers, { interval: 2 }).toBe(2)
+    all.close()
+    expect(env.timers).toBe(0)
+  },
+)
+
+test('a caller with a token that does not hold is anonymous, and learns why when it wants more', async () => {
+  const [{ env, jwks }, tokenFile] = [await withKeyFile(), `${await directory()}/tokens.json`]
+  const tokens = [
+    { name: 'old', token: 'old-0123456789abcdef', rights: [], expires: '2026-01-01T00:00:00Z' },
+    { name: 'ada', token: 'ada/0123456789abcdef==', rights: [] },
+  ]
+  await writeFile(tokenFile, JSON.stringify({ tokens, anonymous: [{ verbs: ['read'] }] }))
+  const all = await new Authentication(
+    resolveOptions({ tokenFile, jwt: { jwks, ...ISSUER } }),
+    env,
+  ).start()
+  for (const [token, why] of [
+    [tokens[0]!.token, 'has expired'],
+    ['other', 'is not known'],
+    [await signed({ aud: 'x' }), 'aud'],
+  ]) {
+    const caller = await all.principalOf({ headers: { authorization: `bearer ${token}` } })
+    expect([caller.authenticated, caller.anonymous, caller.may('read', 'a')]).toEqual([
+      false,
+      true,
+      true,
+    ])
+    expect(() => caller.may('write', 'a')).toThrow(why)
+  }
+  // Browsers allow neither / nor = in a subprotocol.
+  const headers = { 'sec-websocket-protocol': 'chat, bearer, ada%2f0123456789abcdef%3D%3D' }
+  expect(all.principalOf({ headers })).toMatchObject({ name: 'ada' })
+})
