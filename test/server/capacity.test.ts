@@ -1,0 +1,242 @@
+import { EventEmitter } from 'node:events'
+import type { FastifyReply } from 'fastify'
+import { expect, test, vi } from 'vitest'
+import type { Entry } from '../../src/core/entry.ts'
+import { EVERYONE } from '../../src/server/access/access.ts'
+import { Capacity } from '../../src/server/access/capacity.ts'
+import { Shares } from '../../src/server/access/shares.ts'
+import { WriteOrder } from '../../src/server/http/order.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
+import { listJson, listPieces } from '../../src/server/rest/lists.ts'
+import { runningNode } from './running.ts'
+
+const [KIB, MIB] = [1024, 1024 * 1024]
+const SOON = { interval: 2 }
+
+function reply(destroyed = false) {
+  const raw = Object.assign(new EventEmitter(), {
+    destroyed,
+    setTimeout: vi.fn(),
+    destroy: vi.fn(),
+  })
+  const made = { raw, request: { principal: EVERYONE, ip: '127.0.0.1' } }
+  return made as typeof made & FastifyReply
+}
+
+/** Work that notes its start, and ends when the test says so. */
+function gates() {
+  const [started, ends] = [[] as string[], new Map<string, () => void>()]
+  const work = (name: string) => () => {
+    started.push(name)
+    return new Promise<void>((resolve) => ends.set(name, resolve))
+  }
+  const end = (name: string) => (ends.get(name)!(), turnEnd())
+  return { started, work, end }
+}
+
+test('a caller gets an eighth of the heap, all callers a quarter, and one message a twelfth', async () => {
+  const capacity = new Capacity(2400)
+  for (const shares of [capacity.requests, capacity.answers]) {
+    for (const name of ['a', 'a', 'b', 'c']) void shares.take(name, 1000)
+    expect([shares.held, shares.waiting]).toEqual([600, 2])
+  }
+  expect(capacity.maxMessageCharacters).toBe(200)
+})
+
+test('a large request that waits is not overtaken by small ones, and a caller gets back what it gave', async () => {
+  const shares = new Shares({ total: 4, each: 3 })
+  const [first, second] = [await shares.take('a', 2), await shares.take('a', 1)]
+  first()
+  await shares.take('a', 2)
+  void shares.take('b', 2)
+  void shares.take('c', 1)
+  expect([shares.held, shares.waiting]).toEqual([3, 2])
+  second()
+  expect([shares.held, shares.waiting]).toEqual([4, 1])
+})
+
+test.each(['finish', 'close'])(
+  'a large response holds its size once, until its %s',
+  async (event) => {
+    const [capacity, large] = [new Capacity(), reply()]
+    await capacity.hold(reply(), 64 * KIB - 1)
+    await capacity.hold(reply(true), MIB)
+    for (const size of [64 * KIB, MIB]) await capacity.hold(large, size)
+    expect(capacity.answers.held).toBe(64 * KIB)
+    const [[stuckMs, stuck]] = large.raw.setTimeout.mock.calls as [[number, () => void]]
+    stuck()
+    large.raw.emit(event)
+    expect([stuckMs, large.raw.destroy.mock.calls, capacity.answers.held]).toEqual([
+      60_000,
+      [[]],
+      0,
+    ])
+  },
+)
+
+test('a caller builds four bodies at a time, none for a reader that is gone, and holds what it has built', async () => {
+  const [capacity, { started, work, end }] = [new Capacity(), gates()]
+  const build = (name: string) => () => work(name)().then(() => 'x'.repeat(MIB))
+  for (const name of 'abcd') void capacity.text(reply(), build(name))
+  const gone = capacity.text(reply(true), build('gone'))
+  await expect.poll(() => started.length, SOON).toBe(4)
+  expect(capacity.lists.waiting).toBe(1)
+  await end('a')
+  expect([await gone, started.length, capacity.lists.held, capacity.answers.held]).toEqual([
+    '',
+    4,
+    3,
+    MIB,
+  ])
+  await expect(capacity.text(reply(), () => Promise.reject(new Error('no')))).rejects.toThrow('no')
+  expect(capacity.lists.held).toBe(3)
+})
+
+test('a large entry waits for room, and a small or missing one does not', async () => {
+  const [capacity, { started, work, end }] = [new Capacity(), gates()]
+  const entry = (size: number) => ({ path: '', data: 'x'.repeat(size) }) as Entry
+  const [small, large, room] = [entry(60 * KIB), entry(MIB), vi.fn(work('room'))]
+  expect(capacity.entry('c', () => small, room)).toBe(small)
+  expect(await capacity.entry('c', async () => undefined, room)).toBeUndefined()
+  const got = vi.fn()
+  const reading = Promise.resolve(capacity.entry('c', async () => large, room)).then(got)
+  for (let turns = 0; turns < 5; turns++) await turnEnd()
+  expect([started, got.mock.calls]).toEqual([['room'], []])
+  expect(room).toHaveBeenCalledWith(expect.closeTo(MIB, -3))
+  await end('room')
+  await reading
+  expect([got.mock.calls, capacity.entry('c', () => small, room)]).toEqual([[[large]], small])
+})
+
+test.each([
+  ['large writes', { weight: MIB }, { weight: MIB }, 1],
+  [
+    'patches of one path',
+    { weight: 64 * KIB, patched: 'a' },
+    { weight: 64 * KIB, patched: 'a' },
+    1,
+  ],
+  [
+    'patches of two paths',
+    { weight: 64 * KIB, patched: 'a' },
+    { weight: 64 * KIB, patched: 'b' },
+    2,
+  ],
+  ['writes below a MiB', { weight: MIB - 1 }, { weight: MIB - 1 }, 2],
+])(
+  '%s hold their memory, and of %j and %j run %i at a time',
+  async (_, first, second, together) => {
+    const [capacity, { started, work, end }] = [new Capacity(), gates()]
+    const all = [
+      capacity.write(() => 'a', first, work('first')),
+      capacity.write(() => 'b', second, work('second')),
+    ]
+    for (let turns = 0; turns < 20; turns++) await turnEnd()
+    expect([started.length, capacity.answers.held]).toEqual([together, 2 * first.weight])
+    await end('first')
+    await expect.poll(() => started, SOON).toEqual(['first', 'second'])
+    await end('second')
+    await Promise.all(all)
+    expect(capacity.answers.held).toBe(0)
+  },
+)
+
+test('tiny writes run at once however many others do, and count for nothing', async () => {
+  const capacity = new Capacity()
+  const write = (weight: number) =>
+    capacity.write(
+      () => 'c',
+      { weight },
+      async (turns) => !turns,
+    )
+  const weights = [...Array<number>(2000).fill(KIB - 1), ...Array<number>(1024).fill(KIB)]
+  const atOnce = await Promise.all([...weights, KIB - 1, KIB].map(write))
+  expect(atOnce.indexOf(false)).toBe(weights.length + 1)
+})
+
+test('a large message holds three times its size while it is parsed, also if that fails', async () => {
+  const capacity = new Capacity()
+  function* steps() {
+    yield
+    throw new Error(`${capacity.requests.held}`)
+  }
+  await expect(capacity.read('c', MIB, steps())).rejects.toThrow(`${3 * MIB}`)
+  expect(capacity.requests.held).toBe(0)
+})
+
+test('a large body holds three times its size until it is answered; one in chunks counts as the largest', async () => {
+  const held: number[] = []
+  const write = () => void held.push(node.app.capacity.requests.held)
+  const node = await runningNode({ bodyLimitBytes: MIB, filters: { a: { write } } })
+  const json = (size: number) => '1'.padEnd(size)
+  for (const body of [json(64 * KIB), json(100 * KIB), new Blob(['1']).stream()]) {
+    await (await fetch(`${node.url}/a`, { method: 'POST', body, duplex: 'half' })).text()
+    await expect.poll(() => node.app.capacity.requests.held, SOON).toBe(0)
+  }
+  expect([...new Set(held)]).toEqual([0, 300 * KIB, 3 * MIB])
+})
+
+test.each([
+  [0, 1, []],
+  [1001, 1, [500, 500, 1]],
+  [1000, 1, [500, 500]],
+  [7, 100 * KIB, [3, 3, 1]],
+])(
+  'a list of %i entries of %i characters is printed in the pieces %j',
+  async (length, size, sizes) => {
+    const data = `"${'x'.repeat(size)}"`
+    const entries = Array.from({ length }, (_, n) => ({
+      path: `a/${n}`,
+      created: 1n,
+      updated: 0n,
+      origin: '',
+      data,
+    }))
+    const pieces: string[] = []
+    for await (const piece of listPieces(entries)) pieces.push(piece)
+    expect(pieces.slice(0, -1).map((piece) => piece.split('"path"').length - 1)).toEqual(sizes)
+    const turned = vi.fn()
+    setImmediate(turned)
+    expect(JSON.parse(await listJson(entries))).toMatchObject(entries.map(({ path }) => ({ path })))
+    expect(turned.mock.calls.length).toBe(Math.min(length, 1))
+  },
+)
+
+test('a write to a glob waits for those that the store has, and later ones wait for it even if it fails', async () => {
+  const [order, { started, work, end }] = [new WriteOrder(true), gates()]
+  const failing = (name: string) => () => work(name)().then(() => Promise.reject(new Error(name)))
+  const all = Promise.allSettled([
+    order.run('a', work('a'), true),
+    order.run('a', failing('b'), true),
+    order.runAlone(failing('glob')),
+    order.runAlone(work('next')),
+  ])
+  await end('a')
+  expect(started).toEqual(['a', 'b'])
+  await end('b')
+  expect(started.slice(2)).toEqual(['glob'])
+  await end('glob')
+  void order.run('c', work('c'), true)
+  await turnEnd()
+  expect(started.slice(3)).toEqual(['next'])
+  await end('next')
+  await all
+  void order.run('d', work('d'), true)
+  expect(started.slice(4)).toEqual(['c', 'd'])
+})
+
+test('where the store keeps no order, each write to a path waits for the one before, failed or not', async () => {
+  const [order, { started, work, end }] = [new WriteOrder(), gates()]
+  const failed = order.run('a', () => work('1')().then(() => Promise.reject(new Error('no'))), true)
+  void order.run('a', work('2'), true)
+  void order.run('b', work('other'), true)
+  expect(started).toEqual(['1', 'other'])
+  await Promise.all([expect(failed).rejects.toThrow('no'), end('1')])
+  void order.run('a', work('3'), true)
+  await turnEnd()
+  expect(started.slice(2)).toEqual(['2'])
+  await end('2')
+  await end('3')
+  void order.run('a', work('4'), true)
+  expect(started.slice(3)).toEqual(['3', '4'])
+})
