@@ -19,6 +19,7 @@ const small = {
   env: new VirtualEnv(),
   first: [],
   doubted: [],
+  repairs: { open: new Set<string>() },
   carrier: new EntryCarrier({ partsFrom: Infinity, upload: () => undefined }, { parts: true }),
 }
 
@@ -84,7 +85,6 @@ test('a change that was left out of a page for a newer one is not had before tha
     store,
     peer: { ...hello, window: 1 },
     sharing,
-    unrepaired: [],
     send,
     fail,
   }
@@ -112,9 +112,9 @@ test('what a repair is to bring does not count as streamed', async () => {
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const [written] = await store.write([{ path: 'users/1', decide: () => '1' }])
   const sharing = sharingOf('log/*', 'users/*')
-  const unrepaired = ['users/*']
+  const repairs = { open: new Set(['users/*']) }
   const peer = { ...hello, window: 1000 }
-  const link = { ...small, store, peer, sharing, unrepaired, send: () => 1, fail: () => {} }
+  const link = { ...small, store, peer, sharing, repairs, send: () => 1, fail: () => {} }
   const outgoing = new Outgoing(link, [0, store.seq])
   outgoing.wake()
   outgoing.ask(store.seq)

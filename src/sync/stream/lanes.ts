@@ -1,5 +1,6 @@
 import { sizeOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
+import { feedPages } from '../../store/reading.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 
 export const MAX_FRAME_ENTRIES = 256
@@ -84,8 +85,7 @@ export class Lanes {
     const pageTo = (upTo: number): LanePage => ({ lane, changes: [...found.values()], upTo })
     let characters = 0
     let at = after
-    for (const end = this.#store.seq; at < end;) {
-      const { changes, upTo } = await this.#store.changesAfter(at, MAX_FRAME_ENTRIES)
+    for await (const { changes, upTo } of feedPages(this.#store, after, MAX_FRAME_ENTRIES)) {
       for (const change of changes) {
         if (this.#laneOf(change.entry.path) !== lane || !this.#mayOvertake(change)) continue
         found.set(change.entry.path, change)

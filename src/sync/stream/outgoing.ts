@@ -21,8 +21,8 @@ const MIN_WINDOW_BYTES = 64 * 1024
 const MAX_RESENDS = 1000
 
 export interface OutgoingLink extends Peering {
-  /** The paths and globs that need anti-entropy repair, because the peer may have missed earlier changes. */
-  readonly unrepaired: readonly string[]
+  /** `open` has the paths and globs that need anti-entropy repair, since the peer may lack earlier changes. */
+  readonly repairs: { readonly open: ReadonlySet<string> }
   /**
    * The paths and globs for which the peer suspects this node of having missed deletes. The suspicion ends at a certain
    * sequence number, so until then all changes must be sent in order.
@@ -147,12 +147,12 @@ export class Outgoing {
    * new timestamps only to writes that no peer has.
    */
   recordAcks(): void {
-    const { sharing, unrepaired } = this.#link
+    const { sharing, repairs } = this.#link
     const { nodeId: peer, run: peerRun } = this.#link.peer
-    sharing.sent.forEach((key) => {
-      const after = unrepaired.includes(key) ? this.#startOf(key) : 0
+    for (const key of sharing.sent) {
+      const after = repairs.open.has(key) ? this.#startOf(key) : 0
       this.#store.hear({ peer, peerRun, key, after, upTo: this.acknowledged.latest })
-    })
+    }
   }
 
   /** A test for whether the peer has acknowledged a change. The test ignores acks received after its creation. */
