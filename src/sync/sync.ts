@@ -268,11 +268,11 @@ export class Sync {
 
   #emit(event: SyncEvent): void {
     if (event.type === 'withheld' || event.type === 'unaccepted') {
-      // Every new link repeats these counts, so report them only when they grow.
+      // Every new link repeats these counts, so report them only when they grow or end.
       const name = `${event.type} ${event.peer}`
       const before = this.#withheldCounts.get(name) ?? 0
       this.#withheldCounts.set(name, event.count)
-      if (event.count <= before) return
+      if (event.count === before || (event.count > 0 && event.count < before)) return
     }
     if (!this.#stopped) this.#options.onEvent?.(event)
   }

@@ -1,10 +1,8 @@
 import { describe, expect, test, vi } from 'vitest'
 import { pack, unpack } from '../../src/core/codec.ts'
-import type { Entry } from '../../src/core/entry.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { ClockOffsets } from '../../src/sync/clock/offsets.ts'
-import type { SyncEvent } from '../../src/sync/event.ts'
 import { refusalOf } from '../../src/sync/leader/refusal.ts'
 import { Partials } from '../../src/sync/parts/partials.ts'
 import { PartReceiver } from '../../src/sync/parts/receiver.ts'
@@ -15,40 +13,9 @@ import type { Transport } from '../../src/sync/protocol/transport.ts'
 import { Precedence } from '../../src/sync/tombstones/precedence.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { disk } from './absence.ts'
+import { alone, entry, many, RESUME } from './alone.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
-import { Loop, LoopChannel, type LoopNode, loopNode, put } from './loop.ts'
-
-type Options = Parameters<typeof loopNode>[2]
-
-const RESUME: Message = { kind: 'resume', positions: [undefined] }
-const entry = (path: string, data: string | null = '1', origin = 'peer'): Entry => {
-  return { path, created: 5n, updated: 0n, origin, data }
-}
-const many = <T>(length: number, make: (n: number) => T) =>
-  Array.from({ length }, (_, n) => make(n))
-
-async function alone(options: Options = {}) {
-  const [loop, events] = [new Loop(), [] as SyncEvent[]]
-  const onEvent = (event: SyncEvent) => void events.push(event)
-  const start = (engine = disk()) =>
-    loopNode(loop, 'node', { keys: ['users/*'], engine, onEvent, ...options })
-  const node = await start()
-  const pass = async (ms: number, nodes: readonly LoopNode[] = [node]) => {
-    for (let left = ms; left > 0; left -= 5000) {
-      for (const { env } of nodes) env.advance(Math.min(left, 5000))
-      await loop.settled()
-    }
-  }
-  const linked = async (greeting: Partial<Hello> = {}) => {
-    const peer = new HandPeer(loop, node)
-    await peer.say({ ...hello, ...greeting })
-    await peer.say(RESUME, streamFrom(0, true))
-    return peer
-  }
-  const told = (type: SyncEvent['type']) => events.filter((event) => event.type === type)
-  return { loop, node, start, pass, linked, told }
-}
+import { Loop, LoopChannel, loopNode, put } from './loop.ts'
 
 describe('a link ends', () => {
   test.each<[string, number, (count: number) => Partial<Hello>]>([

@@ -1,0 +1,109 @@
+import { expect, test } from 'vitest'
+import { mergedEntry, versionIn } from '../../src/core/members/entries.ts'
+import { Precedence } from '../../src/sync/tombstones/precedence.ts'
+import { collectedTo, horizonOf } from '../../src/sync/tombstones/stale-peer.ts'
+import { ack, alone, entry } from './alone.ts'
+import { HandPeer, hello } from './hand.ts'
+import type { LoopNode } from './loop.ts'
+
+async function withhold({ store }: LoopNode, peer: string, ...paths: string[]): Promise<void> {
+  await store.raiseHorizons([{ key: 'users/*', stamp: 9n }])
+  await store.merge(
+    paths.map((path) => entry(path)),
+    { peer, doubted: new Set(paths) },
+  )
+}
+
+test('a count of withheld versions is logged when it grows and when it ends, not for each link', async () => {
+  const { node, linked, hold, told } = await alone()
+  let peer = await linked({ features: ['withheld'] })
+  const settle = async (count: number) => {
+    await peer.say({ kind: 'withheld', count, named: [] })
+    await hold(10_000, peer)
+  }
+  await withhold(node, 'peer', 'users/1', 'users/2').then(() => settle(2))
+  peer = await linked({ features: ['withheld'] })
+  await settle(2)
+  await node.store.resolveWithheld(['users/1'], 'drop').then(() => settle(1))
+  await node.store.resolveWithheld(['users/2'], 'drop').then(() => settle(0))
+  await settle(0)
+  await withhold(node, 'peer', 'users/3').then(() => settle(1))
+  for (const type of ['withheld', 'unaccepted'] as const)
+    expect(told(type)).toEqual([2, 0, 1].map((count) => ({ type, peer: 'peer', count })))
+  expect(peer.all('withheld').map(({ count }) => count)).toEqual([2, 1, 0, 1])
+})
+
+test('a peer learns within a minute that other versions of it are withheld, though as many', async () => {
+  const { node, linked, hold } = await alone()
+  const peer = await linked({ features: ['withheld'] })
+  await withhold(node, 'peer', 'users/1').then(() => withhold(node, 'other', 'users/9'))
+  await hold(10_000, peer)
+  await node.store.resolveWithheld(['users/1'], 'drop')
+  await withhold(node, 'peer', 'users/2').then(() => hold(60_000, peer))
+  expect(peer.all('withheld').map(({ named }) => named)).toEqual([['users/1'], ['users/2']])
+})
+
+test('a key has the highest horizon of all keys that overlap with it', () => {
+  const horizons = [
+    { key: '**', stamp: 2n, seq: 3 },
+    { key: 'a/1', stamp: 5n, seq: 1 },
+    { key: 'b/*', stamp: 9n, seq: 9 },
+    { key: 'a/2', stamp: 1n, seq: 2 },
+  ]
+  expect([horizonOf(horizons, 'a/*'), collectedTo(horizons, 'a/*')]).toEqual([5n, 3])
+})
+
+test('a peer is not told of purged deletes that it has acknowledged', async () => {
+  const { node, inStep, write, hold } = await alone({ collectIntervalMs: 1000 })
+  const peer = await inStep()
+  await write(['users/1']).then(() => write(['users/1'], null))
+  await peer.say(ack(2)).then(() => hold(30_000, peer))
+  expect([node.sync.status().collection.collected, peer.all('horizon')]).toEqual([1, []])
+})
+
+test('the horizon of a peer is not taken over for a key that is only sent to it', async () => {
+  const { node, inStep } = await alone()
+  const offer = { sends: [], takes: ['users/*'], follows: [] }
+  const peer = await inStep({ keys: [], features: [], offer })
+  await peer.say({ kind: 'horizon', key: 0, stamp: 10n })
+  expect(node.store.horizons()).toMatchObject([{ stamp: 0n }])
+  expect(peer.all('settled').at(-1)).toMatchObject({ stamp: 10n })
+})
+
+test.each([
+  ['doubts it', ['had'], true, '1', ['users/before', 'users/theirs']],
+  ['does not doubt it', ['had'], false, '1', undefined],
+  ['is too old', [], true, '1', undefined],
+  ['may have dropped a huge entry', ['had'], true, `"${'x'.repeat(2 ** 22 - 1)}"`, undefined],
+])('a node tells what a peer once had if that %s', async (_, features, doubts, data, paths) => {
+  const { loop, node, inStep, write } = await alone()
+  const first = await inStep()
+  await write(['users/before'], data)
+  const { epoch, run, seq } = node.store
+  await first.say({ kind: 'changes', since: 0, upTo: 1, entries: [entry('users/theirs')] })
+  await first.hangUp().then(() => write(['users/after']))
+  const peer = new HandPeer(loop, node)
+  await peer.say({ ...hello, features }, { kind: 'resume', positions: [{ epoch, run, seq }] })
+  await peer.say({ kind: 'stream', start: 1, resumed: [false], horizons: [0n], doubted: [doubts] })
+  await peer.say({ kind: 'copy', id: 1, key: 0, after: '' })
+  const { had, entries } = peer.all('entries')[0]!
+  expect(had?.map((at) => entries[at]!.path).sort()).toEqual(paths)
+})
+
+test.each([
+  ['b', 'peer', false, 'withheld'],
+  ['a', 'peer', undefined, 'withheld'],
+  ['a', 'peer', true, 'deleted'],
+  ['a', 'peer', false, 'merged'],
+] as const)('where the leader wins at a, %s of %s (had: %s) is %s', (path, origin, had, ruling) => {
+  const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had } as const
+  expect(new Precedence(['a'], () => true).rule(entry(path, '1', origin), peer)).toBe(ruling)
+})
+
+test('a change of members by a returning peer does not bring back the entry of another node', () => {
+  const whole = entry('a', '{"n":1}', 'stranger')
+  const changed = mergedEntry('a', versionIn(whole), 9n)
+  const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had: false } as const
+  const precedence = new Precedence(['a'], () => false)
+  expect([whole, changed].map((one) => precedence.rule(one, peer))).toEqual(['merged', 'withheld'])
+})
