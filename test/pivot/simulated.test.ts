@@ -1,79 +1,16 @@
 import { describe, expect, test, vi } from 'vitest'
-import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { stampOf } from '../../src/core/entry.ts'
 import { RemovedEntries } from '../../src/features/pivot/following/removed.ts'
 import { Holds } from '../../src/features/pivot/leading/holds.ts'
 import { Registrars } from '../../src/features/pivot/leading/registrars.ts'
-import { Pivot, type PivotOptions } from '../../src/features/pivot/pivot.ts'
 import { originatorName } from '../../src/features/pivot/protocol/address.ts'
 import { parseDeltaOrList } from '../../src/features/pivot/protocol/delta.ts'
-import type { HttpAnswer, HttpRequest } from '../../src/features/pivot/protocol/http.ts'
 import { pivotKey } from '../../src/features/pivot/protocol/keys.ts'
 import { PivotPeers } from '../../src/features/pivot/protocol/peers.ts'
 import { isForGo, parsePosted, pivotJson } from '../../src/features/pivot/protocol/wire.ts'
-import { LocalStore } from '../../src/store/local.ts'
-import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Change } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../src/testing.ts'
-import { passTime } from '../rules/time.ts'
+import { entry, followed, GO, HOUR_NS, LEADER, scene } from './scene.ts'
 import { goEntry } from './scripted-peer.ts'
-
-const LEADER = 'http://leader:1'
-const HOUR_NS = 3_600_000_000_000n
-const GO = { address: '', isSkerry: false }
-const entry = (path: string, created: bigint, data: string | null = '1'): Entry => {
-  return { path, created, updated: 0n, origin: '', data }
-}
-
-/** A node of the pivot protocol for `users/*` in simulated time, with the Go peer that it calls. */
-async function scene(leader?: string, given: Partial<PivotOptions> = {}) {
-  const env = new VirtualEnv()
-  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'own' })
-  const peer = {
-    ...{ lastEntry: 1n, list: [] as string[], requests: [] as string[] },
-    take: (): HttpAnswer => ({ status: 200, body: '' }),
-    sent: (start: string) => peer.requests.filter((line) => line.startsWith(start)),
-  }
-  const request = ({ method, url }: HttpRequest): Promise<HttpAnswer> => {
-    const path = new URL(url).pathname.replace('/_pivot', '')
-    peer.requests.push(`${method} ${path}`)
-    if (method !== 'GET') return Promise.resolve(peer.take())
-    const about = `{"protocol":"2.0","lastEntry":${peer.lastEntry}}`
-    return Promise.resolve({
-      status: 200,
-      body: path.endsWith('*') ? `[${peer.list.join()}]` : about,
-    })
-  }
-  const http = {
-    request,
-    processAt: () => Promise.resolve('one'),
-    close: vi.fn(() => Promise.resolve()),
-  }
-  const pass = (ms = 0, stepMs = ms) => passTime(env, ms, stepMs)
-  const start = async () => {
-    const pivot = new Pivot({
-      ...{ env, peers: new PivotPeers(store), keys: [pivotKey('users/*', store, leader)] },
-      ...{
-        nodeHttp: http,
-        leaderHttp: http,
-        nodesKey: { path: 'things/*', store },
-        extraNodes: [],
-      },
-      ...{ own: () => '127.0.0.1:1', checkIntervalMs: 3000, pollIntervalMs: 30_000 },
-      ...{ syncAtStart: true, keepRemovedMs: 3_600_000, ...given },
-    })
-    await pivot.open().then(() => pivot.start())
-    await pivot.follow(LEADER, true).then(() => pass())
-    return pivot
-  }
-  const write = async (path: string, data: string | null) => {
-    await store.write([{ path, decide: () => data }])
-    await pass()
-  }
-  const timers = env.timers
-  return { env, store, peer, http, pass, start, write, timers, pivot: await start() }
-}
-
-const followed = (pivot: Pivot) => pivot.status.leaders[0]!.keys[0]!
 
 describe('a follower', () => {
   test('keeps a refused write over a restart, and sends it again only when asked', async () => {

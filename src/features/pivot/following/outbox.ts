@@ -211,25 +211,34 @@ export class Outbox {
     listed: ReadonlyMap<string, Entry> | undefined,
   ): Promise<Failure | undefined> {
     const failures: Failure[] = []
+    const repeated: Failure[] = []
     const queue = [...due]
     const work = async (): Promise<void> => {
       for (let placed = queue.shift(); placed !== undefined; placed = queue.shift()) {
         try {
           await this.#push(placed, listed)
         } catch (error) {
-          failures.push({ placed, error })
+          // A version that has failed before says nothing about the leader's health.
+          if (isRefusal(error) && this.#hasFailedBefore(placed)) repeated.push({ placed, error })
+          else failures.push({ placed, error })
         }
         // Stop early if the leader seems to be down.
         if (failures.length >= PARALLEL) return
       }
     }
     await Promise.all(Array.from({ length: Math.min(PARALLEL, due.length) }, work))
+    for (const failure of repeated) await this.#recordFailure(failure)
     const areAllRefusals = failures.every(({ error }) => isRefusal(error))
     if (areAllRefusals && failures.length < Math.min(PARALLEL, due.length)) {
       for (const failure of failures) await this.#recordFailure(failure)
       return undefined
     }
     return failures.sort((a, b) => a.placed.seq - b.placed.seq)[0]
+  }
+
+  #hasFailedBefore({ entry, seq }: SequencedEntry): boolean {
+    const known = this.#undeliverable.get(entry.path)
+    return known?.seq === seq && known.status >= 500
   }
 
   /** Sets aside a write that the leader answered with a server error. It is retried at each poll. */

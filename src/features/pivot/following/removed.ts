@@ -85,10 +85,8 @@ export class RemovedEntries {
 
   /** True if this follower deleted `path`, at version `stamp`, only because the leader did not have the entry. */
   async wasRemoved(path: string, stamp: bigint): Promise<boolean> {
-    const note = await readNote(this.#store, PREFIX + path)
-    if (note === undefined) return false
-    const { entry } = read(note)
-    return stampOf(entry) === stamp && this.#stamps.has(path)
+    const copy = await this.#copyAt(path)
+    return copy !== undefined && stampOf(copy) === stamp
   }
 
   /**
@@ -96,9 +94,8 @@ export class RemovedEntries {
    * @throws SKERRY_NOT_FOUND if the path has no copy
    */
   async restore(path: string): Promise<Entry> {
-    const [removed] = await this.list(path)
-    if (removed === undefined) throw skerryError('NOT_FOUND', path)
-    const { data } = removed.entry
+    const data = (await this.#copyAt(path))?.data
+    if (data === undefined) throw skerryError('NOT_FOUND', path)
     const [written] = await this.#store.write([
       { path, decide: (shown) => (shown === undefined ? data : undefined) },
     ])
@@ -119,6 +116,11 @@ export class RemovedEntries {
     for (let at = 0; at < dropped.length; at += BATCH) {
       await this.#store.saveNotes(dropped.slice(at, at + BATCH))
     }
+  }
+
+  async #copyAt(path: string): Promise<Entry | undefined> {
+    const note = await readNote(this.#store, PREFIX + path)
+    return note !== undefined && this.#stamps.has(path) ? read(note).entry : undefined
   }
 
   /** True if the path of a deleted entry is still deleted, with no newer write since. */
