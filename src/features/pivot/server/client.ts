@@ -1,3 +1,4 @@
+import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import type { Agent } from 'undici'
 import type { HttpAnswer, HttpClient, HttpRequest } from '../protocol/http.ts'
@@ -49,9 +50,8 @@ export function peerClient({ networks = [], headersFor, tls }: PeerClientOptions
         ...(body !== undefined && { body }),
       })
       const isPacked = answer.headers['content-encoding'] === 'gzip'
-      const stream = isPacked ? answer.body.pipe(createGunzip()) : answer.body
-      // `pipe` does not forward errors.
-      if (isPacked) answer.body.once('error', (error) => stream.destroy(error))
+      // Errors of either stream reach the reader, so the callback has nothing to do.
+      const stream = isPacked ? pipeline(answer.body, createGunzip(), () => undefined) : answer.body
       return { status: answer.statusCode, body: await textWithin(stream, maxBytes) }
     },
     processAt: (url) => processes.nameOf(url),

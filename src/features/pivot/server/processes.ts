@@ -40,6 +40,7 @@ interface Contact {
 export class ProcessNames {
   readonly #credentials: SocketCredentials
   readonly #contacts = new Map<string, Contact>()
+  #closed = false
 
   constructor(credentials: SocketCredentials) {
     this.#credentials = credentials
@@ -54,10 +55,13 @@ export class ProcessNames {
     if (contact === undefined) return undefined
     this.#drop(url)
     this.#contacts.set(url, contact)
-    return contact.name
+    if (!this.#closed) return contact.name
+    this.#drop(url)
+    return undefined
   }
 
   close(): void {
+    this.#closed = true
     for (const url of this.#contacts.keys()) this.#drop(url)
   }
 
