@@ -1,0 +1,183 @@
+import { describe, expect, test } from 'vitest'
+import { decodeFrame } from '../../src/sync/protocol/frame.ts'
+import type { Hello } from '../../src/sync/protocol/messages.ts'
+import { packItems } from '../../src/sync/repair/items.ts'
+import { repairOrder } from '../../src/sync/repair/target.ts'
+import { ack, alone, entry, many } from './alone.ts'
+import type { HandPeer } from './hand.ts'
+import { loopNode, put } from './loop.ts'
+
+const ALL = { kind: 'items', id: 1, key: 0, from: '0', to: 'g', items: new Uint8Array() } as const
+const COPY = { kind: 'copy', id: 2, key: 0, after: '' } as const
+const HASH = '00000000000000ff'
+const pathsSent = (peer: HandPeer) =>
+  peer.all('entries').map(({ entries }) => entries.map(({ path }) => path).sort())
+
+/** Packs the item of a version at a path that the node lacks. */
+function foreign(data: string | null, isSettled = false): Uint8Array {
+  const hashed = { hash: HASH, entry: entry('users/x', data), seq: 1, from: '' }
+  return packItems(
+    [hashed],
+    () => HASH,
+    () => isSettled,
+  )
+}
+
+test.each([
+  [false, 0, 5000],
+  [false, 1, 15_000],
+  [true, 0, 180_000],
+])(
+  'a repair without tombstones recurs (metered: %s, chance %d) every %d ms',
+  async (metered, chance, intervalMs) => {
+    const { loop, node, pass } = await alone()
+    const shop = await loopNode(loop, 'shop', { leader: 'node', metered, repairIntervalMs: 10_000 })
+    shop.env.random = () => chance
+    const scopes: boolean[] = []
+    loop.watcher = (frame) => {
+      const { message } = decodeFrame(frame)
+      if (message.kind === 'compare' && message.level === 0) scopes.push(message.live)
+    }
+    await loop.settled()
+    expect(new Set(scopes.splice(0))).toEqual(new Set([false]))
+    for (const path of ['users/1', 'users/2']) {
+      // No stream carries a version back to where it seems to come from.
+      await shop.store.merge([entry(path)], { peer: 'node' })
+      await pass(intervalMs - 1, [node, shop])
+      expect(scopes).toEqual([])
+      await pass(1, [node, shop])
+      expect([scopes.splice(0), await node.store.read(path)]).toEqual([[true], entry(path)])
+    }
+    await shop.sync.stop()
+    expect(shop.env.timers).toBe(0)
+  },
+)
+
+describe('a node that answers a repair', () => {
+  const oneWay = (offer: object): Partial<Hello> => {
+    return { keys: [], features: [], offer: { sends: [], takes: [], follows: [], ...offer } }
+  }
+
+  test('gives nothing to a peer that only sends', async () => {
+    const { linked, write } = await alone()
+    await write(['users/1'])
+    const peer = await linked(oneWay({ sends: ['users/*'] }))
+    await peer.say({ ...ALL, items: foreign('1') }, COPY)
+    expect(pathsSent(peer)).toEqual([[], []])
+    expect(peer.all('entries').flatMap(({ wanted }) => wanted)).toEqual([HASH])
+  })
+
+  test.each(['push', 'changes'] as const)(
+    'wants nothing of a peer that only takes, and ends the link on its %s',
+    async (kind) => {
+      const { node, linked } = await alone()
+      await node.store.merge([entry('users/1')], { peer: 'other' })
+      const [own] = (await node.store.hashed('users/*', '0', 'g', 9)).entries
+      const later = { ...own!, entry: { ...own!.entry, updated: 9n } }
+      const items = Buffer.concat([foreign('1'), packItems([later], node.env.hash, () => false)])
+      const peer = await linked(oneWay({ takes: ['users/*'] }))
+      await peer.say({ ...ALL, items })
+      expect(peer.all('entries')).toMatchObject([{ wanted: [], entries: [] }])
+      const entries = [entry('users/2')]
+      await peer.say({ kind, id: 1, key: 0, entries, fresh: [], since: 0, upTo: 1 } as never)
+      expect(peer.bye).toBe('SKERRY_LINK_PROTOCOL')
+    },
+  )
+
+  test('leaves out deletes that either side has acknowledged, and paths that the peer refuses', async () => {
+    const { inStep, write, hold } = await alone()
+    const peer = await inStep()
+    await write(['users/1', 'users/2', 'users/3', 'users/é'])
+    await write(['users/1'], null).then(() => peer.say(ack(5)))
+    await hold(10_000).then(() => write(['users/2'], null))
+    await peer.say({ ...ALL, items: foreign(null, true) }, COPY)
+    expect(pathsSent(peer)).toEqual(many(2, () => ['users/2', 'users/3']))
+    expect(peer.all('entries')).toMatchObject([{ wanted: [] }, { wanted: [] }])
+  })
+
+  test('marks as fresh only its own writes that no peer has acknowledged', async () => {
+    const { node, inStep, linked, write } = await alone()
+    const other = await inStep({ nodeId: 'other' })
+    await write(['users/acked']).then(() => other.say(ack(1)))
+    await write(['users/fresh'])
+    await node.store.merge([entry('users/merged')], { peer: 'third' })
+    const peer = await linked()
+    await peer.say(COPY)
+    const { entries, fresh, seq } = peer.all('entries')[0]!
+    expect([fresh.map((at) => entries[at]!.path), seq]).toEqual([['users/fresh'], 3])
+  })
+
+  test('gives each request of a copy its own page, in whatever order they come', async () => {
+    const { linked, write } = await alone()
+    await write(many(1500, (n) => `users/${n}`))
+    const peer = await linked()
+    await peer.say(COPY).then(() => peer.say({ ...COPY, id: 3 }))
+    await peer.say({ ...COPY, id: 4, after: peer.all('entries')[0]!.upTo })
+    const pages = peer.all('entries').map(({ id, entries }) => `${id}: ${entries.length}`)
+    expect(pages).toEqual(['2: 1000', '3: 1000', '4: 500'])
+  })
+
+  test('settles no acknowledgement until the repair has ended', async () => {
+    const { node, inStep, write, hold } = await alone()
+    const peer = await inStep()
+    const sums = new Uint8Array(8)
+    await peer.say({ kind: 'compare', id: 1, key: 0, level: 0, live: true, parents: [], sums })
+    await write(['users/1']).then(() => peer.say(ack(1)))
+    const settled = () => hold(10_000).then(() => node.store.acknowledged('peer', 'users/*')?.seq)
+    expect(await settled()).toBe(0)
+    await peer.say({ kind: 'repaired', key: 0 })
+    expect(await settled()).toBe(1)
+  })
+})
+
+test.each([
+  [['progress'], 1000, [10, 20]],
+  [['progress'], 999, []],
+  [[], 1000, []],
+])('a peer with %j is told of each percent of %d entries: %j', async (features, total, told) => {
+  const { node, linked } = await alone()
+  const peer = await linked({ features })
+  const { repairs } = node.sync.context.admitted.get('peer')!.session!
+  for (let round = 0; round < 2; round++) {
+    for (const done of [9, 10, 19, 20]) repairs.progressed('users/*', done, total)
+    await peer.say({ kind: 'repaired', key: 0 })
+  }
+  expect(peer.all('progress').map(({ done }) => done)).toEqual([...told, ...told])
+})
+
+test('an answer of the wrong kind ends the link, and fails the requests that wait', async () => {
+  const { node, linked } = await alone()
+  const peer = await linked()
+  const { repairs } = node.sync.context.admitted.get('peer')!.session!
+  const outcome = Promise.allSettled([repairs.request('entries', (id) => ({ ...COPY, id }))])
+  await peer.say({ kind: 'pushed', id: 1 })
+  expect(peer.bye).toBe('SKERRY_LINK_PROTOCOL')
+  expect(await outcome).toMatchObject([{ reason: { code: 'SKERRY_LINK_CLOSED' } }])
+})
+
+test.each([
+  [[], ['2 b/1', '3 b/2', '1 b/*', '0 a/*']],
+  [undefined, ['1 b/*', '0 a/*']],
+])('parts of a key are repaired ahead only with a peer that names first keys: %j', (own, order) => {
+  const first = ['b/1', 'c', 'b/2', 'b/*', 'b/3']
+  const targets = repairOrder({
+    ...{ sharing: { keys: ['a/*', 'b/*'] }, first, peer: { first: own } },
+  } as never)
+  expect(targets.map(({ index, paths }) => `${index} ${paths}`)).toEqual(order)
+})
+
+test('under a pulled key a streamed version of the leader replaces a newer one at once', async () => {
+  const { loop, node, write } = await alone()
+  const directions = new Map([['users/*', 'pull' as const]])
+  const shop = await loopNode(loop, 'shop', { leader: 'node', keys: ['users/*'], directions })
+  const paths = ['users/edited', 'users/deleted', 'users/revived']
+  await write(paths)
+  shop.env.advance(5000)
+  for (const path of paths) await put(shop, path, 'local')
+  await shop.store.write([{ path: 'users/revived', decide: () => null }])
+  await write(['users/edited', 'users/revived'], '2').then(() => write(['users/deleted'], null))
+  for (const { store } of [node, shop]) {
+    const held = await Promise.all(paths.map((path) => store.read(path)))
+    expect(held.map((one) => one?.data)).toEqual(['2', undefined, '2'])
+  }
+})
