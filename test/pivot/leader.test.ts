@@ -128,9 +128,10 @@ describe('a Go node', () => {
 })
 
 test.each([
-  ['never polls', 1000, 10_000, '{"protocol":"2.0"}', 1],
-  ['links natively', 5000, 30_000, '{"protocol":"2.0","skerry":{"link":true}}', 0],
-])('a node that %s is checked less often', async (_, checkIntervalMs, pauseMs, version, peers) => {
+  ['never polls', 1000, 10_000, undefined],
+  ['links natively', 5000, 30_000, { link: true }],
+])('a node that %s is checked less often', async (_, checkIntervalMs, pauseMs, skerry) => {
+  const version = JSON.stringify({ protocol: '2.0', skerry })
   const { pivot, peer, write, pass } = await scene(undefined, { checkIntervalMs })
   peer.answer = (line) => (line === 'GET /version' ? ok(version) : undefined)
   await write('things/a', at('127.0.0.2'))
@@ -138,7 +139,7 @@ test.each([
   await pass(2 * pauseMs, 1000)
   const before = checks()
   await pass(3 * pauseMs, 1000)
-  expect([checks() - before, pivot.status.peers.length]).toEqual([3, peers])
+  expect([checks() - before, pivot.status.peers.length]).toEqual([3, skerry ? 0 : 1])
 })
 
 test('a node without a version is not compatible, and each change of its health is published', async () => {

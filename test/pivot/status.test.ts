@@ -80,7 +80,7 @@ test('pivot/status has up to 100 lagging keys of each linked peer, and changes o
   const shown = () => passTime(env, 100).then(() => board.state.get('pivot/status'))
   board.followLinks(() => peers as unknown as PeerStatus[])
   const first = await shown()
-  expect(JSON.parse(first!.data)).toEqual({
+  expect(JSON.parse(first!.data!)).toEqual({
     ...EMPTY,
     linkedPeers: [{ peer: 'a', linked: true, lag: lag.slice(1, 101) }],
   })

@@ -168,11 +168,11 @@ describe('a count of lag', () => {
   }
 
   test.each([
-    ['100,000 changes', 400, 300, '1', 250],
-    ['64 MiB', 256, 300, `"${'x'.repeat(1020)}"`, 256],
-  ])('shares %s among all peers', async (_, peers, paths, data, entries) => {
+    ['100,000 changes', 400, '1', 250],
+    ['64 MiB', 256, `"${'x'.repeat(1020)}"`, 256],
+  ])('shares %s among all peers', async (_, peers, data, entries) => {
     const { write, positions, survey } = await surveyed(peers)
-    await write(many(paths, String), data).then(() => survey.measure())
+    await write(many(300, String), data).then(() => survey.measure())
     expect(survey.of(positions.at(-1)!)).toMatchObject({ entries, more: true })
   })
 

@@ -79,7 +79,7 @@ describe('a node that answers a repair', () => {
       await peer.say({ ...ALL, items })
       expect(peer.all('entries')).toMatchObject([{ wanted: [], entries: [] }])
       const entries = [entry('users/2')]
-      await peer.say({ kind, id: 1, key: 0, entries, fresh: [], since: 0, upTo: 1 } as never)
+      await peer.say({ kind, id: 1, key: 0, entries, fresh: [], since: 0, upTo: 1 })
       expect(peer.bye).toBe('SKERRY_LINK_PROTOCOL')
     },
   )

@@ -71,11 +71,12 @@ test('the horizon of a peer is not taken over for a key that is only sent to it'
 })
 
 test.each([
-  ['doubts it', ['had'], true, '1', ['users/before', 'users/theirs']],
-  ['does not doubt it', ['had'], false, '1', undefined],
-  ['is too old', [], true, '1', undefined],
-  ['may have dropped a huge entry', ['had'], true, `"${'x'.repeat(2 ** 22 - 1)}"`, undefined],
-])('a node tells what a peer once had if that %s', async (_, features, doubts, data, paths) => {
+  ['doubts it', {}, ['users/before', 'users/theirs']],
+  ['does not doubt it', { doubts: false }, undefined],
+  ['is too old', { features: [] }, undefined],
+  ['may have dropped a huge entry', { data: `"${'x'.repeat(2 ** 22 - 1)}"` }, undefined],
+])('a node tells what a peer once had if that %s', async (_, given, paths) => {
+  const { features, doubts, data } = { features: ['had'], doubts: true, data: '1', ...given }
   const { loop, node, inStep, write } = await alone()
   const first = await inStep()
   await write(['users/before'], data)
