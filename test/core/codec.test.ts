@@ -222,3 +222,27 @@ function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain)
   return Object.is(value, -0) ? 0 : value
 }
+
+describe('the author and members of an entry', () => {
+  const plainEntry: Entry = { path: 'a', created: 1n, updated: 0n, origin: 'n', data: '1' }
+
+  test.each<Partial<Entry>>([
+    { by: 'ada' },
+    { via: 'n', overrules: true },
+    { by: '', via: 'n', members: Uint8Array.of(1) },
+    { overrules: true, members: Uint8Array.of(1) },
+  ])('come back as %j, without holding their message', (parts) => {
+    const entry = readEntry(unpack(pack(entryTuple({ ...plainEntry, ...parts }))))
+    expect(entry).toStrictEqual({ ...plainEntry, ...parts })
+    expect(entry.members?.buffer.byteLength).toBe(parts.members?.length)
+  })
+
+  test('are refused with a name beyond 256 characters, or a node that has no valid id', () => {
+    const authors = [{ by: 'x'.repeat(256), via: 'n' }, { by: 'x'.repeat(257) }, { via: '' }]
+    expect(authors.map((author) => entryFault({ ...plainEntry, ...author }))).toEqual([
+      undefined,
+      'the name of its author is too long',
+      "its 'via' is not a node id",
+    ])
+  })
+})

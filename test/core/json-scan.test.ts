@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { scanData, scanJson, scanRequest } from '../../src/core/json-scan.ts'
+import { skerryError } from '../../src/core/errors.ts'
+import { scanData, scanEntry, scanJson, scanRequest } from '../../src/core/json-scan.ts'
 
 function isTaken(check: (text: string) => unknown, text: string): boolean {
   try {
@@ -53,4 +54,25 @@ test('a request may have many parts in its data, and nowhere else', () => {
     `[{"data":1},${many}]`,
   ]
   for (const text of refused) expect(() => scanRequest(text)).toThrow('besides its data')
+})
+
+test('a request has 50,000 parts besides its data, and nests four levels deeper than data', () => {
+  const parts = (count: number) => `[${'1,'.repeat(count - 1)}1]`
+  const levels = (count: number) => '['.repeat(count) + ']'.repeat(count)
+  const texts = [parts(50_000), parts(50_001), levels(132), levels(133)]
+  expect(texts.map((text) => isTaken(scanRequest, text))).toEqual([true, false, true, false])
+  expect(texts.map((text) => isTaken(scanEntry, text))).toEqual([true, false, true, true])
+  expect(() => scanRequest(parts(50_001), () => skerryError('BATCH_TOO_LARGE', 1))).toThrow(
+    'a batch',
+  )
+})
+
+test.each([
+  ['[1,]', 'character "]" at position 3'],
+  ['"a\\x"', 'character "x" at position 3'],
+  ['"\\u00G0"', 'character "G" at position 5'],
+  ['"\\u000`"', 'character "`" at position 6'],
+  ['["\\uaFf9\\/",1E+2,-', 'end of the text at position 18'],
+])('the fault of %s is named: %s', (text, fault) => {
+  expect(() => scanJson(text)).toThrow(`unexpected ${fault}`)
 })

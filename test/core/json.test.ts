@@ -2,9 +2,12 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   assertJson,
+  countMembers,
   equalJson,
   jsonElements,
   jsonMembers,
+  membersIn,
+  nestsDeeper,
   parseInt64,
 } from '../../src/core/json.ts'
 
@@ -198,4 +201,28 @@ describe('equalJson', () => {
     const long = JSON.stringify('x'.repeat(5_000_000))
     expect(equalJson(long, ` ${long}`)).toBe(true)
   })
+})
+
+test('members are counted and split only up to a bound', () => {
+  const text = ' { "a":[1], "b":{"c":2}, "d":3 }'
+  expect([1, 2, 3].map((most) => countMembers(text, most))).toEqual([2, 3, 3])
+  expect([...membersIn(text, 2).keys()]).toEqual(['a', 'b'])
+})
+
+test('the depth of objects counts neither neighbours nor strings', () => {
+  const text = '{"a":{},"b":{"c":"{"},"d":[{"e":{}}]}'
+  expect([nestsDeeper(text, 1), nestsDeeper(text, 2)]).toEqual([true, false])
+})
+
+test('equality is judged only of valid JSON, and by every nested part', () => {
+  expect(() => equalJson('{', '1')).toThrow(invalid)
+  expect(() => equalJson('1', '{')).toThrow(invalid)
+  for (const [a, b] of [
+    ['[[1],[2]]', '[[3],[2]]'],
+    ['[{}]', '[1]'],
+    ['{"a":{}}', '{"__proto__":{}}'],
+    ['{"__proto__":{}}', '{"a":{}}'],
+  ]) {
+    expect(equalJson(a!, b!)).toBe(false)
+  }
 })

@@ -1,0 +1,138 @@
+import { crc32 as zlibCrc32 } from 'node:zlib'
+import { expect, test } from 'vitest'
+import { addressAt, httpUrl, shownAddresses, shownOption } from '../../src/core/address.ts'
+import { authorMembers } from '../../src/core/author.ts'
+import { crc32, crc32OfAscii } from '../../src/core/crc32.ts'
+import { excerpt, naming, quoted } from '../../src/core/errors/excerpt.ts'
+import { skerryError } from '../../src/core/errors.ts'
+import { counted, countOf, followerWords, listed, spanOf } from '../../src/core/fleet/words.ts'
+import { momentIn } from '../../src/core/moment.ts'
+import { encodingOf, fromLatin1 } from '../../src/core/text.ts'
+import { isBlocked, upgradeFault } from '../../src/core/upgrade.ts'
+
+test.each([
+  ['a:1', 'http://a:1'],
+  ['ws://a/b//', 'http://a/b'],
+  ['https://[::1]:2', 'https://[::1]:2'],
+  ['ftp://a', undefined],
+  ['http://a/?b', undefined],
+])('the base URL of %s is %s', (address, url) => expect(httpUrl(address)).toBe(url))
+
+test('a target stays under its base URL', () => {
+  expect([addressAt('http://a/p//', '/b'), addressAt('http://a', '//b')]).toEqual([
+    'http://a/p/b',
+    'http://a//b',
+  ])
+})
+
+test.each([
+  ['redis://ada:secret@a and http://b@c', 'redis://…@a and http://…@c', undefined],
+  ['redis://[user:password@]host', undefined, undefined],
+  ['ada:secret@a', undefined, '…@a'],
+  ['redis://ada:se/cr#et@a', undefined, 'redis://…@a'],
+  ['http://a/users/mia@example.org', undefined, undefined],
+])('credentials are redacted from %s', (text, shown = text, asOption = shown) => {
+  expect([shownAddresses(text), shownOption(text)]).toEqual([shown, asOption])
+  expect(skerryError('OPTION_INVALID', 'x', text, 'no').message).toContain(asOption)
+  expect(skerryError('NOT_FOUND', text).message).toContain(shown)
+})
+
+test('an author is written with the names that it has', () => {
+  const authors = [{}, { by: 'a"' }, { via: 'n' }]
+  expect(authors.map(authorMembers)).toEqual(['', ',"by":"a\\""', ',"via":"n"'])
+})
+
+test('checksums are those of zlib, in parts too', () => {
+  const bytes = Uint8Array.from({ length: 27 }, (_, n) => 255 - 9 * n)
+  for (let at = 0; at <= bytes.length; at++) {
+    expect(crc32(bytes.subarray(at), crc32(bytes.subarray(0, at)))).toBe(zlibCrc32(bytes))
+  }
+  expect([crc32OfAscii('a\x7f'), crc32OfAscii('a\x80')]).toEqual([zlibCrc32('a\x7f'), undefined])
+})
+
+test('messages quote 120 characters, any value, and ten names', () => {
+  const long = 'x'.repeat(120)
+  expect([excerpt(long), excerpt(`${long}y`)]).toEqual([long, `${long}…`])
+  expect(['a', undefined, 1n].map(quoted)).toEqual(['"a"', 'undefined', '1'])
+  expect([[], [...'abcdefghij'], [...'abcdefghijkl'], [`${long}y`]].map(naming)).toEqual([
+    'none',
+    'a, b, c, d, e, f, g, h, i, j',
+    'a, b, c, d, e, f, g, h, i, j and 2 more',
+    `${long}…`,
+  ])
+})
+
+test('figures and names are written for people', () => {
+  const spans = [-5000, 999, 61_000, 93_784_000, 86_405_000].map((ms) => spanOf(ms))
+  expect([...spans, spanOf(93_784_000, 1)]).toEqual([
+    '0 s',
+    '0 s',
+    '1 min 1 s',
+    '1 d 2 h',
+    '1 d',
+    '1 d',
+  ])
+  expect([
+    countOf(999),
+    counted(1, 'node'),
+    counted(0, 'node'),
+    counted(1234567, 'entry', 'entries'),
+  ]).toEqual(['999', '1 node', '0 nodes', '1,234,567 entries'])
+  expect(['', 'a', 'ab', 'abcd', 'abcde'].map((names) => listed([...names]))).toEqual([
+    '',
+    'a',
+    'a and b',
+    'a, b, c and d',
+    'a, b, c and 2 more',
+  ])
+  expect(['knows', 'later'].map(followerWords)).toEqual(['knows it', 'later'])
+})
+
+test.each([
+  ['2024-02-29 23:59z', '2024-02-29T23:59Z'],
+  ['2026-12-31T00:00:59.123+01:00', '2026-12-31T00:00:59.123+01:00'],
+  ['2024-03-31', '2024-03-31T00:00'],
+  ...['2026-02-29', '2026-04-31', '2026-13-01', '2026-01-01T24:00'].map((text) => [
+    text,
+    undefined,
+  ]),
+])('the time %s is read as %s', (text, moment) => expect(momentIn(text!)).toBe(moment))
+
+test('UTF-16 is told by its mark or its zeros, and Windows-1252 has its own signs', () => {
+  const starts = [
+    [0xff, 0xfe],
+    [0x41, 0],
+    [0, 0x41],
+    [0x41, 0xfe],
+    [0x41, 0xff],
+  ]
+  expect(starts.map((bytes) => encodingOf(Uint8Array.from(bytes)))).toEqual([
+    'utf-16le',
+    'utf-16le',
+    'utf-16be',
+    'utf-8',
+    'utf-8',
+  ])
+  expect(fromLatin1('\x80\x93é\x9f')).toBe('€“éŸ')
+})
+
+test.each([
+  [['{"code":"SKERRY_PATH', '_RESERVED"'], true],
+  [['Not found'], false],
+  [['x'.repeat(10_001), 'SKERRY_PATH_RESERVED'], false],
+])(
+  'a refused handshake blames a proxy only for the answer of a node (%#)',
+  async (pieces, isProxy) => {
+    const fault = await upgradeFault({
+      statusCode: 400,
+      async *[Symbol.asyncIterator]() {
+        yield* pieces
+        throw new Error('cut off')
+      },
+    })
+    expect([fault.split(';')[0], isBlocked(fault)]).toEqual([
+      'Unexpected server response: 400',
+      isProxy,
+    ])
+  },
+)

@@ -1,0 +1,143 @@
+import { readdirSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { Indexes } from '../../src/features/indexes/indexes.ts'
+import { IndexFiles } from '../../src/features/indexes/server/files.ts'
+import type { SnapshotFiles } from '../../src/features/indexes/snapshots.ts'
+import { scratchDir } from '../cli/command.ts'
+import { scene } from '../state/scene.ts'
+
+/** A store with an index whose snapshots are kept in memory. */
+async function saving() {
+  const made = await scene()
+  const { store, env, pass } = made
+  const saved = new Map<string, Uint8Array[]>()
+  const write = vi.fn<SnapshotFiles['write']>(
+    async (name, chunks) => void saved.set(name, [...chunks]),
+  )
+  const files: SnapshotFiles = {
+    write,
+    keepOnly: async () => undefined,
+    async *read(name) {
+      yield* saved.get(name) ?? []
+    },
+  }
+  const failed = vi.fn()
+  const open = async (members = ['n']) => {
+    const indexes = new Indexes({
+      store,
+      env,
+      index: { 'a/*': members },
+      snapshots: { store, files, failed },
+    })
+    await pass()
+    return indexes
+  }
+  /** Opens another index whose scan never ends, so that only a snapshot gives it rows. */
+  const restored = async (members?: string[]) => {
+    vi.spyOn(store, 'visit').mockReturnValueOnce(new Promise(() => undefined))
+    return (await open(members)).status()[0]
+  }
+  return { ...made, write, failed, restored, indexes: await open() }
+}
+
+test('an index is saved after 1,000 changes, and at most once a second', async () => {
+  const { fill, pass, write } = await saving()
+  const counts = []
+  for (const step of [
+    () => fill(999),
+    () => fill(1),
+    () => fill(1000),
+    () => pass(999),
+    () => pass(1),
+    () => pass(5000),
+  ]) {
+    await step()
+    counts.push(write.mock.calls.length)
+  }
+  expect(counts).toEqual([0, 1, 1, 1, 2, 2])
+})
+
+test.each([
+  [999, 1],
+  [1000, 2],
+])(
+  'a stop after %d unsaved changes makes %d snapshots in all, and leaves no timer',
+  async (count, saves) => {
+    const { env, fill, indexes, write } = await saving()
+    const { timers } = env
+    await fill(1000).then(() => fill(count))
+    await indexes.save()
+    await fill(1000)
+    expect([write.mock.calls.length, env.timers]).toEqual([saves, timers])
+  },
+)
+
+test('a stop waits for a snapshot that is being written, and no other starts meanwhile', async () => {
+  const { env, fill, pass, indexes, write } = await saving()
+  const { timers } = env
+  let end!: () => void
+  write.mockReturnValueOnce(new Promise((resolve) => (end = resolve)))
+  await fill(1000).then(() => fill(1000))
+  const stopped = indexes.save()
+  await pass()
+  expect(write).toHaveBeenCalledOnce()
+  end()
+  await stopped
+  expect([write.mock.calls.length, env.timers]).toEqual([2, timers])
+})
+
+test('a failed save is reported, and not repeated before further changes', async () => {
+  const { fill, pass, write, failed } = await saving()
+  const error = new Error('full')
+  write.mockRejectedValue(error)
+  await fill(1000).then(() => pass(5000, 1000))
+  expect(failed.mock.calls).toEqual([[error]])
+})
+
+test.each([
+  [1250, 'checking', 1000],
+  [1251, 'building', 0],
+])(
+  'a snapshot of 1,000 rows that is %d changes behind starts as %s',
+  async (changes, state, entries) => {
+    const { store, fill, indexes, restored } = await saving()
+    await fill(1000).then(() => indexes.save())
+    await store.write(
+      Array.from({ length: changes }, (_, n) => ({ path: `b/${n}`, decide: () => '1' })),
+    )
+    expect(await restored()).toMatchObject({ state, entries })
+  },
+)
+
+test('a restored index is not saved again at once, and other members have no snapshot', async () => {
+  const { fill, indexes, restored, write } = await saving()
+  await fill(1000).then(() => indexes.save())
+  expect(await restored()).toMatchObject({ state: 'checking' })
+  await fill(1)
+  expect(await restored(['m'])).toMatchObject({ state: 'building' })
+  expect(write).toHaveBeenCalledOnce()
+})
+
+test('a snapshot file is private, and a write that fails leaves the old one alone', async () => {
+  const dir = scratchDir()
+  const files = new IndexFiles(dir)
+  await files.write('a1', [Uint8Array.of(1), Uint8Array.of(2, 3)])
+  function* failing() {
+    yield Uint8Array.of(4)
+    throw new Error('mine')
+  }
+  await expect(files.write('a1', failing())).rejects.toThrow('mine')
+  const chunks: number[][] = []
+  for await (const chunk of files.read('a1')) chunks.push([...chunk])
+  expect([chunks, readdirSync(dir)]).toEqual([[[1], [2, 3]], ['index-a1']])
+  expect(statSync(join(dir, 'index-a1')).mode & 0o777).toBe(0o600)
+})
+
+test('only the snapshot files of former indexes are deleted', async () => {
+  const dir = scratchDir()
+  const kept = ['index-a1', 'index-notes', 'skerry.db']
+  for (const name of [...kept, 'index-b2', 'index-a1.new']) writeFileSync(join(dir, name), '')
+  await new IndexFiles(dir).keepOnly(['a1'])
+  expect(readdirSync(dir).sort()).toEqual(kept)
+})

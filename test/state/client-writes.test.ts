@@ -1,0 +1,125 @@
+import { expect, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
+import { type ClientWrite, readDelivery, resultsJson } from '../../src/state/writes/client-write.ts'
+import { code, outcomeOf, scene } from './scene.ts'
+
+const CLIENT = 'c'.repeat(32)
+
+const sent = (stamp: number) => ({ kind: 'set', path: 'a', data: 1, stamp })
+const batch = (length: number, more: object = {}) => ({
+  ...{ kind: 'batch', outbox: CLIENT, after: 0, stamp: length },
+  data: Array.from({ length }, (_, n) => sent(n + 1)),
+  ...more,
+})
+
+test.each<[string, string, object[]]>([
+  ['1,000 writes in batches', 'ok', [batch(999), batch(1)]],
+  ['1,001 writes in batches', 'LIVE_MESSAGE_INVALID', [batch(999), batch(2)]],
+  ['a batch without an outbox', 'LIVE_MESSAGE_INVALID', [batch(1, { outbox: undefined })]],
+  ['a batch with a stamp of its own', 'LIVE_MESSAGE_INVALID', [batch(1, { stamp: 2 })]],
+  ['a batch without a list', 'LIVE_MESSAGE_INVALID', [batch(1, { data: {} })]],
+])('a delivery with %s ends as %s', async (_, outcome, items) => {
+  expect(await outcomeOf(() => readDelivery(JSON.stringify(items)))).toBe(outcome)
+})
+
+test('each write of a delivery gets its author, its outbox and the receipts of its path', () => {
+  const by = { may: () => true }
+  const json = JSON.stringify([{ kind: 'delete', path: 'b', stamp: 1 }, batch(1)])
+  expect(readDelivery(json, by, '{"a":{"n":"2 5:0"}}')).toEqual([
+    { kind: 'delete', path: 'b', data: '', stamp: 1n, by },
+    [
+      {
+        ...{ kind: 'set', path: 'a', data: '1', stamp: 1n, by },
+        place: { outbox: `client.${CLIENT}`, span: [0n, 1n] },
+        receipts: new Map([['n', { serial: 7n, steps: [[5n, 0n]] }]]),
+      },
+    ],
+  ])
+})
+
+test('the answer to a delivery has each outcome, and then the receipts if there are any', () => {
+  const error = skerryError('NOT_FOUND', 'a')
+  const answers = [
+    { outcome: 'known' },
+    { error: { ...code('NOT_FOUND'), status: 404, message: error.message } },
+  ]
+  expect(JSON.parse(resultsJson(['known', error]))).toEqual(answers)
+  expect(resultsJson([], '{"a":{}}')).toBe('[{"receipts":{"a":{}}}]')
+})
+
+async function delivering() {
+  const made = await scene()
+  let stamp = made.env.now()
+  const write = (kind: ClientWrite['kind'], path: string, data = '{}') => {
+    return { kind, path, data, stamp: ++stamp }
+  }
+  return { ...made, write }
+}
+
+test('a refused batch stores nothing and names its write, and the writes around it keep their order', async () => {
+  const { state, write, paths } = await delivering()
+  const results = await state.deliver(CLIENT, [
+    write('set', 'a'),
+    [write('patch', 'a'), write('set', 'b')],
+    [write('set', 'c'), write('patch', 'missing')],
+    [write('set', 'd'), write('set', 'e'), write('set', 'f', '{')],
+    write('patch', 'b'),
+  ])
+  expect(results).toMatchObject([
+    ...['written', 'written'],
+    ...[
+      { ...code('NOT_FOUND'), item: 1 },
+      { ...code('JSON_INVALID'), item: 2 },
+    ],
+    'written',
+  ])
+  expect(await paths()).toEqual(['a', 'b'])
+})
+
+test.each([
+  [skerryError('WRITE_TOO_HEAVY', 1), true],
+  [skerryError('STORE_BUSY'), false],
+])('the error "%s" of the store is final for a client: %s', async (error, isFinal) => {
+  const { state, store, write } = await delivering()
+  vi.spyOn(store, 'deliver').mockRejectedValue(error)
+  const items = [write('set', 'a'), write('set', 'b'), [write('set', 'c')]]
+  const [result] = await Promise.allSettled([state.deliver(CLIENT, items)])
+  expect(result).toEqual(
+    isFinal
+      ? { status: 'fulfilled', value: [error, error, error] }
+      : { status: 'rejected', reason: error },
+  )
+})
+
+test('a delivery reaches the store in parts of 2 Mi characters, and a long patch after what it needs', async () => {
+  const { state, store, write } = await delivering()
+  const deliver = vi.spyOn(store, 'deliver')
+  const long = (length: number) => `{"text":"${'x'.repeat(length)}"}`
+  await state.deliver(CLIENT, [
+    ...[...'abcd'].map((path) => write('set', path, long(800_000))),
+    write('set', 'e'),
+    write('patch', 'e', long(40_000)),
+    write('patch', 'e'),
+  ])
+  expect(deliver.mock.calls.map(([, all]) => all.map(({ path }) => path).join(''))).toEqual([
+    'ab',
+    'cde',
+    'ee',
+  ])
+})
+
+test('receipts are those of the client, for the entries that it adds to', async () => {
+  const { state, write, take } = await delivering()
+  for (const path of 'ab') await take(path, 1n, '{}')
+  await state.patch('a', '{"other":1}', { form: 'add' })
+  const writes = [
+    write('add', 'a', '{"n":0.5}'),
+    write('add', 'a', '{"n":-2}'),
+    write('add', 'b', '{"n":1}'),
+  ]
+  await state.deliver(CLIENT, writes)
+  const asked = [writes[0]!, write('set', 'b'), [write('add', 'missing')]]
+  expect(JSON.parse(await state.receipts(CLIENT, asked))).toEqual({
+    a: { n: `2 ${writes[0]!.stamp}:0.5 ${writes[1]!.stamp}:-2` },
+  })
+})
