@@ -11,7 +11,7 @@ const TOKENS = { 'tokens.json': '{"tokens":[]}' }
 
 test(
   'the files of an app need no token, and all else still does',
-  { tags: ['tokens', 'openapi'] },
+  { tags: ['tokens', 'openapi', 'dashboard'] },
   async () => {
     const tokenFile = `${folderWith(TOKENS)}/tokens.json`
     const others = { 'help/index.html': '', 'Zoë 1.png': '', '.env': '', metrics: '' }

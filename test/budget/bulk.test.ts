@@ -29,7 +29,7 @@ const DELETES = {
 
 test.each(Object.entries(DELETES))(
   'a delete of many entries %s holds up no reader',
-  { ...PATIENCE, tags: ['indexes'] },
+  { ...PATIENCE, tags: ['indexes', 'dashboard'] },
   async (way, remove) => {
     const node = await CappedNode.start({
       ...{ memory: false, data: await directory(), keys: ['many/*'] },

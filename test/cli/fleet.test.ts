@@ -111,7 +111,7 @@ test(
 
 test(
   'a new machine for a shop, and the office from a backup',
-  { tags: ['backup'], timeout: 300_000 },
+  { tags: ['backup', 'history', 'status'], timeout: 300_000 },
   async () => {
     const fleet = await Fleet.open('shop7', 'shop12')
     const { office, nodes } = fleet
@@ -145,7 +145,7 @@ test(
   },
 )
 
-test('two machines from one image', { timeout: 300_000 }, async () => {
+test('two machines from one image', { tags: ['status'], timeout: 300_000 }, async () => {
   const fleet = await Fleet.open('shop1', 'shop2')
   const { office, nodes } = fleet
   await office.state.set('prices/lamp', 10)

@@ -35,17 +35,21 @@ test.each([...NOT_THERE, ...UNSURE])("'%s' is no date, wherever one is typed", a
   await expect(runningNode({ tokenFile })).rejects.toThrow(/expires/)
 })
 
-test('sales of the first hours of a day in Tokyo are listed, and a token ends there at midnight', async () => {
-  const { url, store } = await runningNode()
-  const at = (time: string): bigint => BigInt(Date.parse(time)) * 1_000_000n
-  const sale = (n: number, created: bigint) => {
-    return { path: `sales/${n}`, created, updated: 0n, origin: 'till', data: `${n}` }
-  }
-  const [late, early] = [at('2026-12-23T23:59+09:00'), at('2026-12-24T00:30+09:00')]
-  await store.merge([sale(1, late), sale(2, early)], { peer: 'till' })
-  const since = ['history', '--since', '2026-12-24', '--url', url]
-  const { stdout } = await run(since, { TZ: 'Asia/Tokyo' })
-  expect(stdout).toMatch(/^sales\/2\t[^\n]*\n$/)
-  const day = ['list', 'sales/*', '--from', '2026-12-23', '--to', '2026-12-23', '--url', url]
-  expect((await run(day, { TZ: 'Asia/Tokyo' })).stdout).toBe('sales/1\t1\n')
-})
+test(
+  'sales of the first hours of a day in Tokyo are listed, and a token ends there at midnight',
+  { tags: ['history'] },
+  async () => {
+    const { url, store } = await runningNode()
+    const at = (time: string): bigint => BigInt(Date.parse(time)) * 1_000_000n
+    const sale = (n: number, created: bigint) => {
+      return { path: `sales/${n}`, created, updated: 0n, origin: 'till', data: `${n}` }
+    }
+    const [late, early] = [at('2026-12-23T23:59+09:00'), at('2026-12-24T00:30+09:00')]
+    await store.merge([sale(1, late), sale(2, early)], { peer: 'till' })
+    const since = ['history', '--since', '2026-12-24', '--url', url]
+    const { stdout } = await run(since, { TZ: 'Asia/Tokyo' })
+    expect(stdout).toMatch(/^sales\/2\t[^\n]*\n$/)
+    const day = ['list', 'sales/*', '--from', '2026-12-23', '--to', '2026-12-23', '--url', url]
+    expect((await run(day, { TZ: 'Asia/Tokyo' })).stdout).toBe('sales/1\t1\n')
+  },
+)

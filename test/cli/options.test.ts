@@ -276,41 +276,53 @@ test('keys with leaders of their own come from flags and from the file alike', a
   expect(await status(branch.url, 'users/1')).toBe(404)
 })
 
-test('serve --static serves what --open names, and nothing else', async () => {
-  const node = await serve('--memory', '--static', '--open=users/*', '--open=settings')
-  const status = async (method: string, path: string, body?: string): Promise<number> =>
-    (await fetch(`${node.url}/${path}`, { method, ...(body !== undefined && { body }) })).status
-  expect(await status('POST', 'users/ada', '1')).toBe(200)
-  expect(await status('POST', 'settings', '1')).toBe(200)
-  expect(await status('GET', 'users/*')).toBe(200)
-  expect(await status('POST', 'log/1', '1')).toBe(403)
-  for (const path of ['other', '*', 'users/ada/pets', '?api=keys', '?api=info', '?api=state']) {
-    expect(await status('GET', path)).toBe(403)
-  }
-  // Leaders of the pivot protocol ask it whether this node lives.
-  expect(await status('GET', '')).toBe(200)
-})
+test(
+  'serve --static serves what --open names, and nothing else',
+  { tags: ['dashboard'] },
+  async () => {
+    const node = await serve('--memory', '--static', '--open=users/*', '--open=settings')
+    const status = async (method: string, path: string, body?: string): Promise<number> =>
+      (await fetch(`${node.url}/${path}`, { method, ...(body !== undefined && { body }) })).status
+    expect(await status('POST', 'users/ada', '1')).toBe(200)
+    expect(await status('POST', 'settings', '1')).toBe(200)
+    expect(await status('GET', 'users/*')).toBe(200)
+    expect(await status('POST', 'log/1', '1')).toBe(403)
+    for (const path of ['other', '*', 'users/ada/pets', '?api=keys', '?api=info', '?api=state']) {
+      expect(await status('GET', path)).toBe(403)
+    }
+    // Leaders of the pivot protocol ask it whether this node lives.
+    expect(await status('GET', '')).toBe(200)
+  },
+)
 
-test('--event-retention and --event-export reach the events of the node', () => {
-  const settings = resolveSettings({ eventRetention: 'P400D', eventExport: 'old' }, {})
-  const events = { retention: 'P400D', exportDirectory: 'old' }
-  expect(settings).toEqual({ events })
-  for (const eventRetention of ['400', 'P0D', 'P1Y']) {
-    expect(() => resolveSettings({ eventRetention }, {})).toThrow(/such as P400D/)
-  }
-})
+test(
+  '--event-retention and --event-export reach the events of the node',
+  { tags: ['events'] },
+  () => {
+    const settings = resolveSettings({ eventRetention: 'P400D', eventExport: 'old' }, {})
+    const events = { retention: 'P400D', exportDirectory: 'old' }
+    expect(settings).toEqual({ events })
+    for (const eventRetention of ['400', 'P0D', 'P1Y']) {
+      expect(() => resolveSettings({ eventRetention }, {})).toThrow(/such as P400D/)
+    }
+  },
+)
 
-test('the help of serve has all options, in the groups of docs/reference/options.md', () => {
-  const program = new Command()
-  addServe(program)
-  const help = program.commands[0]!.helpInformation()
-  const page = read('docs/reference/options.md')
-  const shown = help.matchAll(/^(\S[^:\n]*):$|^ {2}(--[a-z-]+)/gm)
-  const listed = page.matchAll(/^## (.+)$|^\| `(--[a-z-]+)/gm)
-  const namesIn = (found: Iterable<RegExpExecArray>) =>
-    [...found].map(([, group, flag]) => group ?? flag)
-  expect(namesIn(shown).filter((name) => name !== '--config')).toEqual(namesIn(listed))
-})
+test(
+  'the help of serve has all options, in the groups of docs/reference/options.md',
+  { tags: ['all-features'] },
+  () => {
+    const program = new Command()
+    addServe(program)
+    const help = program.commands[0]!.helpInformation()
+    const page = read('docs/reference/options.md')
+    const shown = help.matchAll(/^(\S[^:\n]*):$|^ {2}(--[a-z-]+)/gm)
+    const listed = page.matchAll(/^## (.+)$|^\| `(--[a-z-]+)/gm)
+    const namesIn = (found: Iterable<RegExpExecArray>) =>
+      [...found].map(([, group, flag]) => group ?? flag)
+    expect(namesIn(shown).filter((name) => name !== '--config')).toEqual(namesIn(listed))
+  },
+)
 
 test('on a terminal the log is in words', () => {
   const line = (fields: object) =>

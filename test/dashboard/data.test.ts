@@ -7,52 +7,62 @@ import { Shops } from './shops.ts'
 
 shareChromium()
 
-test('in Chromium: data come in groups, with their values, and what was deleted can be restored', async (context) => {
-  const visitor = await Visitor.open(context)
-  const { url, id } = await builtNode({ history: { 'prices/*': 2 } })
-  await write(url, 'prices/tea', '{"currency":"GBP","price":1.10,"name":"Tea"}')
-  await write(url, 'prices/jam', '{"currency":"GBP","price":2.35,"name":"Jam \u202eevil"}')
-  await write(url, 'settings', '1')
-  await write(url, 'prices/old', '"gone"')
-  await fetch(`${url}/prices/old`, { method: 'DELETE' })
-  const dashboard = await visitor.visit(url, 'data')
-  const { page, value } = dashboard
-  await page.getByRole('link', { name: 'prices 2' }).click()
-  await expect.poll(() => page.locator('.found thead').innerText()).toMatch(/price.*name.*Changed/s)
-  await page.getByRole('cell', { name: '1.10' }).waitFor()
-  await page.getByRole('cell', { name: 'Jam \\u202eevil' }).waitFor()
-  await page.getByRole('link', { name: 'Recently deleted' }).click()
-  await dashboard.shows(`${id}, `)
-  await dashboard.button('Restore prices/old').click()
-  await dashboard.shows('Nothing was deleted of late.')
-  await page.getByRole('link', { name: 'prices/old' }).waitFor({ state: 'detached' })
-  await page.getByRole('link', { name: 'prices 3' }).click()
-  await page.getByRole('link', { name: 'prices/old' }).click()
-  await expect.poll(() => value.innerText()).toBe('"gone"')
-  await dashboard.button('Back to the list').click()
-  await expect.poll(() => page.locator(':focus').innerText()).toBe('prices/old')
-  expect(visitor.complaints).toEqual([])
-})
+test(
+  'in Chromium: data come in groups, with their values, and what was deleted can be restored',
+  { tags: ['history'] },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const { url, id } = await builtNode({ history: { 'prices/*': 2 } })
+    await write(url, 'prices/tea', '{"currency":"GBP","price":1.10,"name":"Tea"}')
+    await write(url, 'prices/jam', '{"currency":"GBP","price":2.35,"name":"Jam \u202eevil"}')
+    await write(url, 'settings', '1')
+    await write(url, 'prices/old', '"gone"')
+    await fetch(`${url}/prices/old`, { method: 'DELETE' })
+    const dashboard = await visitor.visit(url, 'data')
+    const { page, value } = dashboard
+    await page.getByRole('link', { name: 'prices 2' }).click()
+    await expect
+      .poll(() => page.locator('.found thead').innerText())
+      .toMatch(/price.*name.*Changed/s)
+    await page.getByRole('cell', { name: '1.10' }).waitFor()
+    await page.getByRole('cell', { name: 'Jam \\u202eevil' }).waitFor()
+    await page.getByRole('link', { name: 'Recently deleted' }).click()
+    await dashboard.shows(`${id}, `)
+    await dashboard.button('Restore prices/old').click()
+    await dashboard.shows('Nothing was deleted of late.')
+    await page.getByRole('link', { name: 'prices/old' }).waitFor({ state: 'detached' })
+    await page.getByRole('link', { name: 'prices 3' }).click()
+    await page.getByRole('link', { name: 'prices/old' }).click()
+    await expect.poll(() => value.innerText()).toBe('"gone"')
+    await dashboard.button('Back to the list').click()
+    await expect.poll(() => page.locator(':focus').innerText()).toBe('prices/old')
+    expect(visitor.complaints).toEqual([])
+  },
+)
 
-test('in Chromium: what may undo deletes is decided on the page', async (context) => {
-  const visitor = await Visitor.open(context)
-  const node = await builtNode({})
-  await withhold(node, ['users/7', 'users/8', 'users/9'])
-  const dashboard = await visitor.visit(node.url)
-  const { page } = dashboard
-  await page.getByRole('link', { name: 'Decide…' }).click()
-  await dashboard.shows('9223372036854775807')
-  const seventh = page.getByRole('listitem').filter({ hasText: 'users/7' })
-  await seventh.getByRole('button', { name: 'Restore…' }).click()
-  await seventh.getByRole('button', { name: 'Restore', exact: true }).click()
-  await dashboard.button('Delete all 2…').click()
-  await dashboard.button('Delete all').click()
-  await dashboard.shows('Nothing waits for a decision.')
-  expect(await node.state.text.keys()).toEqual(['users/7'])
-  await dashboard.tab('Fleet').click()
-  await dashboard.shows('All is well')
-  expect(visitor.complaints).toEqual([])
-})
+test(
+  'in Chromium: what may undo deletes is decided on the page',
+  { tags: ['operator'] },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const node = await builtNode({})
+    await withhold(node, ['users/7', 'users/8', 'users/9'])
+    const dashboard = await visitor.visit(node.url)
+    const { page } = dashboard
+    await page.getByRole('link', { name: 'Decide…' }).click()
+    await dashboard.shows('9223372036854775807')
+    const seventh = page.getByRole('listitem').filter({ hasText: 'users/7' })
+    await seventh.getByRole('button', { name: 'Restore…' }).click()
+    await seventh.getByRole('button', { name: 'Restore', exact: true }).click()
+    await dashboard.button('Delete all 2…').click()
+    await dashboard.button('Delete all').click()
+    await dashboard.shows('Nothing waits for a decision.')
+    expect(await node.state.text.keys()).toEqual(['users/7'])
+    await dashboard.tab('Fleet').click()
+    await dashboard.shows('All is well')
+    expect(visitor.complaints).toEqual([])
+  },
+)
 
 test('in Chromium: two edits at once can both be kept, and typed text is never lost unasked', async (context) => {
   const visitor = await Visitor.open(context)
@@ -151,21 +161,25 @@ test('in Chromium: what was asked for without a network comes once there is one'
   await expect.poll(() => page.locator('.failure').count()).toBe(0)
 })
 
-test('in Chromium: all that was deleted together is restored together, and a refusal is named', async (context) => {
-  const visitor = await Visitor.open(context)
-  const { url, state } = await builtNode({ history: { '**': 2, 'guests/7': 0 } })
-  const paths = [...Array.from({ length: 102 }, (_, n) => `guests/${n}`), 'other/1']
-  await state.batch(paths.map((path, data) => ({ op: 'set', path, data })))
-  await state.batch(paths.map((path) => ({ op: 'delete', path })))
-  const dashboard = await visitor.visit(url, 'data?show=deleted')
-  await dashboard.shows('103 deleted entries')
-  await dashboard.button('Restore all 102…').click()
-  await dashboard.button('Restore all').click()
-  await dashboard.shows('101 of 102 restored. The first that failed is guests/7: no version')
-  expect(await state.text.keys()).toHaveLength(101)
-  expect((await state.get('guests/101'))?.data).toBe(101)
-  expect(visitor.complaints).toEqual([])
-})
+test(
+  'in Chromium: all that was deleted together is restored together, and a refusal is named',
+  { tags: ['history'] },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const { url, state } = await builtNode({ history: { '**': 2, 'guests/7': 0 } })
+    const paths = [...Array.from({ length: 102 }, (_, n) => `guests/${n}`), 'other/1']
+    await state.batch(paths.map((path, data) => ({ op: 'set', path, data })))
+    await state.batch(paths.map((path) => ({ op: 'delete', path })))
+    const dashboard = await visitor.visit(url, 'data?show=deleted')
+    await dashboard.shows('103 deleted entries')
+    await dashboard.button('Restore all 102…').click()
+    await dashboard.button('Restore all').click()
+    await dashboard.shows('101 of 102 restored. The first that failed is guests/7: no version')
+    expect(await state.text.keys()).toHaveLength(101)
+    expect((await state.get('guests/101'))?.data).toBe(101)
+    expect(visitor.complaints).toEqual([])
+  },
+)
 
 test('in Chromium: headings sort, each contested member is chosen, and only changed members are sent', async (context) => {
   const visitor = await Visitor.open(context)

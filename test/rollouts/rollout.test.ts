@@ -8,6 +8,7 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { run, scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
 import { Gate } from '../interop/gate.ts'
+import { hasFeature } from '../repo/features.ts'
 import { becomes } from '../server/shown.ts'
 import { failure, runningNode } from '../server/running.ts'
 
@@ -65,7 +66,8 @@ test('received, applied, in use and refused are told apart, whichever way a prog
   expect(rolloutWords(await office.rollout(PATH), 0)).toBe(
     'settings/till, version 2: applied by 0 of 1 node; missing a (refused: no paper)',
   )
-  expect(await office.metrics.metrics()).toContain('{path="settings/till",state="refused"} 1')
+  if (hasFeature('metrics'))
+    expect(await office.metrics.metrics()).toContain('{path="settings/till",state="refused"} 1')
   await shop.applied(PATH, { version: 1 })
   await shows(office, 'a received 1')
 })

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Filters } from '../../src/index.ts'
+import { hasFeature, ifFeature } from '../repo/features.ts'
 import { Client, refusal } from './client.ts'
 import { failure, runningNode } from './running.ts'
 
@@ -61,8 +62,12 @@ test('O6: what a read filter hides is hidden from single, list and glob access, 
   expect(list.watcher.texts.join('')).not.toContain('secret')
   expect(single.watcher.texts).toHaveLength(1)
   expect(await server.state.text.get('books/secret')).toBeUndefined()
-  const keys = await fetch(url, { headers: { accept: 'application/json' } })
-  expect(await keys.json()).toEqual({ keys: ['books/a', 'books/b', 'books/protected', 'books/z'] })
+  if (hasFeature('dashboard')) {
+    const keys = await fetch(url, { headers: { accept: 'application/json' } })
+    expect(await keys.json()).toEqual({
+      keys: ['books/a', 'books/b', 'books/protected', 'books/z'],
+    })
+  }
 
   const hidden = await books({ 'books/*': { read: () => undefined } })
   expect((await hidden.send('GET', 'books/a')).status).toBe(404)
@@ -265,7 +270,8 @@ test('O8: a static node serves what its filters open, and nothing else', async (
     expect(await failure(answer)).toEqual({ status: 403, code: 'SKERRY_ROUTE_CLOSED' })
   }
   expect(await refusal(url, '*')).toEqual({ status: 403, code: 'SKERRY_ROUTE_CLOSED' })
-  for (const page of ['', '?api=keys', '?api=info', '?api=filters', '?api=state', '?api=pivot']) {
+  const pages = ['', '?api=keys', '?api=info', '?api=filters', '?api=state', '?api=pivot']
+  for (const page of ifFeature('dashboard', pages)) {
     const answer = await fetch(`${url}/${page}`, { headers: { accept: 'application/json' } })
     expect(await failure(answer)).toEqual({ status: 403, code: 'SKERRY_ROUTE_CLOSED' })
   }

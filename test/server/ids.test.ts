@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { connected } from '../client/connected.ts'
+import { hasFeature } from '../repo/features.ts'
 import { failure, runningNode } from './running.ts'
 
 /** Ids as people have them; the last ones would break JSON or addresses that are put together by hand. */
@@ -35,8 +36,10 @@ test('ids with any characters are written, read, listed, watched and deleted', a
     next = link && new URL(link, page.url).href
   }
   expect(paths.reverse()).toEqual(IDS.map((id) => `people/${id}`))
-  const keys = (await (await fetch(`${url}/?api=keys&limit=100`)).json()) as { keys: string[] }
-  expect(keys.keys.toSorted()).toEqual(paths.toSorted())
+  if (hasFeature('dashboard')) {
+    const keys = (await (await fetch(`${url}/?api=keys&limit=100`)).json()) as { keys: string[] }
+    expect(keys.keys.toSorted()).toEqual(paths.toSorted())
+  }
 
   const client = connected(url)
   for (const id of IDS) {

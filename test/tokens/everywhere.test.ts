@@ -155,21 +155,25 @@ test('who may write and not read learns nothing of what is there from errors', a
   expect(there.replace('box/a', '')).toBe(absent.replace('box/none', ''))
 })
 
-test('the right monitor shows no paths, not even those that others watch', async () => {
-  const rights = [{ verbs: ['monitor'] }]
-  const file = await tokenFile({
-    tokens: [
-      { name: 'scraper', token: tokenOf('scraper'), rights },
-      { name: 'ada', token: tokenOf('ada'), rights: ALL },
-    ],
-  })
-  const { url } = await runningNode({ tokenFile: file.path })
-  await Client.open(url, 'patients/*', headersOf('ada'))
-  const watched = async (name: string) =>
-    (await fetch(`${url}/?api=state`, { headers: headersOf(name) })).text()
-  expect(await watched('ada')).toContain('patients')
-  expect(await watched('scraper')).toBe('[]')
-})
+test(
+  'the right monitor shows no paths, not even those that others watch',
+  { tags: ['dashboard'] },
+  async () => {
+    const rights = [{ verbs: ['monitor'] }]
+    const file = await tokenFile({
+      tokens: [
+        { name: 'scraper', token: tokenOf('scraper'), rights },
+        { name: 'ada', token: tokenOf('ada'), rights: ALL },
+      ],
+    })
+    const { url } = await runningNode({ tokenFile: file.path })
+    await Client.open(url, 'patients/*', headersOf('ada'))
+    const watched = async (name: string) =>
+      (await fetch(`${url}/?api=state`, { headers: headersOf(name) })).text()
+    expect(await watched('ada')).toContain('patients')
+    expect(await watched('scraper')).toBe('[]')
+  },
+)
 
 test('a data directory that others can read is told of', async (context) => {
   if (process.platform === 'win32') context.skip('Windows has no such modes')
