@@ -3,7 +3,7 @@ import { type Hash, stampOf } from '../core/entry.ts'
 import { pathHash } from './digest.ts'
 import type { EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
-import { creationKey, deferredKey, escapePath } from './layout.ts'
+import { creationKey, deferredKey, escapePath, INDEX_KIND } from './layout.ts'
 import type { HeldStep } from './store-engine.ts'
 
 // The keys of secondary indexes in a key-value layout, as on Redis and in backups for earlier releases:
@@ -48,9 +48,9 @@ function keysOf(held: Held): Required<EngineOp>[] {
 }
 
 export function hashKey(hash: string, path: string): string {
-  return `h${hash}${escapePath(path)}`
+  return INDEX_KIND.hash + hash + escapePath(path)
 }
 
 export function tombstoneKey(seq: number, path: string): string {
-  return `t${seq.toString(16).padStart(14, '0')}${escapePath(path)}`
+  return INDEX_KIND.tombstone + seq.toString(16).padStart(14, '0') + escapePath(path)
 }

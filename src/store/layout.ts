@@ -43,6 +43,9 @@ export const KIND = {
   gonePath: 'y',
 } as const
 
+/** The key prefixes of secondary indexes, for engines that don't build their own. `index-keys.ts` has their layout. */
+export const INDEX_KIND = { hash: 'h', creation: 'i', deferred: 'a', tombstone: 't' } as const
+
 /** The version of the storage format. Stores with a higher version are refused. Versions 1 to 3 used LevelDB. */
 export const FORMAT = 4
 
@@ -97,10 +100,11 @@ export function creationRange(
 const STAMP_DIGITS = 16
 
 function creationPrefix(path: string, segment: number): string {
-  return `i${depthKey(depthOf(path))}${escapePath(path.slice(0, segment))}`
+  return INDEX_KIND.creation + depthKey(depthOf(path)) + escapePath(path.slice(0, segment))
 }
 
-export const deferredKey = (stamp: bigint, path: string) => `a${stampKey(stamp)}${escapePath(path)}`
+export const deferredKey = (stamp: bigint, path: string) =>
+  INDEX_KIND.deferred + stampKey(stamp) + escapePath(path)
 export const overruledKey = (stamp: bigint, path: string) =>
   KIND.overruled + stampKey(stamp) + escapePath(path)
 export const checkpointKey = (peer: string, key: string) =>
@@ -111,7 +115,7 @@ export const noteKey = (name: string) => KIND.note + escapePath(name)
 export const horizonKey = (key: string) => KIND.horizon + escapePath(key)
 export const withheldKey = (path: string) => KIND.withheld + escapePath(path)
 export const rangeDeleteKey = (stamp: bigint) => KIND.rangeDelete + stampKey(stamp)
-export const momentKey = (seq: number) => KIND.clockSample + seq.toString(16).padStart(14, '0')
+export const clockSampleKey = (seq: number) => KIND.clockSample + seq.toString(16).padStart(14, '0')
 
 export const RANGE_DELETE_KEY = /^r[0-9a-f]{16}$/
 

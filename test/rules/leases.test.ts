@@ -48,7 +48,7 @@ const HOLDERS: Readonly<Record<string, Holder>> = {
       ...{
         server: 'here',
         newRun: () => 'run',
-        beaten: async () => undefined,
+        onBeat: async () => undefined,
         won: async () => undefined,
       },
       ...{ ready: nothing, lost: nothing, failed: nothing },

@@ -2,16 +2,16 @@ import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
-import { momentKey } from '../layout.ts'
+import { clockSampleKey } from '../layout.ts'
 
 /** The initial interval between clock samples. Writes within one interval share a sample. */
 const STEP_MS = 1000
 
 /** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */
-const MAX_MOMENTS = 4096
+const MAX_SAMPLES = 4096
 
 /** A reading of both the monotonic clock and the wall clock, taken when a local write was made. */
-interface Moment {
+interface ClockSample {
   /**
    * The sequence number of the first write that this clock sample covers. It covers all writes up to the next sample.
    */
@@ -28,7 +28,7 @@ interface Moment {
 export class WriteTimes {
   readonly #env: Env
   readonly #clock: HybridClock
-  #moments: Moment[] = []
+  #samples: ClockSample[] = []
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
@@ -40,9 +40,9 @@ export class WriteTimes {
     this.#clock = clock
     const boot = env.uptime?.()?.boot
     for (const [key, value] of saved) {
-      const [first, of, ms, time] = readTuple(unpack(value), 'moment')
+      const [first, of, ms, time] = readTuple(unpack(value), 'sample')
       const [seq, monotonicMs] = [readCount(first, key), readCount(ms, 'uptime')]
-      if (of === boot) this.#moments.push({ seq, monotonicMs, time: readStamp(time, 'time') })
+      if (of === boot) this.#samples.push({ seq, monotonicMs, time: readStamp(time, 'time') })
       else this.#unsaved.push({ key })
     }
   }
@@ -55,26 +55,26 @@ export class WriteTimes {
   note(seq: number): void {
     const monotonicMs = this.#elapsedMs()
     const time = this.#clock.time()
-    const last = this.#moments.at(-1)
+    const last = this.#samples.at(-1)
     if (last !== undefined) {
       const passedMs = monotonicMs - last.monotonicMs
       const shownMs = Number((time - last.time) / NS_PER_MS)
       if (passedMs < this.#stepMs && Math.abs(shownMs - passedMs) < STEP_MS) return
     }
-    this.#moments.push({ seq, monotonicMs, time })
+    this.#samples.push({ seq, monotonicMs, time })
     const boot = this.#env.uptime?.()?.boot
     if (boot !== undefined) {
       const value = pack([seq, boot, Math.floor(monotonicMs), time])
-      this.#unsaved.push({ key: momentKey(seq), value })
+      this.#unsaved.push({ key: clockSampleKey(seq), value })
     }
-    if (this.#moments.length <= MAX_MOMENTS) return
-    this.#forget(this.#moments.filter((_moment, at) => at % 2 === 1))
-    this.#moments = this.#moments.filter((_moment, at) => at % 2 === 0)
+    if (this.#samples.length <= MAX_SAMPLES) return
+    this.#forget(this.#samples.filter((_sample, at) => at % 2 === 1))
+    this.#samples = this.#samples.filter((_sample, at) => at % 2 === 0)
     this.#stepMs *= 2
   }
 
-  #forget(moments: readonly Moment[]): void {
-    this.#unsaved.push(...moments.map(({ seq }) => ({ key: momentKey(seq) })))
+  #forget(samples: readonly ClockSample[]): void {
+    this.#unsaved.push(...samples.map(({ seq }) => ({ key: clockSampleKey(seq) })))
   }
 
   #elapsedMs(): number {
@@ -83,7 +83,7 @@ export class WriteTimes {
 
   /** True if any local write got its timestamp from a clock now known to have been wrong. */
   get anyWrong(): boolean {
-    return this.#moments.some((moment) => this.#isWrong(moment))
+    return this.#samples.some((sample) => this.#isWrong(sample))
   }
 
   /**
@@ -91,37 +91,37 @@ export class WriteTimes {
    * time of the write is unknown.
    */
   rightStamp(seq: number, stamp: bigint): bigint | undefined {
-    const moment = this.#momentOf(seq)
-    if (moment === undefined || !this.#isWrong(moment)) return undefined
-    const right = this.#rightTime(moment)
-    const after = stamp - moment.time
+    const sample = this.#sampleOf(seq)
+    if (sample === undefined || !this.#isWrong(sample)) return undefined
+    const right = this.#rightTime(sample)
+    const after = stamp - sample.time
     // A stamp that was raised above another one does not show the time of its write, so only the order is kept.
     const isByClock = after >= 0n && after <= BigInt(this.#stepMs) * NS_PER_MS
-    return right + (isByClock ? after : BigInt(seq - moment.seq))
+    return right + (isByClock ? after : BigInt(seq - sample.seq))
   }
 
   /** Discards all clock samples, after timestamps have been corrected. */
   clear(): void {
-    this.#forget(this.#moments)
-    this.#moments = []
+    this.#forget(this.#samples)
+    this.#samples = []
   }
 
-  #momentOf(seq: number): Moment | undefined {
-    let [low, high] = [0, this.#moments.length]
+  #sampleOf(seq: number): ClockSample | undefined {
+    let [low, high] = [0, this.#samples.length]
     while (low < high) {
       const middle = (low + high) >> 1
-      if (this.#moments[middle]!.seq <= seq) low = middle + 1
+      if (this.#samples[middle]!.seq <= seq) low = middle + 1
       else high = middle
     }
-    return this.#moments[low - 1]
+    return this.#samples[low - 1]
   }
 
-  #rightTime({ monotonicMs }: Moment): bigint {
+  #rightTime({ monotonicMs }: ClockSample): bigint {
     const passedMs = this.#elapsedMs() - monotonicMs
     return this.#clock.time() - BigInt(Math.floor(passedMs)) * NS_PER_MS
   }
 
-  #isWrong(moment: Moment): boolean {
-    return this.#clock.isBeyondDrift(this.#rightTime(moment) - moment.time)
+  #isWrong(sample: ClockSample): boolean {
+    return this.#clock.isBeyondDrift(this.#rightTime(sample) - sample.time)
   }
 }

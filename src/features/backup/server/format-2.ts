@@ -4,7 +4,7 @@ import { EVERYTHING } from '../../../core/path.ts'
 import { indexOps } from '../../../store/index-keys.ts'
 import type { DamageListener, Engine, EngineItem } from '../../../store/engine.ts'
 import { itemOf } from '../../../store/items.ts'
-import { FORMAT_KEY, prefixRange } from '../../../store/layout.ts'
+import { FORMAT_KEY, KIND, prefixRange } from '../../../store/layout.ts'
 import type { StoreEngine } from '../../../store/store-engine.ts'
 
 // Release 0.1.0 stores entries and their indexes as LevelDB records. It uses format 2, or format 3 while the tombstones
@@ -36,7 +36,7 @@ async function* allRecords(
   }
   let format = FORMAT
   for await (const chunk of engine.scan({ ...prefixRange(''), damaged })) {
-    if (chunk.some(([key]) => key.startsWith('r'))) format = RANGE_DELETE_FORMAT
+    if (chunk.some(([key]) => key.startsWith(KIND.rangeDelete))) format = RANGE_DELETE_FORMAT
     yield chunk.filter(([key]) => key !== FORMAT_KEY)
   }
   yield [[FORMAT_KEY, pack(format)]]

@@ -46,7 +46,7 @@ export interface Attempt {
   readonly clock: GroupClock
   readonly readSet: ReadonlyMap<string, Held | undefined>
   readonly provisional: number
-  readonly remains: number
+  readonly gcRevision: number
   readonly postponed: readonly Request[]
 }
 
@@ -62,13 +62,13 @@ export interface AttemptContext {
    * their final numbers at commit.
    */
   readonly provisional: number
-  readonly remains: number
+  readonly gcRevision: number
   known(path: string): Held | undefined
 }
 
 /** Stages write requests into a new group commit until it is full. A request that throws is rejected. */
 export function* attempt(requests: readonly Request[], context: AttemptContext): Steps<Attempt> {
-  const { provisional, remains } = context
+  const { provisional, gcRevision } = context
   const clock = new GroupClock(context.clock, context.grant)
   const readSet = new Map<string, Held | undefined>()
   const loaded = newestOf(requests)
@@ -86,7 +86,7 @@ export function* attempt(requests: readonly Request[], context: AttemptContext):
     else if (ran !== undefined) accepted.push(ran)
     yield
   }
-  return { group, accepted, clock, readSet, provisional, remains, postponed }
+  return { group, accepted, clock, readSet, provisional, gcRevision, postponed }
 }
 
 /** Counts a request's failed commit attempt. At `MAX_ATTEMPTS`, rejects the request and returns false. */

@@ -3,7 +3,14 @@ import type { EngineOp } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
 import { isHeldStep } from '../../../store/store-engine.ts'
 import { indexOps } from '../../../store/index-keys.ts'
-import { deferredKey, escapePath, heldKey, packHeld, unescapePath } from '../../../store/layout.ts'
+import {
+  deferredKey,
+  escapePath,
+  heldKey,
+  INDEX_KIND,
+  packHeld,
+  unescapePath,
+} from '../../../store/layout.ts'
 import { seqAndPath } from './layout.ts'
 import { type Hash, stampOf } from '../../../core/entry.ts'
 import type { Steps } from '../../../core/turns.ts'
@@ -26,7 +33,7 @@ export interface Commit {
   readonly term: string
   readonly server: string
   /** The expected revision number of the purged-tombstone metadata. Redis rejects the commit on a mismatch. */
-  readonly remains: number
+  readonly gcRevision: number
   /**
    * The first timestamp used by this commit. Redis rejects the commit if another server has issued a higher timestamp.
    * Undefined disables that check.
@@ -70,7 +77,7 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
   }
   const storesNoData = [...group.records.values()].every(({ entry }) => entry.data === null)
   return [
-    ...[group.epoch, commit.seen, commit.term, commit.server, commit.remains],
+    ...[group.epoch, commit.seen, commit.term, commit.server, commit.gcRevision],
     ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
     ...[commit.channel, commit.commit, commit.message],
     ...[group.seq - provisional, readSet.length / 2, deferredChecks.length / 2],
@@ -91,7 +98,7 @@ function* bookkeeping({ group, provisional, hash }: Commit): Steps<Argument[]> {
   for (const { key, value } of steps) {
     yield
     const bytes = Buffer.from(value ?? [])
-    const tombstone = key.startsWith('t') ? seqAndPath(key) : undefined
+    const tombstone = key.startsWith(INDEX_KIND.tombstone) ? seqAndPath(key) : undefined
     // A new tombstone's key contains its sequence number, which only the script knows.
     if (tombstone !== undefined && tombstone.seq > provisional) {
       ops.push(escapePath(tombstone.path), `t${tombstone.seq - provisional}`, bytes)
@@ -104,19 +111,19 @@ export type Outcome =
   | { readonly kind: 'done'; readonly from: Point; readonly to: Point }
   | { readonly kind: 'conflict'; readonly records: Map<string, Held | undefined> }
   | { readonly kind: 'stamps'; readonly first: bigint }
-  | { readonly kind: 'fenced' | 'turned' | 'remains' }
+  | { readonly kind: 'fenced' | 'epoch' | 'gc' }
 
 export function readOutcome(answer: readonly Buffer[]): Outcome {
   const [what, ...rest] = answer
   const kind = String(what)
   if (kind === 'stamps') return { kind, first: BigInt(String(rest[0])) }
-  if (kind === 'fenced' || kind === 'remains') return { kind }
+  if (kind === 'fenced' || kind === 'gc') return { kind }
   if (kind === 'done') {
     const [fromSeq, fromReleased, seq, released] = rest.map(Number)
     const from = { seq: fromSeq!, released: fromReleased! }
     return { kind, from, to: { seq: seq!, released: released! } }
   }
-  if (kind !== 'conflict') return { kind: 'turned' }
+  if (kind !== 'conflict') return { kind: 'epoch' }
   const records = new Map<string, Held | undefined>()
   for (let at = 0; at < rest.length; at += 2) {
     const value: Buffer | null = rest[at + 1] ?? null

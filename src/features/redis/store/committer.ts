@@ -44,11 +44,11 @@ export interface CommitHost {
   readonly health: RedisHealth
   seq(): number
   term(): string | undefined
-  remains(): number
+  gcRevision(): number
   /** Reloads the metadata about purged tombstones, after Redis refused a commit because the cached copy was stale. */
   reloadGcMetadata(): Promise<void>
   context(): Omit<GroupContext, 'held' | 'clock'>
-  committed(group: Group, reached: CommitNotice, remains: number): void
+  committed(group: Group, reached: CommitNotice, gcRevision: number): void
   /** Brings this server's change feed id up to date, after Redis rejected a commit because of data loss or a new id. */
   syncEpoch(): Promise<void>
 }
@@ -192,7 +192,7 @@ export class Committer {
       grant,
       context: this.#host.context(),
       provisional: this.#host.seq(),
-      remains: this.#host.remains(),
+      gcRevision: this.#host.gcRevision(),
       known: (path) => this.#cache.get(path),
     })
     const tried = await turns.run(steps)
@@ -201,7 +201,7 @@ export class Committer {
   }
 
   /** Sends a commit. On failure, rejects its requests and returns undefined. */
-  async #send({ group, accepted, clock, readSet, provisional, remains }: Attempt, turns: Turns) {
+  async #send({ group, accepted, clock, readSet, provisional, gcRevision }: Attempt, turns: Turns) {
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
@@ -213,7 +213,7 @@ export class Committer {
       seen: this.#host.seq(),
       term: works.some(({ fenced }) => fenced) ? (this.#host.term() ?? '-') : '',
       server,
-      remains,
+      gcRevision,
       first: clock.first,
       stamps: clock.issued + SPARE_STAMPS,
       mark: clock.mark,
@@ -237,7 +237,7 @@ export class Committer {
   }
 
   #done(
-    { group, accepted, provisional, remains }: Attempt,
+    { group, accepted, provisional, gcRevision }: Attempt,
     { from, to }: { from: Point; to: Point },
   ): void {
     const renumber = (seq: number): number =>
@@ -248,7 +248,7 @@ export class Committer {
       this.cache(seq === held.seq ? held : { ...held, seq })
     }
     const steps = stepsOf(group, provisional, from.seq)
-    this.#host.committed(group, { from, to, steps }, remains)
+    this.#host.committed(group, { from, to, steps }, gcRevision)
     for (const { request, result } of accepted) {
       request.resolve((request.work.renumbered?.(result, renumber) ?? result) as never)
     }
@@ -277,14 +277,11 @@ export class Committer {
 
   /**
    * Reloads this server's cached metadata after Redis rejected a commit as stale. Returns the write requests to retry.
-   * @param what the metadata to reload: `turned` for the change feed's epoch, `remains` for the state of tombstone GC
+   * @param what the metadata to reload: `epoch` for the change feed's epoch, `gc` for the state of tombstone GC
    */
-  async #reload(
-    requests: readonly Request[],
-    what: 'turned' | 'remains',
-  ): Promise<readonly Request[]> {
+  async #reload(requests: readonly Request[], what: 'epoch' | 'gc'): Promise<readonly Request[]> {
     try {
-      await (what === 'remains' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
+      await (what === 'gc' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
     } catch (error) {
       for (const { reject } of requests) reject(error)
       return []

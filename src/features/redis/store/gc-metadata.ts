@@ -2,7 +2,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { atOnce } from '../../../core/turns.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { Horizons, unpackHorizon } from '../../../store/tombstones/horizons.ts'
-import { nameInKey, prefixRange } from '../../../store/layout.ts'
+import { KIND, nameInKey, prefixRange } from '../../../store/layout.ts'
 import type { Withheld } from '../../../store/store.ts'
 import { isHeldStep } from '../../../store/store-engine.ts'
 import { unpackWithheld } from '../../../store/withheld/withheld.ts'
@@ -17,7 +17,7 @@ const MAX_READS = 64
  */
 export class GcMetadata {
   readonly #keyspace: Keyspace
-  #version = -1
+  #revision = -1
   #horizons = new Horizons()
   #withheld = new Map<string, Withheld>()
 
@@ -26,8 +26,8 @@ export class GcMetadata {
   }
 
   /** The revision number of the cached metadata; -1 if nothing is cached. */
-  get version(): number {
-    return this.#version
+  get revision(): number {
+    return this.#revision
   }
 
   get horizons(): Horizons {
@@ -43,7 +43,7 @@ export class GcMetadata {
   }
 
   forget(): void {
-    this.#version = -1
+    this.#revision = -1
   }
 
   /**
@@ -51,43 +51,43 @@ export class GcMetadata {
    * @throws SKERRY_STORE_BUSY if the data changes during every attempt
    */
   async load(): Promise<void> {
-    let version = await this.#readRevision()
+    let revision = await this.#readRevision()
     for (let read = 0; read < MAX_READS; read++) {
       const horizons = await Horizons.load(this.#keyspace)
       const withheld = new Map<string, Withheld>()
-      for await (const chunk of this.#keyspace.scan(prefixRange('w'))) {
+      for await (const chunk of this.#keyspace.scan(prefixRange(KIND.withheld))) {
         for (const [key, value] of chunk) withheld.set(nameInKey(key), unpackWithheld(value))
       }
       const after = await this.#readRevision()
-      if (after === version) {
+      if (after === revision) {
         // This server has committed a newer revision meanwhile.
-        if (version < this.#version) return
-        this.#version = version
+        if (revision < this.#revision) return
+        this.#revision = revision
         this.#horizons = horizons
         this.#withheld = withheld
         return
       }
-      version = after
+      revision = after
     }
     throw skerryError('STORE_BUSY')
   }
 
-  /** Updates the cached tombstone metadata with a local commit. Does nothing unless the cache is at `version`. */
-  apply(group: Group, version: number): void {
+  /** Updates the cached tombstone metadata with a local commit. Does nothing unless the cache is at `revision`. */
+  apply(group: Group, revision: number): void {
     const ops = atOnce(group.steps()).flatMap((step) => {
       return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []
     })
     // A reload in between already includes these changes.
-    if (ops.length === 0 || version !== this.#version) return
-    this.#version = version + 1
+    if (ops.length === 0 || revision !== this.#revision) return
+    this.#revision = revision + 1
     for (const { key, value } of ops) {
-      if (key.startsWith('z')) this.#horizons.set([unpackHorizon(nameInKey(key), value!)])
+      if (key.startsWith(KIND.horizon)) this.#horizons.set([unpackHorizon(nameInKey(key), value!)])
       else if (value === undefined) this.#withheld.delete(nameInKey(key))
       else this.#withheld.set(nameInKey(key), unpackWithheld(value))
     }
   }
 
   async #readRevision(): Promise<number> {
-    return (await this.#keyspace.head())?.remains ?? 0
+    return (await this.#keyspace.head())?.gcRevision ?? 0
   }
 }

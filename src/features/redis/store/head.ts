@@ -45,7 +45,7 @@ export interface Head extends Point {
    * The revision number of the metadata on purged tombstones and withheld versions. Servers use it to check their
    * caches.
    */
-  readonly remains: number
+  readonly gcRevision: number
   /** False if Redis has restarted or failed over since the last check, and so may have lost writes. */
   readonly sameRedis: boolean
   /** The creation-time index includes all changes up to this sequence number. */
@@ -61,7 +61,7 @@ export interface Head extends Point {
 export function parseHead(fields: readonly (string | null)[]): Head | undefined {
   const [format, nodeId, epoch, runs, seq, released] = fields
   const [mark, rewinds, holder, term, beat, redis] = fields.slice(6)
-  const [formerly, acknowledgedTo, remains, indexedTo, full, used, max] = fields.slice(12)
+  const [formerly, acknowledgedTo, gcRevision, indexedTo, full, used, max] = fields.slice(12)
   if (format === null || format === undefined) return undefined
   if (Number(format) > FORMAT) throw skerryError('DATA_DIR_NEWER', Number(format), FORMAT)
   return {
@@ -72,7 +72,7 @@ export function parseHead(fields: readonly (string | null)[]): Head | undefined 
       formerly: parseFormer(formerly!),
       acknowledgedTo: Number(acknowledgedTo),
     },
-    remains: Number(remains),
+    gcRevision: Number(gcRevision),
     seq: Number(seq),
     released: Number(released),
     mark: BigInt(mark!),

@@ -5,12 +5,13 @@ import type { Held } from '../../../store/held.ts'
 import {
   escapePath,
   heldKey,
+  INDEX_KIND,
   prefixRange,
   unescapePath,
   unpackHeld,
 } from '../../../store/layout.ts'
 import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
-import { seqAndPath, stampAndPath } from './layout.ts'
+import { pathOfDeferredKey, seqAndPath } from './layout.ts'
 import type { Walk } from '../../../store/store-engine.ts'
 import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
@@ -169,10 +170,12 @@ export class Keyspace {
   async *walk(walk: Walk): AsyncGenerator<readonly Held[]> {
     const { by, limit = Infinity } = walk
     if (by !== 'due' && by !== 'deletion') throw new TypeError(`no walk by ${by}`)
-    const all = prefixRange(by === 'due' ? 'a' : 't')
+    const all = prefixRange(by === 'due' ? INDEX_KIND.deferred : INDEX_KIND.tombstone)
     const from = by === 'due' ? all.from : tombstoneKey(walk.after + 1, '')
     for await (const chunk of this.scan({ ...all, from, limit })) {
-      const paths = chunk.map(([key]) => (by === 'due' ? stampAndPath(key) : seqAndPath(key)).path)
+      const paths = chunk.map(([key]) =>
+        by === 'due' ? pathOfDeferredKey(key) : seqAndPath(key).path,
+      )
       const found = (await this.heldMany(paths)).filter((held) => held !== undefined)
       yield found.filter(({ entry, visibleEntry }) =>
         by === 'due' ? visibleEntry !== undefined : entry.data === null,

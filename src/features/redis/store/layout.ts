@@ -1,5 +1,5 @@
 import type { EngineRange } from '../../../store/engine.ts'
-import { unescapePath } from '../../../store/layout.ts'
+import { INDEX_KIND, unescapePath } from '../../../store/layout.ts'
 
 /** The version of the data layout in Redis. */
 export const FORMAT = 2
@@ -9,22 +9,19 @@ export function hashAndPath(key: string): { hash: string; path: string } {
 }
 
 export function hashRange(from: string, to: string): EngineRange {
-  return { from: `h${from}`, to: `h${to}`, keysOnly: true }
+  return { from: INDEX_KIND.hash + from, to: INDEX_KIND.hash + to }
 }
 
-/** Returns a string that sorts after every index key that starts with `hash`, for use as the end of a range. */
+/** Returns a bound that sorts after every index key with this path hash, and before the next hash. */
 export function afterHash(hash: string): string {
   return `${hash}\x7f`
 }
 
 const HASH_KEY_PATH = 17
 
-/** Extracts the timestamp and path from the index key of a future-dated version. */
-export function stampAndPath(key: string): { stamp: bigint; path: string } {
-  return {
-    stamp: BigInt(`0x${key.slice(1, DEFERRED_KEY_PATH)}`),
-    path: unescapePath(key.slice(DEFERRED_KEY_PATH)),
-  }
+/** Extracts the path from the index key of a future-dated version. */
+export function pathOfDeferredKey(key: string): string {
+  return unescapePath(key.slice(DEFERRED_KEY_PATH))
 }
 
 const DEFERRED_KEY_PATH = 17

@@ -7,7 +7,7 @@ export interface LeaseHost {
   readonly server: string
   newRun(): string
   /** Called with the store's metadata after each heartbeat. */
-  beaten(head: Head | undefined): Promise<void>
+  onBeat(head: Head | undefined): Promise<void>
   /** Called after this server has won the lease, to load the state that a lease holder needs. */
   won(run: string): Promise<void>
   /** Called when this server may start replicating: it has won the lease and loaded the replication state. */
@@ -90,7 +90,7 @@ export class Lease {
     const sentMs = performance.now()
     const head = await this.#keyspace.beat(server, this.#term ?? '')
     if (this.#closed) return
-    await this.#host.beaten(head)
+    await this.#host.onBeat(head)
     if (head === undefined) return
     const { lease } = head
     if (this.#term !== undefined) {

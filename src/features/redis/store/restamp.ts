@@ -1,6 +1,7 @@
 import { stampOf } from '../../../core/entry.ts'
+import { EVERYTHING } from '../../../core/path.ts'
 import type { Group } from '../../../store/commit/group.ts'
-import { prefixRange } from '../../../store/layout.ts'
+import { patternRange } from '../../../store/layout.ts'
 import { DriftSurvey, mayLower } from '../../../store/clock/restamp.ts'
 import { parseHeld } from './keyspace.ts'
 import type { NodeServer } from './server.ts'
@@ -16,7 +17,7 @@ export async function restamp(server: NodeServer): Promise<number> {
   const survey = new DriftSurvey(clock)
   const stop = follower.watch(({ changes }) => changes.forEach(({ entry }) => survey.note(entry)))
   try {
-    for await (const chunk of keyspace.scan(prefixRange('e'))) {
+    for await (const chunk of keyspace.scan(patternRange(EVERYTHING))) {
       for (const [, value] of chunk) survey.note(parseHeld(value as Buffer).entry)
     }
     clock.lower(survey.highest)
@@ -35,7 +36,7 @@ export async function restamp(server: NodeServer): Promise<number> {
 function restampOwn(server: NodeServer, survey: DriftSurvey, group: Group): number {
   const { clock } = server
   const knowledge = {
-    nodeId: server.history.nodeId,
+    nodeId: server.epochs.nodeId,
     acknowledged: (path: string, seq: number) => server.ledger.wasAcknowledged(path, seq),
   }
   for (const { entry } of group.records.values()) survey.note(entry)

@@ -102,16 +102,16 @@ end
 
 const COMMIT = `
 local epoch, seen, term, me = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
-local remains = tonumber(ARGV[5])
+local gcRevision = tonumber(ARGV[5])
 local first, stamps, mark = ARGV[6], tonumber(ARGV[7]), ARGV[8]
 local channel, number_, payload, seqs = ARGV[9], ARGV[10], ARGV[11], tonumber(ARGV[12])
-local checks, musts, records, ops =
+local checks, deferredChecks, records, ops =
   tonumber(ARGV[13]), tonumber(ARGV[14]), tonumber(ARGV[15]), tonumber(ARGV[16])
 if field('epoch') ~= epoch then return { 'epoch' } end
 local seq = number('seq')
 if seq < seen or not sameRedis() then return { 'rewound' } end
 if term ~= '' and (field('term') ~= term or field('holder') ~= me) then return { 'fenced' } end
-if number('remains') ~= remains then return { 'remains' } end
+if number('remains') ~= gcRevision then return { 'gc' } end
 
 local at = 18
 local conflicts = { 'conflict' }
@@ -125,7 +125,7 @@ for i = 1, checks do
   end
   at = at + 2
 end
-for i = 1, musts do
+for i = 1, deferredChecks do
   if not redis.call('ZSCORE', index, ARGV[at]) and #conflicts < 2000 then
     conflicts[#conflicts + 1] = ARGV[at + 1]
     conflicts[#conflicts + 1] = redis.call('HGET', entries, ARGV[at + 1])
@@ -162,7 +162,7 @@ for i = 1, records do
   end
   at = at + 3
 end
-local remainsChange = false
+local isGcChanged = false
 for i = 1, ops do
   local key, kind, value = ARGV[at], ARGV[at + 1], ARGV[at + 2]
   if string.sub(kind, 1, 1) == 't' then
@@ -170,7 +170,7 @@ for i = 1, ops do
     kind = '+'
   end
   local letter = string.sub(key, 1, 1)
-  if letter == 'w' or letter == 'z' then remainsChange = true end
+  if letter == 'w' or letter == 'z' then isGcChanged = true end
   if kind == '+' then
     redis.call('ZADD', index, 0, key)
     if value ~= '' then redis.call('HSET', data, key, value) end
@@ -180,7 +180,7 @@ for i = 1, ops do
   end
   at = at + 3
 end
-if remainsChange then redis.call('HINCRBY', head, 'remains', 1) end
+if isGcChanged then redis.call('HINCRBY', head, 'remains', 1) end
 if releases ~= releasedBefore then
   redis.call('HSET', head, 'released', whole(releases))
   redis.call('ZREMRANGEBYSCORE', released, '-inf', releases - ${RELEASED_KEPT})

@@ -11,7 +11,7 @@ import { checkDurability } from './durability.ts'
 import { Follower, type CommitNotice } from './follower.ts'
 import type { Head } from './head.ts'
 import { RedisHealth } from './health.ts'
-import { History } from './history.ts'
+import { Epochs } from './epochs.ts'
 import type { Keyspace } from './keyspace.ts'
 import { Lease } from './lease.ts'
 import type { ResolvedRedisOptions } from './options.ts'
@@ -36,7 +36,7 @@ export class NodeServer {
   readonly id: string
   readonly keyspace: Keyspace
   readonly clock: HybridClock
-  readonly history: History
+  readonly epochs: Epochs
   readonly committer: Committer
   readonly follower: Follower
   readonly lease: Lease
@@ -79,7 +79,7 @@ export class NodeServer {
     this.gcMetadata = new GcMetadata(keyspace)
     this.digests = new RedisDigests(keyspace, env.hash)
     this.follower = new Follower(keyspace, options, this.#followerHost())
-    this.history = new History(keyspace, env, this.#historyHost(), head.identity)
+    this.epochs = new Epochs(keyspace, env, this.#epochHost(), head.identity)
     this.committer = new Committer(keyspace, this.#commitHost())
     this.lease = new Lease(keyspace, options.leaseMs, this.#leaseHost())
     this.#deferred = this.#newDeferred()
@@ -119,7 +119,7 @@ export class NodeServer {
       back: () => this.#beatNow(),
       failed: () => (this.#available = false),
     })
-    if (!this.history.fits(head)) await this.history.syncEpoch()
+    if (!this.epochs.fits(head)) await this.epochs.syncEpoch()
     await this.gcMetadata.load()
     await this.lease.open(head)
   }
@@ -148,7 +148,7 @@ export class NodeServer {
   async renewEpoch(mark?: bigint): Promise<void> {
     const { term } = this.lease
     if (term === undefined) throw skerryError('LEASE_LOST')
-    await this.history.renew(term, mark)
+    await this.epochs.renew(term, mark)
   }
 
   #newDeferred(): DeferredVersions {
@@ -171,24 +171,24 @@ export class NodeServer {
       seq: () => this.follower.seq,
       term: () => this.lease.term,
       context: () => ({
-        nodeId: this.history.nodeId,
-        epoch: this.history.epoch,
+        nodeId: this.epochs.nodeId,
+        epoch: this.epochs.epoch,
         hash: this.env.hash,
-        tallyScope: () => this.ledger.tallyScope(this.history),
+        tallyScope: () => this.ledger.tallyScope(this.epochs),
         horizon: (path) => this.gcMetadata.horizons.at(path),
         withheld: (path) => this.gcMetadata.withheld(path),
         acknowledged: (path, seq) => this.ledger.wasAcknowledged(path, seq),
       }),
-      remains: () => this.gcMetadata.version,
+      gcRevision: () => this.gcMetadata.revision,
       reloadGcMetadata: () => this.gcMetadata.load(),
-      committed: (group, reached, remains) => this.#committed(group, reached, remains),
-      syncEpoch: () => this.history.syncEpoch(),
+      committed: (group, reached, gcRevision) => this.#committed(group, reached, gcRevision),
+      syncEpoch: () => this.epochs.syncEpoch(),
     }
   }
 
-  #committed(group: Group, reached: CommitNotice, remains: number): void {
+  #committed(group: Group, reached: CommitNotice, gcRevision: number): void {
     const afterwards = (): void => {
-      this.gcMetadata.apply(group, remains)
+      this.gcMetadata.apply(group, gcRevision)
       group.finish()
       if (this.lease.holds) this.#deferred.follow(group)
     }
@@ -199,7 +199,7 @@ export class NodeServer {
     return {
       env: this.env,
       server: this.id,
-      epoch: () => this.history.epoch,
+      epoch: () => this.epochs.epoch,
       known: (path) => this.committer.known(path),
       seen: (step) => this.#applyStep(step),
       reached: (point) => this.digests.reached(point),
@@ -231,7 +231,7 @@ export class NodeServer {
     this.digests.apply(step)
   }
 
-  #historyHost(): ConstructorParameters<typeof History>[2] {
+  #epochHost(): ConstructorParameters<typeof Epochs>[2] {
     return {
       server: this.id,
       follower: this.follower,
@@ -297,7 +297,7 @@ export class NodeServer {
     return {
       server: this.id,
       newRun: () => randomId(this.env),
-      beaten: (head) => this.#onBeat(head),
+      onBeat: (head) => this.#onBeat(head),
       won: (run) => this.#onLeaseWon(run),
       ready: () => this.#announceLead(true),
       lost: () => {
@@ -309,10 +309,11 @@ export class NodeServer {
   }
 
   async #onBeat(head: Head | undefined): Promise<void> {
-    if (!this.history.fits(head)) await this.history.syncEpoch()
+    if (!this.epochs.fits(head)) await this.epochs.syncEpoch()
     else if (this.follower.seq < this.#seqAtLastBeat) await this.follower.catchUp()
     if (head !== undefined) this.#seqAtLastBeat = head.seq
-    if (head !== undefined && head.remains !== this.gcMetadata.version) await this.gcMetadata.load()
+    if (head !== undefined && head.gcRevision !== this.gcMetadata.revision)
+      await this.gcMetadata.load()
     if (head?.memory) this.health.noteMemory(head.memory)
     await this.#restore()
     if (this.#isRewound) this.follower.publishRewind()
@@ -326,11 +327,11 @@ export class NodeServer {
 
   async #onLeaseWon(run: string): Promise<void> {
     const head = await this.keyspace.head()
-    if (head === undefined || !this.history.fits(head)) await this.history.syncEpoch()
-    else this.history.began(run, head)
+    if (head === undefined || !this.epochs.fits(head)) await this.epochs.syncEpoch()
+    else this.epochs.began(run, head)
     await this.follower.catchUp()
     await this.gcMetadata.load()
-    const floor = this.history.acknowledgedTo
+    const floor = this.epochs.acknowledgedTo
     this.#ledger = await PeerLedger.load(this.keyspace, floor)
     this.#deferred = this.#newDeferred()
     await this.#deferred.review()

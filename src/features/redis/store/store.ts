@@ -12,7 +12,7 @@ import type { StoreNode } from '../../../store/opener.ts'
 import type { DiskHealth } from '../../../store/disk-health.ts'
 import { RedisCreations } from './creations.ts'
 import { checkDurability } from './durability.ts'
-import { findOrCreate } from './history.ts'
+import { findOrCreate } from './epochs.ts'
 import { Keyspace } from './keyspace.ts'
 import { hashedPage, listing } from './listing.ts'
 import type { ResolvedRedisOptions } from './options.ts'
@@ -74,19 +74,19 @@ export class RedisStore implements port.Store {
   }
 
   get nodeId(): string {
-    return this.#server.history.nodeId
+    return this.#server.epochs.nodeId
   }
 
   get epoch(): string {
-    return this.#server.history.epoch
+    return this.#server.epochs.epoch
   }
 
   get formerly(): readonly string[] {
-    return this.#server.history.formerly
+    return this.#server.epochs.formerly
   }
 
   get run(): string {
-    return this.#server.history.run
+    return this.#server.epochs.run
   }
 
   get seq(): number {
@@ -233,11 +233,11 @@ export class RedisStore implements port.Store {
   }
 
   knows(position: port.Position): boolean {
-    return this.#server.history.knows(position)
+    return this.#server.epochs.knows(position)
   }
 
   remembers(position: port.Position): boolean {
-    return this.#server.history.remembers(position)
+    return this.#server.epochs.remembers(position)
   }
 
   async renewEpoch(): Promise<void> {

@@ -29,7 +29,7 @@ interface Renewal {
   readonly all?: boolean
 }
 
-export interface HistoryHost {
+export interface EpochHost {
   readonly server: string
   readonly follower: Follower
   checkDurability(): Promise<void>
@@ -68,15 +68,15 @@ export async function findOrCreate(
  * Tracks the store's node id and the epoch of its change feed. If Redis may have lost writes, as after a restart or
  * failover, it starts a new epoch so that peers resynchronise.
  */
-export class History {
+export class Epochs {
   readonly #keyspace: Keyspace
   readonly #env: Env
-  readonly #host: HistoryHost
+  readonly #host: EpochHost
   #identity: Identity
   #run: string
   #syncing: Promise<void> | undefined
 
-  constructor(keyspace: Keyspace, env: Env, host: HistoryHost, identity: Identity) {
+  constructor(keyspace: Keyspace, env: Env, host: EpochHost, identity: Identity) {
     this.#keyspace = keyspace
     this.#env = env
     this.#host = host
