@@ -22,8 +22,10 @@ test('a watched value loses a removed member, though all others are unchanged', 
 test('neither stamp nor sequence number of a horizon falls when the other rises', () => {
   const horizons = new Horizons()
   horizons.set([{ key: 'a/*', stamp: 10n, seq: 10 }])
-  expect(horizons.raised('a/*', 20n, 5)).toEqual({ key: 'a/*', stamp: 20n, seq: 10 })
-  expect(horizons.raised('a/*', 5n, 20)).toEqual({ key: 'a/*', stamp: 10n, seq: 20 })
+  horizons.set([{ key: 'a/*', stamp: 20n, seq: 5 }])
+  expect(horizons.list()).toEqual([{ key: 'a/*', stamp: 20n, seq: 10 }])
+  horizons.set([{ key: 'a/*', stamp: 5n, seq: 20 }])
+  expect(horizons.list()).toEqual([{ key: 'a/*', stamp: 20n, seq: 20 }])
 })
 
 test('a receipt is refused unless its stamps rise', () => {

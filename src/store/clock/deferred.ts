@@ -113,8 +113,11 @@ export class DeferredVersions {
     if (this.#closed) return
     this.#cancel?.()
     this.#cancel = this.#env.setTimer(delayMs, () => {
-      // A failed write leaves the versions deferred; a later review finds them again.
-      this.review().catch(() => this.#reviewIn(RETRY_MS))
+      this.review().catch(() => {
+        // Some version is overdue, so no later one may replace the timer of the retry.
+        this.#soonest = 0n
+        this.#reviewIn(RETRY_MS)
+      })
     })
   }
 }

@@ -1,7 +1,7 @@
 import { stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Group } from '../commit/group.ts'
-import { type Horizons, horizonOp } from './horizons.ts'
+import type { Horizons } from './horizons.ts'
 import type { Held } from '../held.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
 import type { CollectionRule } from '../replication.ts'
@@ -104,7 +104,7 @@ export class Collection {
         raised.set(key, { key, stamp: noted, seq: Math.max(seq, before.seq) })
       }
     }
-    raiseHorizons(group, horizons, [...raised.values()])
+    horizons.raise(group, [...raised.values()])
     return gone.length
   }
 }
@@ -119,14 +119,8 @@ export function takeHorizonsOver(
   to: readonly Pick<Horizon, 'key' | 'stamp'>[],
 ): void {
   const taken = to.map(({ key, stamp }) => {
-    const isHigher = stamp > 0n && horizons.raised(key, stamp, 0) !== undefined
+    const isHigher = stamp > 0n && horizons.isRaisedBy({ key, stamp, seq: 0 })
     return { key, stamp, seq: isHigher ? group.seq + 1 : 0 }
   })
-  raiseHorizons(group, horizons, taken)
-}
-
-function raiseHorizons(group: Group, horizons: Horizons, to: readonly Horizon[]): void {
-  const raised = to.flatMap(({ key, stamp, seq }) => horizons.raised(key, stamp, seq) ?? [])
-  for (const horizon of raised) group.keep(horizonOp(horizon))
-  group.afterwards(() => horizons.set(raised))
+  horizons.raise(group, taken)
 }

@@ -4,6 +4,12 @@ import type { Engine, EngineOp } from '../engine.ts'
 import { horizonKey, KIND, nameInKey, recordsAt } from '../layout.ts'
 import type { Horizon } from '../store.ts'
 
+interface HorizonGroup {
+  readonly metadata: ReadonlyMap<string, EngineOp>
+  keep(op: EngineOp): void
+  afterwards(action: () => void): void
+}
+
 /** Tracks the horizon of each replicated path or glob: the point up to which its tombstones have been purged. */
 export class Horizons {
   readonly #horizons = new Map<string, Horizon>()
@@ -23,32 +29,43 @@ export class Horizons {
 
   /** Returns an upper bound on the timestamp of any purged tombstone of the path; 0 if none was purged. */
   at(path: string): bigint {
-    let highest = 0n
+    let newest = 0n
     for (const { key, stamp } of this.#horizons.values()) {
-      if (stamp > highest && matches(key, path)) highest = stamp
+      if (stamp > newest && matches(key, path)) newest = stamp
     }
-    return highest
+    return newest
   }
 
-  /** Returns the tombstone purge position of `key` after a purge up to `stamp` and `seq`; undefined if unchanged. */
-  raised(key: string, stamp: bigint, seq: number): Horizon | undefined {
+  /** True if the horizon of a path or glob is unknown so far, or would rise by this timestamp or sequence number. */
+  isRaisedBy({ key, stamp, seq }: Horizon): boolean {
     const known = this.#horizons.get(key)
-    if (known === undefined) return { key, stamp, seq }
-    if (stamp <= known.stamp && seq <= known.seq) return undefined
-    return { key, stamp: stamp > known.stamp ? stamp : known.stamp, seq: Math.max(seq, known.seq) }
+    return known === undefined || stamp > known.stamp || seq > known.seq
+  }
+
+  /** Adds horizons to a commit. None falls below its stored value, or below an earlier value in the same commit. */
+  raise(group: HorizonGroup, to: readonly Horizon[]): void {
+    for (const horizon of to.filter((each) => this.isRaisedBy(each))) {
+      const key = horizonKey(horizon.key)
+      const staged = group.metadata.get(key)?.value
+      const before = staged ? unpackHorizon(horizon.key, staged) : this.#horizons.get(horizon.key)
+      const raised = highest(horizon, before)
+      group.keep({ key, value: pack([raised.stamp, raised.seq]) })
+      group.afterwards(() => this.set([raised]))
+    }
   }
 
   /** Updates the in-memory garbage-collection horizons after their commit. */
   set(horizons: readonly Horizon[]): void {
-    if (horizons.length > 0) this.#list = undefined
-    for (const { key, stamp, seq } of horizons) {
-      this.#horizons.set(key, this.raised(key, stamp, seq) ?? this.#horizons.get(key)!)
+    for (const horizon of horizons) {
+      this.#horizons.set(horizon.key, highest(horizon, this.#horizons.get(horizon.key)))
+      this.#list = undefined
     }
   }
 }
 
-export function horizonOp({ key, stamp, seq }: Horizon): EngineOp {
-  return { key: horizonKey(key), value: pack([stamp, seq]) }
+function highest(one: Horizon, other = one): Horizon {
+  const stamp = one.stamp > other.stamp ? one.stamp : other.stamp
+  return { key: one.key, stamp, seq: Math.max(one.seq, other.seq) }
 }
 
 export function unpackHorizon(key: string, value: Uint8Array): Horizon {

@@ -63,7 +63,7 @@ export function withholdingOps(
   }
   const ops = [...newest.values()].map(withheldOp)
   for (const [path, { entry }] of records) {
-    const kept = context.withheld(path)
+    const kept = newest.has(path) ? undefined : context.withheld(path)
     if (kept && supersedes(entry, kept.entry, context)) ops.push({ key: withheldKey(path) })
   }
   return ops

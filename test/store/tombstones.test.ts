@@ -1,0 +1,112 @@
+import { expect, test } from 'vitest'
+import { stampOf } from '../../src/core/entry.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import type { CollectionRule } from '../../src/store/store.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { merge, put, said, version } from '../../tools/testing/store/scene.ts'
+
+const stampAt = (ms: number) => stampOf(version('', ms, null))
+const NOBODY: CollectionRule = { waitFor: [], expired: 0n, keys: ['**'], linked: true }
+
+async function scene() {
+  const [env, engine] = [new VirtualEnv(), new MemoryEngine()]
+  const open = () => LocalStore.open(engine, env, { nodeId: 'here' })
+  return { store: await open(), open }
+}
+
+test.each([
+  ['all its keys are acknowledged', { keys: ['a/*'] }, 1],
+  ['one of its keys is not acknowledged', { keys: ['a/*', '**'] }, 0],
+  ['it has acknowledged in another epoch', { keys: ['a/*'], epoch: 'new' }, 0],
+  ['it can not store the path', { keys: ['a/*'], takes: () => false }, 0],
+  ['it neither shares nor can store the path', { keys: ['b/*'], takes: () => false }, 1],
+])('a tombstone waits for a peer or not, if %s', async (_, peer, collected) => {
+  const { store } = await scene()
+  await merge(store, version('a/1', 1, null))
+  await store.saveAcknowledgements([said('p', 'a/*', 1)])
+  const waitFor = [{ peer: 'p', epoch: 'e', ...peer }]
+  expect(await store.collect({ ...NOBODY, waitFor })).toBe(collected)
+})
+
+test('a tombstone expires exactly at the stamp of the rule', async () => {
+  const { store } = await scene()
+  await merge(store, version('a', 1, null))
+  const rule = { ...NOBODY, waitFor: [{ peer: 'p', epoch: 'e', keys: ['**'] }] }
+  expect(await store.collect({ ...rule, expired: stampAt(1) - 1n })).toBe(0)
+  expect(await store.collect({ ...rule, expired: stampAt(1) })).toBe(1)
+})
+
+test('a tombstone stays if a peer that needs it links during the scan', async () => {
+  const { store } = await scene()
+  await merge(store, version('a', 1, null))
+  let isLinked = false
+  const stays = () => Promise.resolve(!(isLinked = true))
+  expect(await store.collect({ ...NOBODY, isOwed: () => isLinked, stays })).toBe(0)
+})
+
+test('a whole batch of own deletes that must stay does not hold up later tombstones', async () => {
+  const { store } = await scene()
+  for (const data of ['1', null]) {
+    await store.write(Array.from({ length: 1000 }, (_, n) => put(`own/${n}`, data)))
+  }
+  await merge(store, version('theirs', 1, null))
+  expect(await store.collect({ ...NOBODY, isAwaited: () => true })).toBe(1)
+  expect(await store.newest('theirs')).toBeUndefined()
+})
+
+test('each horizon has the highest stamp and number among the tombstones of its own key', async () => {
+  const { store } = await scene()
+  await merge(store, version('a/1', 9, null), version('a/2', 3, null), version('b/1', 5, null))
+  await store.collect({ ...NOBODY, keys: ['a/*', 'b/*', 'c/*'] })
+  expect(store.horizons()).toEqual([
+    { key: 'a/*', stamp: stampAt(9), seq: 2 },
+    { key: 'b/*', stamp: stampAt(5), seq: 3 },
+  ])
+})
+
+test('a horizon does not fall on the disk when one commit raises it twice', async () => {
+  const { store, open } = await scene()
+  await Promise.all([9n, 5n].map((stamp) => store.raiseHorizons([{ key: '**', stamp }])))
+  const horizons = [{ key: '**', stamp: 9n, seq: 1 }]
+  expect([store.horizons(), (await open()).horizons()]).toEqual([horizons, horizons])
+})
+
+test('a version is withheld though the same merge ends the wait of an older one', async () => {
+  const { store, open } = await scene()
+  await store.raiseHorizons([{ key: '**', stamp: stampAt(100) }])
+  const source = { peer: 'p', doubted: new Set(['a']) }
+  await store.merge([version('a', 10, '1')], source)
+  await Promise.all([
+    merge(store, version('a', 20, null)),
+    store.merge([version('a', 30, '2')], source),
+  ])
+  expect(await store.withheld(9)).toEqual([{ entry: version('a', 30, '2'), peer: 'p' }])
+  expect([store.withheldCount, (await open()).withheldCount]).toEqual([1, 1])
+})
+
+test('a version is not withheld if the same commit stores a newer one', async () => {
+  const { store } = await scene()
+  await store.raiseHorizons([{ key: '**', stamp: stampAt(100) }])
+  const doubted = store.merge([version('a', 10, '1')], { peer: 'p', doubted: new Set(['a']) })
+  await Promise.all([doubted, merge(store, version('a', 20, '2'))])
+  expect([await store.withheld(9), store.withheldCount]).toEqual([[], 0])
+})
+
+test('withheld versions are listed in pages by path', async () => {
+  const { store } = await scene()
+  await store.raiseHorizons([{ key: '**', stamp: stampAt(100) }])
+  const paths = ['a', 'aa', 'b', 'ä']
+  const entries = paths.map((path) => version(path, 1, '1'))
+  await store.merge(entries, { peer: 'p', doubted: new Set(paths) })
+  const pages = [
+    await store.withheld(1),
+    await store.withheld(2, 'a'),
+    await store.withheld(2, 'b'),
+  ]
+  expect(pages.map((page) => page.map(({ entry }) => entry.path))).toEqual([
+    ['a'],
+    ['aa', 'b'],
+    ['ä'],
+  ])
+})
