@@ -10,12 +10,12 @@ import type { BackupPart } from '../../../server/feature.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
 import { backupBytes, joinedBackup } from '../../../store/disk/backup.ts'
 import type { Engine } from '../../../store/engine.ts'
-import { unpackIdentity } from '../../../store/epochs/identity.ts'
+import { type Identity, unpackIdentity } from '../../../store/epochs/identity.ts'
 import { IDENTITY_KEY, pathOfHeldKey } from '../../../store/layout.ts'
 import { openEngine } from '../../../store/sqlite.ts'
 import { makePrivateDirectory } from '../../../store/sqlite/files.ts'
 import type { StoreEngine } from '../../../store/store-engine.ts'
-import { backupPieces } from '../reader.ts'
+import { type BackupPiece, backupPieces } from '../reader.ts'
 import { assertVacant, directoryOf, partsOf, STORE, STORES } from './directory.ts'
 
 /** The contents of `backup.json`. */
@@ -73,7 +73,7 @@ export async function writeBackup(
     })
     return manifest
   } catch (error) {
-    await rm(join(dir, RECORDS_FILE), { force: true })
+    for (const name of [MANIFEST_FILE, RECORDS_FILE]) await rm(join(dir, name), { force: true })
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, messageOf(error))
   }
@@ -124,28 +124,29 @@ async function writeRecords(
   const gzip = createGzip(COMPRESSION)
   const sum = createHash('sha256')
   gzip.on('data', (piece: Uint8Array) => sum.update(piece))
-  const written = pipeline(gzip, createWriteStream(file, { flush: true, mode: PRIVATE_FILE }))
-  // A failure surfaces where `written` is awaited below.
-  written.catch(() => undefined)
-  const records = readRecords(through(bytes, gzip), progress)
-  const read = await records.catch((error: unknown) => {
-    gzip.destroy()
-    throw error
-  })
-  gzip.end()
-  await written
-  return { ...read, sha256: sum.digest('hex') }
+  const tally = new Tally(progress)
+  const target = createWriteStream(file, { flush: true, mode: PRIVATE_FILE })
+  await pipeline(verified(inPiecesOf(WRITTEN_BYTES, bytes), tally), gzip, target)
+  return { ...tally.result(), sha256: sum.digest('hex') }
 }
 
-/** Passes a byte stream through and copies it to `sink`. Advances at the pace of the slower consumer. */
-async function* through(
+/** Passes the bytes of a backup through, and verifies and counts its records on the way. */
+async function* verified(
   bytes: AsyncIterable<Uint8Array>,
-  sink: NodeJS.WritableStream & { readonly destroyed: boolean },
+  tally: Tally,
 ): AsyncGenerator<Uint8Array> {
-  for await (const piece of inPiecesOf(WRITTEN_BYTES, bytes)) {
-    if (!sink.write(piece)) await drained(sink)
-    yield piece
+  const read: Uint8Array[] = []
+  async function* reading(): AsyncGenerator<Uint8Array> {
+    for await (const piece of bytes) {
+      read.push(piece)
+      yield piece
+    }
   }
+  for await (const piece of backupPieces(reading(), crc32)) {
+    tally.add(piece)
+    yield* read.splice(0)
+  }
+  yield* read
 }
 
 /** Joins chunks until they have at least `least` bytes. */
@@ -166,34 +167,34 @@ async function* inPiecesOf(
   if (length > 0) yield Buffer.concat(pieces, length)
 }
 
-/** Waits until the sink drains or closes, and rejects on its error. Removes its listeners afterwards. */
-function drained(sink: NodeJS.WritableStream): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const end = (error?: Error): void => {
-      for (const event of ['drain', 'close', 'error']) sink.off(event, end)
-      if (error === undefined) resolve()
-      else reject(error)
-    }
-    for (const event of ['drain', 'close', 'error']) sink.on(event, end)
-  })
-}
+/** Collects the facts for a backup's manifest from its records. */
+class Tally {
+  readonly #progress: BackupProgress
+  readonly #parts: Record<string, number> = {}
+  readonly #damaged: string[] = []
+  #records = 0
+  #identity: Identity | undefined
 
-async function readRecords(bytes: AsyncIterable<Uint8Array>, progress: BackupProgress) {
-  let records = 0
-  const parts: Record<string, number> = {}
-  let identity: ReturnType<typeof unpackIdentity> | undefined
-  const damaged: string[] = []
-  for await (const [part, items, missing] of backupPieces(bytes, crc32)) {
-    directoryOf('', part)
-    damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
-    for (const [key, value] of items) {
-      if (part === STORE && key === IDENTITY_KEY) identity = unpackIdentity(value)
-    }
-    records += items.length
-    parts[part] = (parts[part] ?? 0) + items.length
-    progress(records)
+  constructor(progress: BackupProgress) {
+    this.#progress = progress
   }
-  if (identity === undefined) throw skerryError('BACKUP_INVALID', 'it names no node')
-  const { nodeId: node, epoch } = identity
-  return { node, epoch, records, parts, ...(damaged.length > 0 && { damaged }) }
+
+  add([part, items, missing]: BackupPiece): void {
+    // Throws for a part that this release could not restore.
+    directoryOf('', part)
+    this.#damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
+    for (const [key, value] of items) {
+      if (part === STORE && key === IDENTITY_KEY) this.#identity = unpackIdentity(value)
+    }
+    this.#records += items.length
+    this.#parts[part] = (this.#parts[part] ?? 0) + items.length
+    this.#progress(this.#records)
+  }
+
+  result(): Omit<Found, 'sha256'> {
+    if (this.#identity === undefined) throw skerryError('BACKUP_INVALID', 'it names no node')
+    const { nodeId: node, epoch } = this.#identity
+    const damaged = this.#damaged.length > 0 && { damaged: this.#damaged }
+    return { node, epoch, records: this.#records, parts: this.#parts, ...damaged }
+  }
 }
