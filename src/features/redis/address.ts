@@ -24,13 +24,26 @@ export function severalNodesIn(address: string): SeveralNodes | undefined {
   if (URL.canParse(url) && nodes.every((node) => /.:\d+$/.test(node))) {
     if (kind === 'cluster' && /^\/?$/.test(rest)) return { url, cluster: nodes }
     if (kind === 'sentinel' && name !== undefined) {
-      const password = decodeURIComponent(new URL(url).password)
+      const password = decodeCredential(new URL(url).password, address)
       return { url: url + database, sentinel: { name, nodes, ...(authenticates && { password }) } }
     }
   }
   const master = kind === 'sentinel' ? '/master[/database]' : ''
   const why = `give ${scheme}+${kind}://[user:password@]host:port,host:port${master}`
   throw skerryError('OPTION_INVALID', 'url', withoutPassword(address), why)
+}
+
+/**
+ * Decodes the percent-encoded user name or password of a Redis address.
+ * @throws SKERRY_OPTION_INVALID if the encoding is malformed
+ */
+export function decodeCredential(text: string, address: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    const why = 'write a % in the user name or password as %25'
+    throw skerryError('OPTION_INVALID', 'url', withoutPassword(address), why)
+  }
 }
 
 export function withoutPassword(address: string): string {

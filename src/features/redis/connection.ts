@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events'
 import type { ConnectionOptions } from 'node:tls'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
-import { severalNodesIn, withoutPassword } from './address.ts'
+import { decodeCredential, severalNodesIn, withoutPassword } from './address.ts'
 
 /** The address of a Redis or Valkey server, and the settings for connecting to it. */
 export interface RedisOptions {
@@ -180,8 +180,8 @@ function fromUrl(url = 'redis://127.0.0.1:6379'): ClientOptions {
     host: hostname.replace(/^\[|\]$/g, '') || '127.0.0.1',
     port: Number(port || 6379),
     db: Number(database || 0),
-    ...(username === '' ? {} : { username: decodeURIComponent(username) }),
-    ...(password === '' ? {} : { password: decodeURIComponent(password) }),
+    ...(username === '' ? {} : { username: decodeCredential(username, url) }),
+    ...(password === '' ? {} : { password: decodeCredential(password, url) }),
     ...(protocol === 'rediss:' ? { tls: guarded(true) } : {}),
   }
 }

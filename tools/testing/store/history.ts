@@ -282,8 +282,10 @@ function notes(test: Test): void {
     await store.saveNotes([
       { name: 'a/2 users/*', value: bytes('two') },
       { name: 'a/1', value: bytes('one') },
+      { name: 'a/3', value: bytes('three') },
       { name: 'b/1', value: bytes('other') },
     ])
+    await store.saveNotes([{ name: 'a/3', value: bytes('') }])
     await store.saveNotes([{ name: 'b/1' }, { name: 'a/1', value: bytes('uno') }])
     await store.close()
     const again = await scene.store({ place })
@@ -293,6 +295,7 @@ function notes(test: Test): void {
       [
         ['a/1', 'uno'],
         ['a/2 users/*', 'two'],
+        ['a/3', ''],
       ],
     )
     assert.deepEqual(await again.notes('b/'), [])

@@ -18,8 +18,9 @@ import { type Point, stampDigits } from './head.ts'
 import { parseHeld } from './keyspace.ts'
 
 export interface Commit {
-  readonly hash: Hash
   readonly group: Group
+  /** The commit's changes to indexes and metadata, from {@link storageOps}. */
+  readonly ops: readonly EngineOp[]
   /** The records that the commit's writes have read. Redis rejects the commit if any of them has changed since. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
   /**
@@ -64,7 +65,7 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
       deferredChecks.push(deferredKey(stampOf(held.entry), path), name)
   }
   const records: Argument[] = []
-  const ops = yield* bookkeeping(commit)
+  const ops = yield* opArguments(commit)
   for (const [path, held] of group.records) {
     const place = held.seq > provisional ? `+${held.seq - provisional}` : `${held.seq}`
     records.push(escapePath(path), place, packHeld(held) as Buffer)
@@ -89,13 +90,19 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
   ]
 }
 
-function* bookkeeping({ group, provisional, hash }: Commit): Steps<Argument[]> {
-  const ops: Argument[] = []
-  const steps: EngineOp[] = []
+/** Lists a commit's changes to index and metadata keys. The records of its entries are not included. */
+export function* storageOps(group: Group, hash: Hash): Steps<EngineOp[]> {
+  const ops: EngineOp[] = []
   for (const step of yield* group.steps()) {
-    yield void steps.push(...(isHeldStep(step) ? indexOps(step, hash) : [step]))
+    yield void ops.push(...(isHeldStep(step) ? indexOps(step, hash) : [step]))
   }
-  for (const { key, value } of steps) {
+  return ops
+}
+
+function* opArguments(commit: Commit): Steps<Argument[]> {
+  const { provisional } = commit
+  const ops: Argument[] = []
+  for (const { key, value } of commit.ops) {
     yield
     const bytes = Buffer.from(value ?? [])
     const tombstone = key.startsWith(INDEX_KIND.tombstone) ? seqAndPath(key) : undefined

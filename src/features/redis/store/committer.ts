@@ -6,6 +6,7 @@ import { Turns } from '../../../core/turns.ts'
 import { ClockCache } from '../../../store/reads/cache.ts'
 import type { GroupContext } from '../../../store/commit/group-context.ts'
 import type { Group } from '../../../store/commit/group.ts'
+import type { EngineOp } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
 import { isRefusal } from '../connection.ts'
 import {
@@ -17,7 +18,8 @@ import {
   type Work,
 } from './attempt.ts'
 import type { Grant } from './clock.ts'
-import { commitArguments, readOutcome } from './commit.ts'
+import { commitArguments, readOutcome, storageOps } from './commit.ts'
+import type { GcUpdate } from './gc-metadata.ts'
 import type { Point } from './head.ts'
 import type { RedisHealth } from './health.ts'
 import type { Keyspace } from './keyspace.ts'
@@ -48,7 +50,7 @@ export interface CommitHost {
   /** Reloads the metadata about purged tombstones, after Redis refused a commit because the cached copy was stale. */
   reloadGcMetadata(): Promise<void>
   context(): Omit<GroupContext, 'held' | 'clock'>
-  committed(group: Group, reached: CommitNotice, gcRevision: number): void
+  committed(group: Group, reached: CommitNotice, gc: GcUpdate): void
   /** Brings this server's change feed id up to date, after Redis rejected a commit because of data loss or a new id. */
   syncEpoch(): Promise<void>
 }
@@ -167,13 +169,11 @@ export class Committer {
       // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
       const fenced = accepted.some(({ request }) => request.work.fenced === true)
       if (group.isEmpty && !fenced) return accepted.forEach(settle)
-      const outcome = await this.#send(tried, turns)
+      const ops = await turns.run(storageOps(group, this.#host.env.hash))
+      const outcome = await this.#send(tried, ops, turns)
       if (outcome === undefined) return
       rest = accepted.map(({ request }) => request)
-      if (outcome.kind === 'done') {
-        this.#done(tried, outcome)
-        return
-      }
+      if (outcome.kind === 'done') return this.#done(tried, ops, outcome)
       if (outcome.kind === 'stamps') {
         grant = { first: outcome.first, count: clock.issued + SPARE_STAMPS }
       } else if (outcome.kind === 'conflict') {
@@ -201,13 +201,14 @@ export class Committer {
   }
 
   /** Sends a commit. On failure, rejects its requests and returns undefined. */
-  async #send({ group, accepted, clock, readSet, provisional, gcRevision }: Attempt, turns: Turns) {
+  async #send(tried: Attempt, ops: readonly EngineOp[], turns: Turns) {
+    const { group, accepted, clock, readSet, provisional, gcRevision } = tried
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
     const encoding = commitArguments({
-      hash: this.#host.context().hash,
       group,
+      ops,
       readSet,
       provisional,
       seen: this.#host.seq(),
@@ -238,6 +239,7 @@ export class Committer {
 
   #done(
     { group, accepted, provisional, gcRevision }: Attempt,
+    ops: readonly EngineOp[],
     { from, to }: { from: Point; to: Point },
   ): void {
     const renumber = (seq: number): number =>
@@ -248,7 +250,7 @@ export class Committer {
       this.cache(seq === held.seq ? held : { ...held, seq })
     }
     const steps = stepsOf(group, provisional, from.seq)
-    this.#host.committed(group, { from, to, steps }, gcRevision)
+    this.#host.committed(group, { from, to, steps }, { revision: gcRevision, ops })
     for (const { request, result } of accepted) {
       request.resolve((request.work.renumbered?.(result, renumber) ?? result) as never)
     }

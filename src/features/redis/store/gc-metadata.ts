@@ -1,15 +1,19 @@
 import { skerryError } from '../../../core/errors.ts'
-import { atOnce } from '../../../core/turns.ts'
-import type { Group } from '../../../store/commit/group.ts'
+import type { EngineOp } from '../../../store/engine.ts'
 import { Horizons, unpackHorizon } from '../../../store/tombstones/horizons.ts'
 import { KIND, nameInKey, prefixRange } from '../../../store/layout.ts'
 import type { Withheld } from '../../../store/store.ts'
-import { isHeldStep } from '../../../store/store-engine.ts'
 import { unpackWithheld } from '../../../store/withheld/withheld.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /** Limit of attempts to read the tombstone metadata while other servers change it. */
 const MAX_READS = 64
+
+/** The storage operations of a commit, and the revision of the tombstone metadata that they were computed from. */
+export interface GcUpdate {
+  readonly revision: number
+  readonly ops: readonly EngineOp[]
+}
 
 /**
  * Caches the metadata that keeps deleted entries from reappearing: how far tombstones are purged, and which suspect
@@ -72,12 +76,9 @@ export class GcMetadata {
     throw skerryError('STORE_BUSY')
   }
 
-  /** Updates the cached tombstone metadata with a local commit. Does nothing unless the cache is at `revision`. */
-  apply(group: Group, revision: number): void {
-    const ops = atOnce(group.steps()).flatMap((step) => {
-      return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []
-    })
-    // A reload in between already includes these changes.
+  /** Applies a commit of this server to the cache, unless the cache has been reloaded since the commit began. */
+  apply({ revision, ops: all }: GcUpdate): void {
+    const ops = all.filter(({ key }) => key[0] === KIND.withheld || key[0] === KIND.horizon)
     if (ops.length === 0 || revision !== this.#revision) return
     this.#revision = revision + 1
     for (const { key, value } of ops) {

@@ -64,8 +64,9 @@ export class Lease {
   async close(): Promise<void> {
     this.#closed = true
     clearTimeout(this.#beatTimer)
+    // The caller of the heartbeat gets its error. Closing must go on.
+    await Promise.allSettled([this.#beating])
     clearTimeout(this.#expiry)
-    await this.#beating
     const term = this.#term
     this.#term = undefined
     this.#holds = false
@@ -114,8 +115,9 @@ export class Lease {
     const sentMs = performance.now()
     const given = [server, holder, term, beat, run]
     const won = String(await this.#keyspace.script('skerryCampaign', given))
-    if (won === '0' || this.#closed) return
+    if (won === '0') return
     this.#term = won
+    if (this.#closed) return
     this.#extend(sentMs)
     try {
       await this.#host.won(run)

@@ -173,7 +173,7 @@ for i = 1, ops do
   if letter == 'w' or letter == 'z' then isGcChanged = true end
   if kind == '+' then
     redis.call('ZADD', index, 0, key)
-    if value ~= '' then redis.call('HSET', data, key, value) end
+    if value ~= '' or letter == 'n' then redis.call('HSET', data, key, value) end
   else
     redis.call('ZREM', index, key)
     redis.call('HDEL', data, key)

@@ -16,7 +16,7 @@ import type { Keyspace } from './keyspace.ts'
 import { Lease } from './lease.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { RedisRelay } from './relay.ts'
-import { GcMetadata } from './gc-metadata.ts'
+import { GcMetadata, type GcUpdate } from './gc-metadata.ts'
 import { heldAfter, type Step } from './steps.ts'
 
 export interface Opened {
@@ -130,9 +130,9 @@ export class NodeServer {
   }
 
   async #close(): Promise<void> {
-    this.#deferred.close()
     await this.committer.close()
     await this.lease.close()
+    this.#deferred.close()
     this.follower.close()
     this.keyspace.close()
   }
@@ -181,14 +181,14 @@ export class NodeServer {
       }),
       gcRevision: () => this.gcMetadata.revision,
       reloadGcMetadata: () => this.gcMetadata.load(),
-      committed: (group, reached, gcRevision) => this.#committed(group, reached, gcRevision),
+      committed: (group, reached, gc) => this.#committed(group, reached, gc),
       syncEpoch: () => this.epochs.syncEpoch(),
     }
   }
 
-  #committed(group: Group, reached: CommitNotice, gcRevision: number): void {
+  #committed(group: Group, reached: CommitNotice, gc: GcUpdate): void {
     const afterwards = (): void => {
-      this.gcMetadata.apply(group, gcRevision)
+      this.gcMetadata.apply(gc)
       group.finish()
       if (this.lease.holds) this.#deferred.follow(group)
     }
@@ -320,7 +320,10 @@ export class NodeServer {
     this.#isRewound = false
     if (this.#mayHaveDeferred && this.lease.holds) {
       this.#mayHaveDeferred = false
-      await this.#deferred.review()
+      await this.#deferred.review().catch((error: unknown) => {
+        this.#mayHaveDeferred = true
+        throw error
+      })
     }
     this.#available = true
   }
