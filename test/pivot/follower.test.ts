@@ -216,6 +216,22 @@ describe('a pull', () => {
     expect([followed(pivot).rewinds, await pivot.removed('**', 9)]).toEqual([1, []])
   })
 
+  test.each([
+    ['an entry of the last pull', { a: 10n }, 0],
+    ['only a changed entry', { a: 11n }, 1],
+    ['only an entry that came since', {}, 1],
+  ])('of a leader without a known process that lists %s', async (_, kept, rewinds) => {
+    const { pivot, peer, store, list } = await listing({})
+    peer.process = undefined
+    await list({ a: 10n, b: 10n })
+    await store.merge([entry('users/new', 10n, '"new"')], { peer: 'pivot:leader:1' })
+    await list({ ...kept, new: 10n })
+    expect([followed(pivot).rewinds, (await store.read('users/b')) ? 1 : 0]).toEqual([
+      rewinds,
+      rewinds,
+    ])
+  })
+
   test('knows the process of the leader after a restart of this node, and follows its delete', async () => {
     const { pivot, peer, store, start } = await listing({ a: 10n })
     await pivot.stop()

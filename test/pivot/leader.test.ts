@@ -1,7 +1,10 @@
 import { describe, expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { Activity } from '../../src/features/pivot/activity.ts'
+import { Holds } from '../../src/features/pivot/leading/holds.ts'
+import { Registrars } from '../../src/features/pivot/leading/registrars.ts'
 import type { PivotOptions } from '../../src/features/pivot/pivot.ts'
+import { collectFrom } from '../../src/features/pivot/protocol/collect.ts'
 import { pivotKey } from '../../src/features/pivot/protocol/keys.ts'
 import { pivotJson } from '../../src/features/pivot/protocol/wire.ts'
 import { entry, GO, HOUR_NS, LEADER, ok, scene } from './scene.ts'
@@ -254,4 +257,53 @@ describe('lastEntry', () => {
     await expect(activity.lastEntry()).rejects.toThrow('EIO')
     expect((await activity.lastEntry()).all).toBe(10n)
   })
+})
+
+test.each([
+  ['from before rights were recorded', ['a/*'], false],
+  ['that a node without led keys did not record', [], true],
+])('a registration %s may write all keys', async (_, keys, isRecording) => {
+  const { store } = await scene(undefined, { nodesKey: undefined })
+  const open = async (led: string[], registered: string[]) => {
+    const registrars = new Registrars({ store, keys: led, sharedWith: () => [] })
+    await registrars.load(registered)
+    return registrars.allows('things/a', 'a/*')
+  }
+  if (isRecording) await open(keys, [])
+  expect([await open(keys, ['things/a']), await open(['a/*'], ['things/a'])]).toEqual([true, true])
+})
+
+test('a node that registers by the pivot protocol shares all keys', async () => {
+  const { pivot, pass } = await scene(undefined, {}, ['users/*', 'things/*'])
+  const body = pivotJson(entry('things/a', 1n, at('127.0.0.2')))
+  await pivot.post('things/a', body, { originator: NODE }).then(() => pass())
+  expect(pivot.status.nodes).toMatchObject([{ address: NODE, barredKeys: [] }])
+})
+
+test.each([
+  ['a long list', 'users/*', Array.from({ length: 1001 }, (_, n) => goEntry(`${n}`, 1n)), false],
+  ['a single entry', 'settings', [goEntry('settings', 1n)], false],
+  ['an older version', 'users/*', [goEntry('a', 1n)], true],
+])(
+  '%s is collected from a Go node, and compared with what is here',
+  async (_, path, list, lacks) => {
+    const { store, http, peer } = await scene()
+    const key = pivotKey(path, store, undefined)
+    await store.merge([entry(lacks ? 'users/a' : 'users/é', 9n)], { peer: 'other' })
+    peer.answer = () => ok(key.isGlob ? `[${list.join()}]` : list[0])
+    expect(await collectFrom(http, NODE, key)).toBe(lacks)
+    expect(store.seq).toBe(lacks ? 1 : 1 + list.length)
+  },
+)
+
+test('all polls that were refused within half a second lead to one call', async () => {
+  const { env, store } = await scene()
+  const [key, notify] = [pivotKey('a', store, undefined), vi.fn()]
+  const holds = new Holds(env, notify)
+  const calls = [499, 1, 500].map((ms) => {
+    holds.refused(key)
+    env.advance(ms)
+    return notify.mock.calls.length
+  })
+  expect(calls).toEqual([0, 1, 2])
 })

@@ -132,3 +132,18 @@ test('beyond the bound, peers are known as one without a name, and none is left 
   expect(peers.has(ANONYMOUS)).toBe(true)
   expect(peers.has(names.at(-1)!)).toBe(false)
 })
+
+test('a contact is saved once an hour, so tombstones wait an hour longer for its peer', async () => {
+  const { peers, users, env, store } = await opened()
+  const [since, hour] = [store.time(), 3_600_000_000_000n]
+  for (let contacts = 0; contacts < 2; contacts++) {
+    await peers.recordContact(GO, [users])
+    env.advance(60 * MINUTE_MS)
+  }
+  expect([hour - 1n, hour].map((later) => peers.waitFor(since + later).length)).toEqual([1, 0])
+  await peers.recordContact(GO, [pivotKey('settings', store, undefined)])
+  expect(peers.sharing).toMatchObject([{ keys: ['users/*', 'settings'] }])
+  expect(peers.sharesAt('ws://10.0.0.7:8800')).toBe(true)
+  await peers.drop(GO)
+  expect([peers.sharesAt('10.0.0.7:8800'), peers.any]).toEqual([false, true])
+})

@@ -23,7 +23,7 @@ export const followed = (pivot: Pivot) => pivot.status.leaders[0]!.keys[0]!
 /** Makes a Go peer that answers without a network. */
 function goPeer() {
   const peer = {
-    ...{ lastEntry: 1n, list: [] as string[], process: 'one' },
+    ...{ lastEntry: 1n, list: [] as string[], process: 'one' as string | undefined },
     /** The requests so far, as method and path. */
     requests: [] as string[],
     asked: [] as HttpRequest[],

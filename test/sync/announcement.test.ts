@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { LeaderAddresses } from '../../src/sync/leader/addresses.ts'
+import { refusalOf } from '../../src/sync/leader/refusal.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import { alone, many } from './alone.ts'
@@ -79,4 +80,17 @@ test('a follower keeps eight announced addresses, until an operator names others
   expect(['h8', 'own'].map((url) => addresses.nodeAt(url))).toEqual(['office', undefined])
   await addresses.name(['named'])
   expect(addresses).toMatchObject({ urls: ['named'], announced: undefined })
+})
+
+test.each([
+  ['a withdrawn move', undefined, false, true],
+  ['any host on a sealed link', 'https://new', true, true],
+  ['a named host in capitals', 'https://OLD:2', false, true],
+  ['a named IPv6 address', 'https://[::1]:2', false, true],
+  ['another IPv6 address', 'https://[::2]', false, false],
+])('a node with a token judges %s', (_, to, sealed, follows) => {
+  const named = ['https://old', 'https://[::1]']
+  expect(refusalOf(to, 'https://old', named, { sealed, tokenHosts: [] }) === undefined).toBe(
+    follows,
+  )
 })

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { bothWays } from '../../src/sync/protocol/sharing.ts'
 import { Acknowledged } from '../../src/sync/stream/acknowledged.ts'
+import { Lanes } from '../../src/sync/stream/lanes.ts'
 import { ack, alone, entry, many } from './alone.ts'
 import type { HandPeer } from './hand.ts'
 
@@ -234,4 +235,36 @@ describe('changes of first keys', () => {
     await peer.say(ack(1)).then(() => peer.say(ack(1)))
     expect(await overwrite('users/0', 'users/x')).toEqual(['users/0'])
   })
+})
+
+test('a conflict is counted once, and equal data or damaged members make none', async () => {
+  const { node, peer, write, overwrite } = await streaming()
+  await write(['users/a']).then(() => write(['users/same'], '2'))
+  expect(await overwrite('users/a', 'users/same')).toEqual(['users/a'])
+  const damaged = { ...entry('users/a', '{}'), members: Uint8Array.of(1) }
+  await peer.say({ kind: 'changes', since: 1, upTo: 2, entries: [damaged] })
+  expect(node.sync.status()).toMatchObject({ conflicts: 1, links: [{ refused: { count: 1 } }] })
+})
+
+test('a version that a peer has lost is not sent again under a key that it only sends', async () => {
+  const offer = { sends: ['users/*'], takes: [], follows: [] }
+  const { node, peer } = await streaming({ keys: [], features: [], offer })
+  await peer.say({
+    kind: 'changes',
+    since: 0,
+    upTo: 1,
+    entries: [{ ...entry('users/a'), updated: 9n }],
+  })
+  await peer.say({ kind: 'changes', since: 1, upTo: 2, entries: [entry('users/a')] })
+  expect([framesOf(peer), node.sync.peers[0]?.keys]).toEqual([[], ['users/*']])
+})
+
+test.each([
+  ['1', 256],
+  [JSON.stringify('x'.repeat(100_000)), 3],
+])('a frame of first keys is as limited as any other: %#', async (data, length) => {
+  const { node, write } = await alone()
+  await write(users(length + 1), data)
+  const lanes = new Lanes(node.store, ['users/*'], () => true)
+  expect(await lanes.next(0)).toMatchObject({ changes: { length }, upTo: length })
 })

@@ -3,7 +3,9 @@ import { pack } from '../../src/core/codec.ts'
 import { Commits, MAX_WAITING_OF_CALLER } from '../../src/sync/commits/commits.ts'
 import { LagSurvey } from '../../src/sync/peers/lag.ts'
 import { Traffic } from '../../src/sync/peers/traffic.ts'
+import { text } from '../../src/sync/protocol/fields.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
+import { DurableMap } from '../../src/sync/protocol/records.ts'
 import { bothWays } from '../../src/sync/protocol/sharing.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { alone, entry, many } from './alone.ts'
@@ -215,4 +217,37 @@ test('the bytes of a frame are divided by the sizes of its entries, and parts co
     { key: 'b/**', sent: 33, received: 0 },
     { key: '(large values)', sent: 0, received: 7 },
   ])
+})
+
+test('a peer that is away lacks nothing that it acknowledged, unless it came back set back', async () => {
+  const { node, inStep, linked, write, pass } = await alone()
+  const peer = await inStep()
+  const lacked = async () => {
+    await pass(1000).then(() => node.sync.measureLag())
+    return node.sync.peers[0]?.lag[0]?.entries
+  }
+  // The changes of the peer up to 9 never come, so its acknowledgement is not settled.
+  await write(['users/1']).then(() => peer.say({ kind: 'ack', upTo: 1, seq: 9, aside: [] }))
+  await peer.hangUp()
+  expect(await lacked()).toBe(0)
+  await linked()
+  expect(await lacked()).toBe(1)
+})
+
+test('a node does not report its own address as unreached, and links there once another answers', async () => {
+  const { loop, node, pass, told } = await alone({ peers: ['node'] })
+  await pass(60_000)
+  expect([told('unreached'), node.sync.addresses.linked]).toEqual([[], []])
+  const other = await loopNode(loop, 'other')
+  loop.serve('node', other.sync)
+  await pass(30_000, [node, other])
+  expect(node.sync.addresses.linked).toMatchObject([{ link: { open: true } }])
+})
+
+test('a value that is set while its map loads is not replaced by the stored one', async () => {
+  const { store } = (await alone()).node
+  await new DurableMap(store, 'map/', text).save('a', 'stored')
+  const map = new DurableMap(store, 'map/', text)
+  await Promise.all([map.load(), Promise.resolve(map.set('a', 'newer'))])
+  expect(map.get('a')).toBe('newer')
 })

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { decodeFrame } from '../../src/sync/protocol/frame.ts'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { packItems } from '../../src/sync/repair/items.ts'
+import { childrenOf, Repair, type Request } from '../../src/sync/repair/repair.ts'
 import { repairOrder } from '../../src/sync/repair/target.ts'
 import { ack, alone, entry, many } from './alone.ts'
 import type { HandPeer } from './hand.ts'
@@ -180,4 +181,66 @@ test('under a pulled key a streamed version of the leader replaces a newer one a
     const held = await Promise.all(paths.map((path) => store.read(path)))
     expect(held.map((one) => one?.data)).toEqual(['2', undefined, '2'])
   }
+})
+
+describe('a node that drives a repair', () => {
+  /**
+   * Runs a repair against a peer that differs everywhere above level `depth`.
+   * @param counts the entries below each node of the hash tree, here and at the peer
+   */
+  async function driven(counts: [number, number], depth: number, link: object = {}) {
+    const requests: Request[] = []
+    const busy = { now: 0, most: 0 }
+    const merge = async () => {
+      busy.most = Math.max(busy.most, ++busy.now)
+      await new Promise(setImmediate)
+      busy.now--
+    }
+    const request = (_kind: string, make: (id: number) => Request) => {
+      const asked = make(requests.length)
+      requests.push(asked)
+      if (asked.kind === 'items') return Promise.resolve({ wanted: [], upTo: asked.to })
+      if (asked.kind !== 'compare') return Promise.resolve({ upTo: asked.id < 20 ? 'more' : '' })
+      const nodes = asked.level < depth ? childrenOf(asked.level, asked.parents) : []
+      return Promise.resolve({ differing: nodes.map((index) => [index, counts[1]]) })
+    }
+    const store = {
+      digest: () => ({ count: () => counts[0], sum: () => new Uint8Array(8) }),
+      hashed: (_paths: string, _from: string, upTo: string) => ({ entries: [], upTo }),
+    }
+    const sharing = { follows: () => false }
+    await new Repair(
+      { store, sharing, merge, env: {}, first: [], peer: {}, ...link } as never,
+      { request, progressed: () => undefined } as never,
+      { key: 'a', paths: 'a', index: 0 },
+      'all',
+    ).run()
+    const count = (kind: string) => requests.filter((one) => one.kind === kind).length
+    return { requests, count, busy }
+  }
+
+  test.each<[[number, number], number, number]>([
+    [[16, 1000], 1, 1],
+    [[16, 1001], 1, 16],
+    [[17, 0], 1, 1],
+    [[17, 1], 2, 0],
+  ])('with %j entries compares %d levels, and lists %d ranges', async (counts, levels, ranges) => {
+    const { count } = await driven(counts, 1)
+    expect([count('compare'), count('items')]).toEqual([levels, ranges])
+  })
+
+  test('compares below at most 512 nodes at a time, and leaves none out', async () => {
+    const { requests } = await driven([17, 17], 4)
+    const last = requests.flatMap((one) => (one.kind === 'compare' && one.level === 4 ? [one] : []))
+    expect(last.map(({ parents }) => parents.length)).toEqual(many(8, () => 512))
+    expect(last.flatMap(({ parents }) => parents)).toEqual(many(4096, (n) => n))
+  })
+
+  test.each([
+    ['ranges', 1, {}, 8],
+    ['ranges beside first keys', 1, { first: ['a'] }, 2],
+    ['pages of a copy', 0, { peer: { features: ['copy'] } }, 8],
+  ])('merges several %s at once, and waits for all', async (_, own, link, most) => {
+    expect((await driven([own, 1001], own, link)).busy).toEqual({ now: 0, most })
+  })
 })

@@ -184,3 +184,27 @@ test.each([
 ])('a file of secrets with %s is refused', (_name, text) => {
   expect(() => readSecrets(text)).toThrow(TypeError)
 })
+
+test('a file may have four secrets of 32 characters, among blanks and comments', () => {
+  const texts = [...'abcd'].map((letter) => letter.repeat(32))
+  expect(readSecrets(`# ${OLD}\r\n\r\n ${texts.join(' \r\n')}`)).toEqual(secretsOf(...texts))
+  expect(secretsOf(...texts)).toHaveLength(4)
+  expect(() => readSecrets('a'.repeat(31))).toThrow('at least 32')
+})
+
+test.each([
+  [
+    [NEW, OLD],
+    [OLD, NEW],
+  ],
+  [
+    [OTHER, OLD],
+    [NEW, OLD],
+  ],
+])('both sides choose the same secret, however they order theirs: %#', async (left, right) => {
+  const { dialer, acceptor } = pairOf(secretsOf(...left), secretsOf(...right))
+  for (const { sealed, listener } of [dialer, acceptor]) sealed.listen(listener)
+  dialer.sealed.send(Buffer.from('one'))
+  await turn().then(turn).then(turn)
+  expect(acceptor.told).toEqual({ frames: ['one'], closed: undefined })
+})

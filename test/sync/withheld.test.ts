@@ -3,8 +3,8 @@ import { mergedEntry, versionIn } from '../../src/core/members/entries.ts'
 import { Precedence } from '../../src/sync/tombstones/precedence.ts'
 import { collectedTo, horizonOf } from '../../src/sync/tombstones/stale-peer.ts'
 import { ack, alone, entry } from './alone.ts'
-import { HandPeer, hello } from './hand.ts'
-import type { LoopNode } from './loop.ts'
+import { HandPeer, hello, streamFrom } from './hand.ts'
+import { type LoopNode, loopNode } from './loop.ts'
 
 async function withhold({ store }: LoopNode, peer: string, ...paths: string[]): Promise<void> {
   await store.raiseHorizons([{ key: 'users/*', stamp: 9n }])
@@ -107,4 +107,45 @@ test('a change of members by a returning peer does not bring back the entry of a
   const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had: false } as const
   const precedence = new Precedence(['a'], () => false)
   expect([whole, changed].map((one) => precedence.rule(one, peer))).toEqual(['merged', 'withheld'])
+})
+
+test('a horizon is told once, and a lower one that comes later takes nothing back', async () => {
+  const { node, linked, inStep, hold } = await alone()
+  const [other, peer] = [await inStep({ nodeId: 'other' }), await linked()]
+  await peer.say(...[10n, 7n].map((stamp) => ({ kind: 'horizon', key: 0, stamp }) as const))
+  await peer.say({ kind: 'repaired', key: 0 })
+  await hold(10_000)
+  await node.store.raiseHorizons([{ key: 'rooms/*', stamp: 20n }]).then(() => hold(10_000))
+  expect(other.all('horizon')).toEqual([{ kind: 'horizon', key: 0, stamp: 10n }])
+})
+
+test.each([
+  [0, 1],
+  [1, 0],
+])('a fresh write is withheld only if its peer was set back: to %d', async (seq, withheld) => {
+  const { loop, node, inStep, write } = await alone()
+  const { epoch, run } = node.store
+  const first = await inStep()
+  await write(['users/1']).then(() => first.say(ack(1)))
+  await first.hangUp().then(() => node.sync.forget('peer'))
+  await node.store.raiseHorizons([{ key: 'users/*', stamp: 9n }])
+  const peer = new HandPeer(loop, node)
+  await peer.say(hello, { kind: 'resume', positions: [{ epoch, run, seq }] }, streamFrom(0, true))
+  await peer.say({ kind: 'push', id: 1, key: 0, entries: [entry('users/2')], fresh: [0] })
+  expect([peer.all('stream')[0]?.doubted, node.store.withheldCount]).toEqual([[true], withheld])
+})
+
+test('nothing is withheld of a leader under a key that is pulled from it', async () => {
+  const { loop, node } = await alone()
+  await node.store.merge([entry('users/repaired')], { peer: 'other' })
+  const directions = new Map([['users/*', 'pull' as const]])
+  loop.cut()
+  const shop = await loopNode(loop, 'shop', { leader: 'node', keys: ['users/*'], directions })
+  await shop.store.raiseHorizons([{ key: 'users/*', stamp: 9n }]).then(() => loop.settled())
+  loop.cut(false)
+  shop.env.advance(1000)
+  await loop.settled()
+  await shop.store.raiseHorizons([{ key: 'users/*', stamp: 10n }])
+  await node.store.merge([entry('users/streamed')], { peer: 'other' }).then(() => loop.settled())
+  expect([shop.store.withheldCount, (await shop.store.list('**')).entries.length]).toEqual([0, 2])
 })
