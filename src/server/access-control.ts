@@ -58,29 +58,17 @@ export class AccessControl {
     this.secrets = secrets
     this.#tokens = tokens
     this.limits = new Limits(options)
-    const { advertised } = options
-    this.#hosts = new HostPolicy(options.host, options.allowedHosts, namesIn(advertised))
+    const { host, advertised, allowedHosts, allowUnboundSignatures: allowUnbound } = options
+    this.#hosts = new HostPolicy(host, allowedHosts, namesIn(advertised))
     this.#origins = new OriginPolicy(options.allowedOrigins)
-    const others = tokens ?? (options.static ? staticAccess : openAccess)
     this.#unsignedAddresses = addressList(options.allowUnsigned)
-    this.names = new OwnNames({
-      host: options.host,
-      advertised,
-      allowedHosts: options.allowedHosts,
-    })
-    const { names } = this
-    const { allowUnboundSignatures: allowUnbound } = options
-    this.authenticator =
-      secrets === undefined
-        ? others
-        : new SignedAuthenticator(
-            new SignatureCheck(
-              () => secrets.current(),
-              () => Number(env.now() / NS_PER_MS),
-            ),
-            others,
-            { names, allowUnbound },
-          )
+    const names = (this.names = new OwnNames({ host, advertised, allowedHosts }))
+    const others = tokens ?? (options.static ? staticAccess : openAccess)
+    const nowMs = () => Number(env.now() / NS_PER_MS)
+    const check = secrets && new SignatureCheck(() => secrets.current(), nowMs)
+    this.authenticator = check
+      ? new SignedAuthenticator(check, others, { names, allowUnbound })
+      : others
   }
 
   /**

@@ -35,7 +35,7 @@ export function syncOptions(
   const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
   const { leaderHosts: tokenHosts, peerTokenFile } = options
-  const hook = conflictHook(options)
+  const { onConflict, logger = silent } = options
   return {
     store,
     env,
@@ -54,7 +54,11 @@ export function syncOptions(
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
       notifyFeatures(conflict)
-      hook(conflict)
+      // The application's hook runs after the merge, so that it can neither delay nor fail it.
+      const { path } = conflict.winner
+      Promise.resolve(conflict)
+        .then(onConflict)
+        .catch((error: unknown) => logger.warn({ err: error, path }, 'a hook of conflicts failed'))
     },
     onEvent: (event) => log.tell(event),
     ...leadersOf(options),
@@ -76,18 +80,4 @@ function leadersOf({ leader, allKeys }: ResolvedOptions): Partial<SyncOptions> {
     .filter((url) => url !== main)
     .map((url) => ({ url, keys: keysUnder(url) }))
   return { leader, leaderKeys: keysUnder(main), branches }
-}
-
-/** Wraps the application's `onConflict` hook so that it runs after the merge. Its errors are only logged. */
-function conflictHook({
-  onConflict,
-  logger = silent,
-}: ResolvedOptions): (conflict: Conflict) => void {
-  if (onConflict === undefined) return () => undefined
-  return (conflict) => {
-    const { path } = conflict.winner
-    Promise.resolve(conflict)
-      .then(onConflict)
-      .catch((error: unknown) => logger.warn({ err: error, path }, 'a hook of conflicts failed'))
-  }
 }

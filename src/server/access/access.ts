@@ -117,24 +117,14 @@ export function authenticate(app: FastifyInstance, authenticator: Authenticator)
   const open = new OpenRoutes(app)
   app.addHook('onRequest', (request, _reply, done) => {
     asking.set(request.raw, request)
-    if (open.has(request)) {
-      request.principal = ANYBODY
+    const admit = (principal: Principal): void => {
+      request.principal = principal
       done()
-      return
     }
+    if (open.has(request)) return admit(ANYBODY)
     const found = authenticator.principalOf(request.raw)
-    if (found instanceof Promise) {
-      found.then(
-        (principal) => {
-          request.principal = principal
-          done()
-        },
-        (error: Error) => done(error),
-      )
-    } else {
-      request.principal = found
-      done()
-    }
+    if (found instanceof Promise) found.then(admit, done)
+    else admit(found)
   })
 }
 
@@ -188,14 +178,13 @@ const ANYBODY: Principal = Object.freeze({
   may: () => false,
 })
 
+type Grants = Readonly<Record<Verb, readonly string[]>>
+
 /** Lists, for each kind of permission, the paths and globs on which the caller has it. */
-export function grantedTo(principal: Principal): Readonly<Record<Verb, readonly string[]>> {
+export function grantedTo(principal: Principal): Grants {
   const pathsFor = (verb: Verb): readonly string[] =>
     principal.paths?.(verb) ?? (principal.may(verb, EVERYTHING) ? [EVERYTHING] : [])
-  return Object.fromEntries(VERBS.map((verb) => [verb, pathsFor(verb)])) as Record<
-    Verb,
-    readonly string[]
-  >
+  return Object.fromEntries(VERBS.map((verb) => [verb, pathsFor(verb)])) as Grants
 }
 
 declare module 'fastify' {

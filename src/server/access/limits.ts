@@ -74,11 +74,8 @@ export class Limits {
     const held = new ClientCounts(maxConnectionsPerAddress)
     server.on('connection', (socket) => {
       const address = addressOf(socket.remoteAddress)
-      if (!held.take(address)) {
-        socket.destroy()
-        return
-      }
-      socket.once('close', () => held.release(address))
+      if (held.take(address)) socket.once('close', () => held.release(address))
+      else socket.destroy()
     })
   }
 }

@@ -43,13 +43,8 @@ const WRITABLE_BY_OTHERS = 0o022
 
 /** Warns if other users can write the file, and so grant themselves every right. */
 export function warnIfWritable(file: string, logger: Logger): void {
-  // Windows has no POSIX modes; Node reports invented ones.
-  if (process.platform === 'win32') return
-  // The file may be missing while it is replaced; it is then read again.
-  const { mode = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {}
-  if ((mode & WRITABLE_BY_OTHERS) === 0) return
-  const shown = (mode & 0o777).toString(8)
-  logger.warn({ file, mode: shown }, 'others than its owner can write this file: chmod go-w')
+  const mode = modeWith(WRITABLE_BY_OTHERS, file)
+  if (mode) logger.warn({ file, mode }, 'others than its owner can write this file: chmod go-w')
 }
 
 /** The read and execute permission bits for group and others. */
@@ -57,11 +52,15 @@ const READABLE_BY_OTHERS = 0o055
 
 /** Warns if other users can read the data directory. */
 export function warnIfReadable(directory: string, logger: Logger): void {
-  if (process.platform === 'win32') return
-  const { mode = 0 } = statSync(directory, { throwIfNoEntry: false }) ?? {}
-  if ((mode & READABLE_BY_OTHERS) === 0) return
-  const shown = (mode & 0o777).toString(8)
-  logger.warn({ directory, mode: shown }, 'others can read the data in this directory: chmod 700')
+  const mode = modeWith(READABLE_BY_OTHERS, directory)
+  if (mode)
+    logger.warn({ directory, mode }, 'others can read the data in this directory: chmod 700')
+}
+
+/** Returns the mode of `path` in octal if it has any of the `bits`. Windows has no modes, and the file may be gone. */
+function modeWith(bits: number, path: string): string | undefined {
+  const { mode = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {}
+  return process.platform !== 'win32' && mode & bits ? (mode & 0o777).toString(8) : undefined
 }
 
 /** The file name for an error message; redacted if it may be the secret itself. */

@@ -68,21 +68,21 @@ export class Shares {
 
   /** Grants waiting requests, one caller after another, until the next request doesn't fit. */
   #share(): void {
-    const { total, each } = this.#options
+    const { total } = this.#options
     while (this.#waiting > 0) {
-      const next = this.#next(each)
+      const next = this.#next()
       // Stop here, or smaller requests could starve this one.
       if (next === undefined || this.#held + next[1].waiting[0]!.amount > total) return
       this.#give(...next)
     }
   }
 
-  /** Finds the first waiting caller that can be served without exceeding `each`, the quota per caller. */
-  #next(each: number): [string, Caller] | undefined {
+  /** Finds the first waiting caller that can be served within its quota. */
+  #next(): [string, Caller] | undefined {
     for (const found of this.#callers) {
       const [, { held, waiting }] = found
       const [first] = waiting
-      if (first !== undefined && held + first.amount <= each) return found
+      if (first !== undefined && held + first.amount <= this.#options.each) return found
     }
     return undefined
   }

@@ -14,68 +14,8 @@ export class LinkLog {
   }
 
   tell(event: SyncEvent): void {
-    const logger = this.#logger
-    const { type, ...fields } = event
-    switch (type) {
-      case 'linked':
-        return logger.info(fields, 'linked')
-      case 'drifted':
-        return logger.warn(
-          fields,
-          'the clocks of this node and the peer are too far apart: set them right',
-        )
-      case 'steadied':
-        return logger.info(fields, 'the clocks are together again')
-      case 'unlinked': {
-        const { peer, url, reason } = event
-        return logger.warn({ peer, url, code: reason.code, reason: reason.message }, 'link lost')
-      }
-      case 'unreached':
-        return logger.warn(fields, 'no link, tried on')
-      case 'withheld': {
-        const { peer, count } = event
-        if (count === 0) return logger.info({ peer }, 'nothing of the peer is withheld any more')
-        return logger.warn(
-          { peer, count },
-          'what the peer offers may undo forgotten deletes and is withheld: see skerry withheld',
-        )
-      }
-      case 'unaccepted': {
-        const { peer, count } = event
-        if (count === 0) {
-          return logger.info({ peer }, 'the peer withholds nothing of this node any more')
-        }
-        return logger.warn(
-          { peer, count },
-          'the peer withholds what this node has from before, until somebody decides there',
-        )
-      }
-      case 'cloned':
-        return logger.error(
-          fields,
-          'somebody else says to be this peer, and is kept out: maybe a copied data directory',
-        )
-      case 'relocation': {
-        const { peer, url, refusal } = event
-        if (refusal !== undefined) {
-          return logger.warn(
-            { peer, url, reason: refusal },
-            'the leader moves, and is not followed',
-          )
-        }
-        const message = url === undefined ? 'the leader stays where it is' : 'the leader will move'
-        return logger.info({ peer, url }, message)
-      }
-      case 'relocation-known': {
-        const { peer, url, refusal } = event
-        if (refusal === undefined) {
-          return logger.info({ peer, url }, 'the node knows where this leader will be')
-        }
-        return logger.warn({ peer, url, reason: refusal }, 'the node does not follow this leader')
-      }
-      case 'renewed':
-        return logger.warn(fields, 'a new epoch has begun')
-    }
+    const [level, message, fields] = lineOf(event)
+    this.#logger[level](fields, message)
   }
 
   /** Logs the progress of repairs. Called periodically. */
@@ -93,6 +33,52 @@ export class LinkLog {
       if (logged?.key === key && logged.done === done && logged.total === total) continue
       this.#logger.info({ peer, key, done, total }, 'repairing')
     }
+  }
+}
+
+const DRIFTED = 'the clocks of this node and the peer are too far apart: set them right'
+const WITHHELD =
+  'what the peer offers may undo forgotten deletes and is withheld: see skerry withheld'
+const UNACCEPTED = 'the peer withholds what this node has from before, until somebody decides there'
+const CLONED = 'somebody else says to be this peer, and is kept out: maybe a copied data directory'
+
+function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields: object] {
+  const { type, ...fields } = event
+  switch (type) {
+    case 'linked':
+      return ['info', 'linked', fields]
+    case 'drifted':
+      return ['warn', DRIFTED, fields]
+    case 'steadied':
+      return ['info', 'the clocks are together again', fields]
+    case 'unlinked':
+      return [
+        'warn',
+        'link lost',
+        { ...fields, code: event.reason.code, reason: event.reason.message },
+      ]
+    case 'unreached':
+      return ['warn', 'no link, tried on', fields]
+    case 'withheld':
+      if (event.count > 0) return ['warn', WITHHELD, fields]
+      return ['info', 'nothing of the peer is withheld any more', { peer: event.peer }]
+    case 'unaccepted':
+      if (event.count > 0) return ['warn', UNACCEPTED, fields]
+      return ['info', 'the peer withholds nothing of this node any more', { peer: event.peer }]
+    case 'cloned':
+      return ['error', CLONED, fields]
+    case 'relocation': {
+      const { peer, url, refusal: reason } = event
+      if (reason) return ['warn', 'the leader moves, and is not followed', { peer, url, reason }]
+      return ['info', url ? 'the leader will move' : 'the leader stays where it is', { peer, url }]
+    }
+    case 'relocation-known': {
+      const { peer, url, refusal: reason } = event
+      if (reason) return ['warn', 'the node does not follow this leader', { peer, url, reason }]
+      return ['info', 'the node knows where this leader will be', { peer, url }]
+    }
+    case 'renewed':
+      return ['warn', 'a new epoch has begun', fields]
   }
 }
 

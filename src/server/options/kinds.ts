@@ -26,9 +26,7 @@ export function invalid(name: string, value: unknown, why: string): never {
   throw skerryError('OPTION_INVALID', name, describeValue(value), why)
 }
 
-/**
- * Describes a value for an error message. Omits the contents of objects, which may hold secrets.
- */
+/** Describes a value for an error message. Omits the contents of objects, which may hold secrets. */
 function describeValue(value: unknown): unknown {
   if (typeof value === 'string') return `'${value}'`
   if (Array.isArray(value)) return 'this list'

@@ -186,17 +186,10 @@ async function patch(state: State, request: FastifyRequest, reply: FastifyReply)
   const path = targetPath(request.raw.url!)
   const [type = ''] = (request.headers['content-type'] ?? '').split(';')
   const form = FORMS[type.trim().toLowerCase()] ?? 'merge'
-  const body = bodyText(request.body as Buffer | undefined)
-  assertMayTest(request.principal, { path, data: body, form })
+  const data = bodyText(request.body as Buffer | undefined)
+  assertMayTest(request.principal, { path, data, form })
   const by = writerIn(request)
-  const asked = {
-    ...conditionOf(request.headers),
-    op: 'patch' as const,
-    path,
-    data: body,
-    form,
-    by,
-  }
+  const asked = { ...conditionOf(request.headers), op: 'patch' as const, path, data, form, by }
   return written(state, reply, await performed(state, request, asked))
 }
 

@@ -7,7 +7,7 @@ import type { Range } from '../../state/reads/range.ts'
 import type { State } from '../../state/state.ts'
 import type { TokenHolder } from '../../sync/link/link.ts'
 import type { PeerRights } from '../../sync/protocol/sharing.ts'
-import type { Principal, Verb } from '../access/access.ts'
+import { grantedTo, type Principal } from '../access/access.ts'
 import type { Links } from '../links/links.ts'
 import { SocketChannel } from './channel.ts'
 import { Heartbeat, Ticker } from './heartbeat.ts'
@@ -53,11 +53,11 @@ export class SocketTargets {
   readonly #heartbeat: Heartbeat
 
   constructor(parts: TargetParts) {
-    const { state, live, env } = (this.#parts = parts)
-    this.state = state
-    this.live = live
-    this.#clock = new Ticker(env, CLOCK_TICK_MS)
-    this.#heartbeat = new Heartbeat(env)
+    this.#parts = parts
+    this.state = parts.state
+    this.live = parts.live
+    this.#clock = new Ticker(parts.env, CLOCK_TICK_MS)
+    this.#heartbeat = new Heartbeat(parts.env)
   }
 
   subscribe(socket: WebSocket, stream: Duplex, request: SubscriptionRequest): void {
@@ -102,8 +102,6 @@ function holderOf(principal: Principal): TokenHolder | undefined {
 /** Returns the paths and globs that a peer may read and write. Undefined for an unrestricted administrator. */
 function peerRights(principal: Principal): PeerRights | undefined {
   if (principal.may('admin', EVERYTHING)) return undefined
-  const [read, write, remove] = SHARING.map((verb) => principal.paths?.(verb) ?? [])
-  return { read: read!, write: sharedKeys(write!, remove!) }
+  const { read, write, delete: remove } = grantedTo(principal)
+  return { read, write: sharedKeys(write, remove) }
 }
-
-const SHARING: readonly Verb[] = ['read', 'write', 'delete']
