@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
 import { writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createServer } from '../../src/index.ts'
@@ -7,6 +9,8 @@ import { faultsTo } from '../../src/server/log.ts'
 import { guarded, machineEnv } from '../../src/server/machine/env.ts'
 import { ClusterSecrets } from '../../src/server/trust/secrets.ts'
 import { VirtualEnv } from '../../src/testing.ts'
+import { passTime } from '../rules/time.ts'
+import { Client } from './client.ts'
 import { directory } from './directory.ts'
 import { containing, logbook } from './logbook.ts'
 import { runningNode } from './running.ts'
@@ -141,4 +145,33 @@ test.each([
     await (await createServer({ memory: true, ...options, ...more })).close()
   expect(lines).toMatchObject(parts.map((part) => ['warn', containing(part), {}]))
   expect(warn.mock.calls).toEqual(parts.map((part) => [containing(part)]))
+})
+
+test('a shutdown refuses new sockets, and cuts off one that does not answer its closing', async () => {
+  const env = new VirtualEnv()
+  const node = await runningNode({}, env)
+  const deaf = await Client.open(node.url, 'a')
+  deaf.socket.pause()
+  const stopped = vi.fn()
+  void node.close().then(stopped)
+  await passTime(env, 1900, 100)
+  expect([node.status().sockets, stopped.mock.calls.length]).toEqual([1, 0])
+  const late = new PassThrough()
+  node.app.server.emit('upgrade', { url: '/a', headers: {} }, late, Buffer.of())
+  expect(String(await once(late, 'data'))).toContain('SKERRY_NOT_READY')
+  await expect.poll(() => (env.advance(100), stopped.mock.calls.length), { interval: 2 }).toBe(1)
+  await expect.poll(() => node.status().sockets, { interval: 2 }).toBe(0)
+})
+
+test('a node whose store is out of reach is not ready, and a listener that throws is logged with its path', async () => {
+  const { logger, lines } = logbook()
+  const node = await runningNode({ logger })
+  node.state.watch('a', () => {
+    throw new Error('jam')
+  })
+  await expect
+    .poll(() => lines, { interval: 2 })
+    .toMatchObject([['warn', containing('listener'), { path: 'a' }]])
+  Object.defineProperty(node.store, 'available', { value: false })
+  expect((await node.app.inject('/readyz')).json()).toMatchObject({ code: 'SKERRY_NOT_READY' })
 })

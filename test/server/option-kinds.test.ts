@@ -3,6 +3,8 @@ import { resolveOptions } from '../../src/assembly/options.ts'
 import type { ServerConfig, Store } from '../../src/index.ts'
 import { directionsOf } from '../../src/server/options/keys.ts'
 import { membersByGlob, nested, toggle, whole } from '../../src/server/options/kinds.ts'
+import { syncOptions } from '../../src/server/sync-options.ts'
+import { VirtualEnv } from '../../src/testing.ts'
 import { containing } from './logbook.ts'
 
 const store = { watch() {} } as unknown as Store
@@ -79,4 +81,22 @@ test('flags are parsed to their type, and lists of members add up by glob', () =
   expect(membersByGlob.read('m', ['a/*=x,y', 'a/*=z'])).toEqual({ 'a/*': ['x', 'y', 'z'] })
   expect(membersByGlob.read('m', { 'a/*': 'x' })).toEqual({ 'a/*': ['x'] })
   expect(() => nested().read('n', [])).toThrow('an object with options')
+})
+
+test('each option of replication reaches it, with the keys of each leader', () => {
+  const same = {
+    ...{ leader, otherLeaders: ['b:1'], peers: ['c:1'], leaderWins: ['a'], first: ['a'] },
+    ...{ tombstoneTtlMs: 60_001, maxClockDriftMs: 7, compress: 'never' as const, metered: true },
+  } as const
+  const keys = ['a', { path: 'apart', store, clusterUrl: 'e:1' }, { path: 'own', local: true }]
+  const given = { ...same, keys, keyLeader: { log: 'd:1' }, leaderHosts: ['*.example'] }
+  const derived = (more: object) =>
+    syncOptions(store, new VirtualEnv(), resolveOptions({ ...given, ...more }), {
+      accessControl: {},
+    } as never)
+  expect(derived({ peerTokenFile: 'f' })).toMatchObject({
+    ...{ ...same, keys: ['a', 'own', 'log'], tokenHosts: ['*.example'] },
+    ...{ leaderKeys: ['a'], branches: [{ url: 'http://d:1', keys: ['log'] }] },
+  })
+  expect(derived({})).not.toHaveProperty('tokenHosts')
 })

@@ -1,0 +1,107 @@
+import { EventEmitter } from 'node:events'
+import { expect, test, vi } from 'vitest'
+import { InFlight } from '../../src/server/health/inflight.ts'
+import { linkUrl, originForm, outsideUrl, serverUrl } from '../../src/server/http/address.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
+import { countOf, rangeOf } from '../../src/server/rest/query.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { runningNode } from './running.ts'
+
+test('a request is in flight until its response closes, and is measured only if that was whole', async () => {
+  const [env, answered, settled] = [new VirtualEnv(), vi.fn(), vi.fn()]
+  const inFlight = new InFlight(env, answered)
+  const [whole, broken] = [true, false].map((is) =>
+    Object.assign(new EventEmitter(), { writableFinished: is, headersSent: is }),
+  )
+  env.advance(5)
+  for (const response of [whole, broken])
+    inFlight.following(vi.fn())('request' as never, response as never)
+  void inFlight.settled().then(settled)
+  expect([...inFlight.answers()]).toEqual([[whole, 'request']])
+  env.advance(7)
+  whole!.emit('close')
+  await turnEnd()
+  expect(settled).not.toHaveBeenCalled()
+  broken!.emit('close')
+  await turnEnd()
+  expect([settled.mock.calls.length, answered.mock.calls]).toEqual([1, [['request', whole, 7]]])
+})
+
+test('addresses keep their scheme, their prefix and their brackets', () => {
+  const links = ['https://a/state/', 'wss://a:1', 'http://user@a'].map(linkUrl)
+  expect(links).toEqual(['wss://a/state/_skerry/link', 'wss://a:1/_skerry/link', undefined])
+  expect(serverUrl('2001:db8::1', 1, true)).toBe('https://[2001:db8::1]:1')
+  expect(outsideUrl('https://a:1', { host: 'a', advertise: 'b:2' })).toBe('https://b:2')
+  expect(outsideUrl('https://a:1', { host: 'a' })).toBe('https://a:1')
+  const targets = ['http://a', 'http://a?b', '*'].map((url) =>
+    originForm({ url, headers: {} } as never),
+  )
+  expect(targets).toEqual(['/', '/?b', '*'])
+})
+
+test.each([
+  ['count', {}],
+  ['count=true', {}],
+  ['count=false', undefined],
+  ['sum=a', { sum: 'a' }],
+  ['groupBy=a', { groupBy: 'a' }],
+])('the query %s counts with %j', (query, counted) => {
+  expect(countOf(new URLSearchParams(query))).toEqual(counted)
+})
+
+test.each(['where[a]=1', 'where.a=1'])(
+  'the condition %s of other systems is refused, not ignored',
+  (query) => {
+    expect(() => rangeOf('a/*', new URLSearchParams(query))).toThrow('where=stock:lt:5')
+  },
+)
+
+test('a parameter of a write is a typo only if it is one letter off', async () => {
+  const { app } = await runningNode()
+  const statuses = ['commits', 'ommit', 'commix', 'comm', 'c', 'v'].map(
+    async (name) =>
+      (await app.inject({ method: 'POST', url: `/a?${name}=1`, payload: '1' })).statusCode,
+  )
+  expect(await Promise.all(statuses)).toEqual([400, 400, 400, 200, 200, 200])
+})
+
+test('numbers are added by a batch and by a patch, whatever the case of its type', async () => {
+  const { app, state } = await runningNode()
+  const { version } = await state.set('a', { n: 0 })
+  const payload = [
+    { op: 'add', path: 'a', data: { n: 1 }, ifMatch: ['other', version] },
+    { op: 'patch', path: 'a', data: { n: 2 }, form: 'add' },
+    { op: 'patch', path: 'a', data: { m: null }, form: 'merge-patch' },
+  ]
+  await app.inject({ method: 'POST', url: '/_skerry/batch', payload })
+  const headers = { 'content-type': 'Application/Add+JSON ; charset=utf-8' }
+  await app.inject({ method: 'PATCH', url: '/a', payload: '{"n":4}', headers })
+  expect((await state.get('a'))?.data).toEqual({ n: 7 })
+})
+
+test('answers are compressed from 16 KiB on, by Brotli if the caller has no preference', async () => {
+  const { app, state } = await runningNode()
+  const ask = async (length: number) => {
+    await state.set(`a/${length}`, 'x'.repeat(length))
+    const { headers } = await app.inject({
+      url: `/a/${length}`,
+      headers: { 'accept-encoding': 'gzip, br' },
+    })
+    return headers['content-encoding']
+  }
+  expect([await ask(16_200), await ask(16_384)]).toEqual([undefined, 'br'])
+})
+
+test('each large read and list reserves its size, and gives all back', async () => {
+  const { url, app, state } = await runningNode()
+  await state.set('a/1', { name: 'x'.repeat(100_000) })
+  const { answers, lists } = app.capacity
+  const take = vi.spyOn(answers, 'take')
+  for (const target of ['a/1', 'a/*']) await (await fetch(`${url}/${target}`)).text()
+  expect(take.mock.calls.map(([, size]) => Math.round(size / 1000))).toEqual([100, 100])
+  await expect.poll(() => [answers.held, lists.held], { interval: 2 }).toEqual([0, 0])
+})
+
+test('idle connections outlast the minute of a proxy', async () => {
+  expect((await runningNode()).app.server.keepAliveTimeout).toBeGreaterThan(60_000)
+})

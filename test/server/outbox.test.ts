@@ -1,0 +1,77 @@
+import { PassThrough } from 'node:stream'
+import { expect, test } from 'vitest'
+import type { WebSocket } from 'ws'
+import { turnEnd } from '../../src/server/http/turn.ts'
+import { acceptsDeflate, isWorthDeflating } from '../../src/server/sockets/deflate.ts'
+import { Outbox } from '../../src/server/sockets/outbox.ts'
+
+/** An outbox whose socket notes each fragment and writes it to a stream that nobody reads. */
+function scene() {
+  const [stream, sent] = [new PassThrough({ highWaterMark: 8 }), [] as string[]]
+  const socket = {
+    ...{ OPEN: 1, readyState: 1, bufferedAmount: 0, extensions: '' },
+    send(data: Buffer | string, { fin = true, binary = false } = {}) {
+      sent.push(`${String(data).slice(0, 12)}${fin ? '.' : '…'}${binary ? 'b' : 't'}`)
+      stream.write(data)
+    },
+  }
+  return { stream, socket, sent, outbox: new Outbox(socket as unknown as WebSocket, stream) }
+}
+
+const inParts = (...texts: string[]) => ({ text: '', parts: texts.map((text) => ({ text })) })
+
+test('a long message goes out one fragment a turn, and what follows waits and counts as buffered', async () => {
+  const { outbox, socket, sent, stream } = scene()
+  stream.resume()
+  socket.bufferedAmount = 1000
+  outbox.sendAs(7, inParts('a', 'bb', 'ccc'))
+  outbox.answer(8, 'dd')
+  outbox.send(inParts('e', 'ff'))
+  expect([sent, outbox.bufferedBytes]).toEqual([['7\n…t', 'a…t'], 1012])
+  await expect.poll(() => sent.length, { interval: 1 }).toBe(7)
+  expect([sent.slice(2), outbox.bufferedBytes]).toEqual([
+    ['bb…t', 'ccc.t', '8\ndd.t', 'e…b', 'ff.b'],
+    1000,
+  ])
+})
+
+test('the next fragment waits for the reader, and none goes to a socket that is closing', async () => {
+  const { outbox, socket, sent, stream } = scene()
+  const turns = async () => {
+    for (let times = 0; times < 4; times++) await turnEnd()
+  }
+  outbox.send(inParts('a'.repeat(100), 'b', 'c'))
+  await turns()
+  expect(sent).toHaveLength(1)
+  socket.readyState = 2
+  stream.resume()
+  await turns()
+  const other = scene()
+  other.socket.readyState = 2
+  other.outbox.send({ text: 'late' })
+  expect([sent.length, other.sent]).toEqual([1, []])
+})
+
+test('more than 64 KiB are written before the turn ends, and the stream is uncorked at its end', async () => {
+  const { outbox, stream } = scene()
+  outbox.send({ text: 'x'.repeat(64 * 1024) })
+  expect(stream.readableLength).toBe(0)
+  outbox.send({ text: 'x' })
+  expect([stream.readableLength > 0, stream.writableCorked]).toEqual([true, 1])
+  await turnEnd()
+  await turnEnd()
+  expect(stream.writableCorked).toBe(0)
+})
+
+test('messages from 1 KiB to 4 MiB are compressed, by default for clients on other machines', () => {
+  const sizes = [1023, 1024, 4 * 1024 * 1024, 4 * 1024 * 1024 + 1]
+  expect(sizes.map((size) => isWorthDeflating({ text: 'x'.repeat(size) }))).toEqual([
+    false,
+    true,
+    true,
+    false,
+  ])
+  expect(
+    acceptsDeflate('auto', { headers: {}, socket: { remoteAddress: '192.0.2.1' } } as never),
+  ).toBe(true)
+})
