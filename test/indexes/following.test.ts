@@ -196,3 +196,38 @@ test('a unique value is taken while its write is under way, and free if that wri
   const outcomes = writes.map(([path, data]) => outcomeOf(() => values.set(path, data)))
   expect(await Promise.all(outcomes)).toEqual(['ok', 'ok', 'VALUE_TAKEN', 'ok', 'ok', 'ok'])
 })
+
+test('a query scans if the commits of a shared store are overdue, and otherwise reads 32 at a time', async () => {
+  const { store, values, fill, pass } = await indexed(INDEX)
+  await fill(40)
+  Object.defineProperty(store, 'readNow', { value: undefined })
+  const reads: (() => void)[] = []
+  vi.spyOn(store, 'read').mockImplementation(
+    () => new Promise((resolve) => reads.push(() => resolve(undefined))),
+  )
+  const list = vi.spyOn(store, 'list').mockResolvedValue({ seq: store.seq, entries: [] })
+  const options = { where: { n: { gte: 0 } } }
+  void values.list('a/*', options)
+  await pass()
+  expect(reads).toHaveLength(32)
+  list.mockResolvedValue({ seq: store.seq + 1, entries: [] })
+  const late = Promise.all([values.list('a/*', options), values.count('a/*', options)])
+  await pass(1000)
+  expect((await late).map(({ source }) => source)).toEqual(['scan', 'scan'])
+})
+
+test('a watch that an index serves does not wait for the scan of another watch', async () => {
+  const { store, values, fill, pass } = await indexed(INDEX)
+  await fill(1)
+  vi.spyOn(store, 'visit').mockReturnValue(new Promise(() => undefined))
+  const watches = [{ other: 0 }, { n: 0 }].map((where) => values.watch('a/*', { where }))
+  await pass()
+  expect(watches.map(({ live }) => live)).toEqual([false, true])
+})
+
+test('writes with unique values keep their order among other writes', async () => {
+  const { values, pass } = await indexed({ unique: { 'a/*': ['n'] } })
+  await pass()
+  const [first, second] = await Promise.all([values.set('a/1', { n: 1 }), values.set('b', 1)])
+  expect(first.created).toBeLessThan(second.created)
+})

@@ -2,8 +2,13 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { Indexes } from '../../src/features/indexes/indexes.ts'
+import { Rows } from '../../src/features/indexes/rows.ts'
 import { IndexFiles } from '../../src/features/indexes/server/files.ts'
-import type { SnapshotFiles } from '../../src/features/indexes/snapshots.ts'
+import {
+  IndexSnapshot,
+  type SnapshotFiles,
+  type SnapshotOptions,
+} from '../../src/features/indexes/snapshots.ts'
 import { scratchDir } from '../cli/command.ts'
 import { scene } from '../state/scene.ts'
 
@@ -140,4 +145,60 @@ test('only the snapshot files of former indexes are deleted', async () => {
   for (const name of [...kept, 'index-b2', 'index-a1.new']) writeFileSync(join(dir, name), '')
   await new IndexFiles(dir).keepOnly(['a1'])
   expect(readdirSync(dir).sort()).toEqual(kept)
+})
+
+test('a large index is saved after 4 % of changes with longer pauses, and at a stop after 1 %', async () => {
+  const { env, pass } = await scene()
+  const store = { epoch: 'first', run: 'run', seq: 0, aside: async () => [] }
+  const write = vi.fn(async () => undefined)
+  const rows = Object.assign(new Rows([], []), { size: 200_000 })
+  const index = { definition: { pattern: '*', members: [] }, rows, isUsable: true }
+  const options = { store, files: { write }, failed: vi.fn() } as unknown as SnapshotOptions
+  const snapshot = new IndexSnapshot(index, options, env)
+  const savesAfter = async (changes: number, ms = 0) => {
+    store.seq += changes
+    snapshot.refresh()
+    await pass(ms)
+    return write.mock.calls.splice(0).length
+  }
+  expect([await savesAfter(7999), await savesAfter(1)]).toEqual([0, 1])
+  expect([await savesAfter(8000, 5999), await savesAfter(0, 1), await savesAfter(0, 6000)]).toEqual(
+    [0, 1, 0],
+  )
+  store.epoch = 'second'
+  index.isUsable = false
+  expect(await savesAfter(0)).toBe(0)
+  index.isUsable = true
+  expect(await savesAfter(0)).toBe(1)
+  snapshot.close()
+  for (const [changes, saves] of [
+    [1999, 0],
+    [1, 1],
+  ] as const) {
+    await savesAfter(changes).then(() => snapshot.finish())
+    expect(write).toHaveBeenCalledTimes(saves)
+  }
+})
+
+test('a snapshot of several chunks comes back whole', async () => {
+  const { store, pass, indexes, restored, write } = await saving()
+  const decide = () => `{"n":"${'x'.repeat(1000)}"}`
+  await store.write(Array.from({ length: 1200 }, (_, n) => ({ path: `a/${n}`, decide })))
+  await pass().then(() => indexes.save())
+  expect(write).toHaveBeenCalledOnce()
+  const { bytes } = (await restored())!
+  expect(bytes).toBeGreaterThan(64 * 32 * 1024)
+})
+
+test('no snapshot is saved while more than 10,000 versions are deferred', async () => {
+  const { store, fill, write, failed } = await saving()
+  const entry = { path: 'a/0', created: 1n, updated: 0n, origin: '', data: '1' }
+  vi.spyOn(store, 'aside').mockImplementation(async (limit) =>
+    Array<typeof entry>(limit).fill(entry),
+  )
+  await fill(1000)
+  expect([write.mock.calls, failed.mock.calls]).toEqual([
+    [],
+    [[new Error('over 10000 versions are deferred')]],
+  ])
 })

@@ -259,3 +259,50 @@ test.each([
     expected,
   )
 })
+
+test.each([
+  ['1', 1024, 4, true],
+  ['1', 1025, 4, false],
+  ['1', 1, 262_000, true],
+  ['1', 1, 262_144, false],
+  [ONE, 1025, 4, true],
+  [ONE, 1, 1_048_000, true],
+  [ONE, 1, 1_048_576, false],
+])(
+  'the change %s of %d members with names of %d characters keeps its metadata: %s',
+  (change, count, length, isKept) => {
+    const names = Array.from({ length: count }, (_, n) => `${n}`.padEnd(length))
+    const entry = changed(BASE, 'x', 20n, Object.fromEntries(names.map((name) => [name, change])))
+    expect(entry.members !== undefined).toBe(isKept)
+  },
+)
+
+test.each([
+  [5n, 5n],
+  [95n, 50n],
+])(
+  'a clock correction leaves a creation at %d no later than its whole write',
+  (created, expected) => {
+    const { whole } = restampedVersion(versionIn({ ...BASE, created, updated: 100n }), 20n, 50n)
+    expect([whole.created, whole.stamp]).toEqual([expected, 50n])
+  },
+)
+
+test.each([
+  [64, 100n, 65],
+  [65, 100n, 41],
+  [65, 80n, 66],
+])('of %d tallies, those %d days old are summed up into %d', (count, days, left) => {
+  // The old ones end a period, so no rounding adds to their age.
+  const old = 2n ** 52n - 1n
+  const now = old + days * 86_400_000_000_000n
+  let entry = BASE
+  for (let n = 0; n < count; n++) {
+    const steps = () => 128
+    const editor = { stamp: n < 25 ? old : now, author: { origin: `x${n}` }, slot: 0, steps }
+    entry = mergedEntry('a', edited(versionIn(entry), new Map([['n', ONE]]), editor), now)
+  }
+  const { data, ...added } = changed(entry, 'y', now + 1n, { n: ONE })
+  expect(JSON.parse(data!)).toMatchObject({ n: count + 2 })
+  expect(versionIn({ data, ...added }).members.get('n')!.tallies.size).toBe(left)
+})

@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest'
+import { announcer } from '../../src/state/announcer.ts'
 import type { Filter } from '../../src/state/rules/filters.ts'
+import { Rules } from '../../src/state/rules/rules.ts'
 import type { ValueState } from '../../src/state/values.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
 import { outcomeOf, scene } from './scene.ts'
@@ -135,4 +137,36 @@ test('each list filter gets its own entries, as the read filter shows them, newe
   ])
   expect(shown.map(({ data }) => data)).toEqual(['listed', 'c/1', 'listed'])
   expect(await outcomeOf(() => state.assertUnfiltered('c/1'))).toBe('NODE_UNPROVEN')
+})
+
+test.each(['read', 'readList'])(
+  'a text of a peer that is no JSON fails a %s filter',
+  async (hook) => {
+    const { state, take } = await scene({ filters: { a: { [hook]: () => [] } } })
+    await take('a', 1n, '{')
+    expect(await outcomeOf(() => state.get('a'))).toBe('FILTER_REFUSED')
+  },
+)
+
+test('onChange stops pausing while more than 32 Mi characters wait behind it', async () => {
+  const [env, seen] = [new HurriedEnv(), [] as string[]]
+  const rules = new Rules(
+    { '*': { onChange: ({ path }) => seen.push(path) } },
+    { env, isStatic: false, readOnly: [], report: vi.fn() },
+  )
+  const announce = announcer(rules, env)
+  const change = (path: string, data: string, size = 0) => {
+    const after = { path, created: 1n, updated: 0n, origin: '', data }
+    return {
+      seq: 1,
+      entry: { ...after, data: data.padEnd(size) },
+      before: undefined,
+      after,
+      from: '',
+    }
+  }
+  announce([change('a', `[${'1,'.repeat(20_000)}1]`)])
+  announce([change('b', '1', 32 * 1024 * 1024)])
+  await expect.poll(() => seen).toEqual(['a', 'b'])
+  expect(env.pauses).toBeLessThan(5)
 })

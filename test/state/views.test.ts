@@ -316,3 +316,92 @@ test('a patch that would be longer than the data replaces it', () => {
   const text = (n: number) => `{${Array.from({ length: 50 }, (_, at) => `"${at}":${n}`).join()}}`
   expect(dataPatch('', text(1), text(2))).toEqual([`{"op":"replace","path":"","value":${text(2)}}`])
 })
+
+test('live queries of one glob load one at a time, and one that fails holds up no other', async () => {
+  const { store, watch, pass } = await watched()
+  const loads: { resolve: (seq: number) => void; reject: (error: Error) => void }[] = []
+  vi.spyOn(store, 'visit').mockImplementation(
+    () => new Promise((resolve, reject) => loads.push({ resolve, reject })),
+  )
+  const query = (n: number) => watch('a/*', { where: { n } })
+  const [first, second, gone] = [query(1), query(2), query(3)]
+  gone.own.close()
+  await pass(30_000)
+  loads[0]!.reject(new Error('away'))
+  await pass(1)
+  query(4)
+  await pass()
+  expect(loads).toHaveLength(2)
+  loads[1]!.resolve(0)
+  await pass()
+  expect([first.reason, kinds(second), loads.length]).toEqual(['failed', 'snapshot', 3])
+})
+
+test('a view that is dropped costs its filter no more calls', async () => {
+  const read = vi.fn(() => undefined)
+  const { values, watch, pass } = await watched({ filters: { '*/*': { read } } })
+  watch('b/*')
+  watch('a/*').own.close()
+  await pass(30_000)
+  await values.set('a/1', 1)
+  expect(read).not.toHaveBeenCalled()
+})
+
+test.each([{}, { limit: 5 }])(
+  'a view with %j ignores a deferred version, and a commit that it has read already',
+  async (range) => {
+    const read = vi.fn((_: string, entry: { data: unknown }) => entry)
+    const { env, store, fill, take, watch, announce } = await watched({
+      filters: { 'a/*': { read } },
+    })
+    await fill(1)
+    const watcher = watch('a/*', range)
+    await announce({})
+    read.mockClear()
+    await take('a/0', env.now() + 3_600_000_000_000n)
+    expect(read).not.toHaveBeenCalled()
+    await fill(2)
+    const entry = store.readNow('a/0')!
+    await announce({
+      seq: 1,
+      changes: [{ seq: 1, entry, before: entry, after: undefined, from: '' }],
+    })
+    expect(shown(watcher)).toContain('a/0')
+  },
+)
+
+test('a long snapshot is built again if the patches meanwhile outgrow it', async () => {
+  const env = new HurriedEnv()
+  const { state, watch } = await watched({ env })
+  const write = (name: string, fill = name) => state.set(name, `"${fill.repeat(300_000)}"`)
+  for (const name of 'abcd') await write(name)
+  const first = watch('*')
+  await first.frames(1)
+  await write('a', '0')
+  vi.spyOn(env, 'setTimer').mockImplementationOnce((_delayMs, resume) => {
+    void (async () => {
+      for (const fill of '12345') await write('a', fill)
+    })().then(resume)
+    return () => undefined
+  })
+  const second = watch('*')
+  await second.frames(1)
+  expect([kinds(second), second.version]).toEqual(['snapshot', first.version])
+})
+
+test('a long snapshot that a write has overtaken is not given to later subscribers', async () => {
+  const env = new HurriedEnv()
+  const { state, watch } = await watched({ env })
+  for (const name of 'abcd') await state.set(name, `"${name.repeat(300_000)}"`)
+  await watch('*').frames(1)
+  await state.set('e', '1')
+  vi.spyOn(env, 'setTimer').mockImplementationOnce((_delayMs, resume) => {
+    void state.set('f', '1').then(resume)
+    return () => undefined
+  })
+  const overtaken = watch('*')
+  await overtaken.frames(2)
+  const later = watch('*')
+  await later.frames(1)
+  expect([kinds(overtaken), later.version]).toEqual(['snapshot,patch', overtaken.version])
+})

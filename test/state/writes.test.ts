@@ -295,3 +295,21 @@ test('what a write filter does to an addition is merged as it was stored', async
     { name: 'made', change: 'set' },
   ])
 })
+
+test('a batch whose patches are too heavy is refused before it reaches the store', async () => {
+  const { state, store } = await scene({ maxDataCharacters: 100 })
+  const write = vi.spyOn(store, 'write')
+  const set = { op: 'set', path: 'a', data: `{"t":${text(90)}}` } as const
+  await expect(state.batch([set, ...patches(3)])).rejects.toMatchObject({
+    ...code('BATCH_TOO_HEAVY'),
+    item: 3,
+  })
+  expect(write).not.toHaveBeenCalled()
+})
+
+test('a batch whose patches make an entry too heavy is refused', async () => {
+  const { state } = await scene({ maxDataCharacters: 100 })
+  for (const path of 'abc') await state.set(path, '{}')
+  const grow = (path: string) => ({ op: 'patch', path, data: `{"t":${text(90)}}` }) as const
+  expect(await outcomeOf(() => state.batch([...'abc'].map(grow)))).toBe('BATCH_TOO_HEAVY')
+})
