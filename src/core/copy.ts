@@ -1,6 +1,6 @@
 import { elementsIn, membersIn } from './json.ts'
 import { isGlob } from './path.ts'
-import { readEntry, readValue, type StateEntry, type Value } from './value.ts'
+import { isObject, readEntry, readValue, type StateEntry, type Value } from './value.ts'
 
 export interface Snapshot {
   readonly version: string
@@ -131,8 +131,4 @@ function shared<T>(before: unknown, after: T): T {
   })
   if (isSame) return before as T
   return (Array.isArray(after) ? parts.map(([, part]) => part) : Object.fromEntries(parts)) as T
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null
 }

@@ -79,10 +79,7 @@ function isPlain(value: unknown, depth: number): boolean {
   return true
 }
 
-/**
- * Returns `value` after checking that JSON can express it. Nested values are not checked.
- * @throws TypeError if JSON can't express the value
- */
+/** Returns `value`, or throws a TypeError if JSON can't express it. Nested values are not checked. */
 function asserted(value: unknown, name: string): unknown {
   const fault = faultOf(value)
   if (fault !== undefined) throw new TypeError(`${name} ${fault}`)
@@ -112,4 +109,8 @@ function faultOfObject(value: object | null): string | undefined {
   }
   if (value instanceof Map || value instanceof Set) return 'is a Map or Set'
   return undefined
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null
 }

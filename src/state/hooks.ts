@@ -38,7 +38,7 @@ export class Hooks {
   call<T>(hook: string, path: string, run: () => T): T {
     try {
       const answer = run()
-      if (isPromise(answer)) {
+      if (answer instanceof Promise) {
         answer.catch(() => undefined)
         throw new TypeError('it returned a promise, and must answer at once')
       }
@@ -76,7 +76,7 @@ export class Hooks {
   notify(hook: string, path: string, run: () => unknown): void {
     try {
       const answer = run()
-      if (isPromise(answer)) {
+      if (answer instanceof Promise) {
         answer.catch((error: unknown) => this.report({ hook, path, error }))
       }
     } catch (error) {
@@ -88,8 +88,4 @@ export class Hooks {
     this.report({ hook, path, error })
     return skerryErrorFrom(error, 'FILTER_REFUSED', hook, path, messageOf(error))
   }
-}
-
-function isPromise(value: unknown): value is Promise<unknown> {
-  return value instanceof Promise
 }

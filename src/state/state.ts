@@ -26,7 +26,6 @@ import { Versions } from './writes/version.ts'
 import { reached, Writer } from './writes/writer.ts'
 import { type PatchForm, Planner, type WriteRequest, type WriteResult } from './writes/writing.ts'
 
-/** The most characters of one entry's data, by default. */
 const DEFAULT_MAX_DATA_CHARACTERS = 10 * 1024 * 1024
 
 export interface StateParts extends Pick<StateOptions, 'store' | 'env'> {

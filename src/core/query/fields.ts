@@ -1,5 +1,5 @@
 import type { Entry } from '../entry.ts'
-import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../json.ts'
+import { nameIn, nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
 import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
@@ -26,7 +26,7 @@ export function memberJson(data: string, names: readonly string[]): string | und
       from = -1
       while (data[at] === '"') {
         const nameEnd = stringEnd(data, at)
-        const start = skipSpace(data, skipSpace(data, nameEnd) + 1)
+        const start = valueStart(data, nameEnd)
         const end = valueEnd(data, start)
         // Escapes only make a name longer.
         if (nameEnd - at - 2 >= name.length && nameIn(data, at, nameEnd) === name) {

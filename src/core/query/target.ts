@@ -1,4 +1,4 @@
-import { jsonOf } from '../value.ts'
+import { isObject, jsonOf } from '../value.ts'
 import type { CountOptions, ListOptions } from './options.ts'
 
 // A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It identifies shared
@@ -46,8 +46,4 @@ export function exactJson(value: unknown): string {
   if (!isObject(value) || Object.keys(value).length === 0) return jsonOf(value)
   const names = Object.keys(value).sort()
   return `{${names.map((name) => `${jsonOf(name)}:${exactJson(value[name])}`).join()}}`
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null
 }

@@ -19,10 +19,7 @@ const CONDITION = new RegExp(`^([^:<>=!]+)(?::(${WORDS}):|([<>=]=?|:))(.*)$`, 's
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
 const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g
 
-/**
- * Throws the error for an invalid query option.
- * @throws SKERRY_RANGE_INVALID
- */
+/** Throws SKERRY_RANGE_INVALID for an invalid query option. */
 export function invalidRange(name: string, value: unknown, why: string): never {
   const isObject = typeof value === 'object' && value !== null
   throw skerryError('RANGE_INVALID', name, isObject ? 'this object or list' : value, why)

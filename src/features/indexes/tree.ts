@@ -86,10 +86,7 @@ export class RecordTree {
     }
   }
 
-  /**
-   * Turns the write buffer into a sorted run, and advances compactions. Reads do so too, so compactions end without
-   * writes.
-   */
+  /** Turns the write buffer into a sorted run, and advances compactions. Reads call it too, in case writes stop. */
   #flush(): void {
     const count = this.#buffer?.count ?? 0
     if (count > 0) {

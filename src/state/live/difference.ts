@@ -1,4 +1,4 @@
-import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../../core/json.ts'
+import { nameIn, nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../../core/json.ts'
 
 /** The largest block of characters compared at once in the search for a common prefix or suffix. */
 const CHUNK = 64 * 1024
@@ -62,7 +62,7 @@ function firstMember(text: string): number {
 }
 
 function memberEnd(text: string, at: number): number {
-  return valueEnd(text, skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1))
+  return valueEnd(text, valueStart(text, stringEnd(text, at)))
 }
 
 /** Reads a JSON object's members between two offsets. Returns undefined if they are too many to compare. */
@@ -76,7 +76,7 @@ function membersBetween(
   while (at < to && text[at] !== '}') {
     if (members.size === MAX_COMPARED) return undefined
     const nameEnd = stringEnd(text, at)
-    const valueAt = skipSpace(text, skipSpace(text, nameEnd) + 1)
+    const valueAt = valueStart(text, nameEnd)
     const end = valueEnd(text, valueAt)
     members.set(nameIn(text, at, nameEnd), text.slice(valueAt, end))
     at = nextPart(text, end)

@@ -346,19 +346,13 @@ function note(touched: Touched, view: View, path: string, after: Entry | undefin
   touched.set(view, (touched.get(view) ?? new Map<string, Entry | undefined>()).set(path, after))
 }
 
-/**
- * Checks that a query can be watched.
- * @throws SKERRY_RANGE_INVALID if `pattern` is not a glob, or the limit is too high
- */
+/** Throws SKERRY_RANGE_INVALID if a query can't be watched: its pattern is not a glob, or its limit is too high. */
 export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {
   if (!isGlob(pattern)) invalidRange('glob', pattern, 'a path takes no options')
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)
 }
 
-/**
- * Builds a live view's contents from its entries.
- * @param characters the total size of the entries, if already known
- */
+/** Builds a live view's contents from its entries. `characters` is their total size, if already known. */
 async function contentsOf(
   { pattern, query }: View,
   entries: readonly Entry[],

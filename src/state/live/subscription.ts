@@ -81,7 +81,6 @@ export class Subscription {
 
   /** Resumes the subscription by sending `frames`. These are a snapshot, followed by any newer patches. */
   resume(frames: readonly Frame[]): void {
-    if (this.#closed) return
     this.#awaitsSnapshot = false
     for (const frame of frames) this.#send(frame)
     // A large snapshot alone must not count as falling behind.
@@ -90,7 +89,7 @@ export class Subscription {
 
   /** Reports that the subscriber's send buffer has emptied. If patches were dropped, a snapshot is sent now. */
   drained(): void {
-    // The subscriber has not yet sent all parts of a long frame.
+    // The subscriber may still hold parts of a long message.
     if (this.#subscriber.bufferedBytes > MAX_BUFFERED_BYTES) return
     this.#maxBufferedBytes = MAX_BUFFERED_BYTES
     if (!this.#awaitsSnapshot) return

@@ -4,10 +4,7 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Timeline } from '../reads/timeline.ts'
 import { type Changes, ListContents, ReloadNeeded } from './contents.ts'
 
-/**
- * The result of a live query. With a limit, it also holds spare entries to replace those that leave the result. When
- * the spares run out, it throws {@link ReloadNeeded}.
- */
+/** The result of a live query, with spare entries beyond its limit. Throws {@link ReloadNeeded} if they run out. */
 export class Window extends ListContents {
   readonly #query: Query
   /** The query's results, plus spare entries beyond its limit to refill the list. At most `#capacity` in all. */

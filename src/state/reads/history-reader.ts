@@ -104,7 +104,7 @@ export class HistoryReader {
       const options = { limit: MAX_HISTORY_PAGE, ...(before !== undefined && { before }) }
       const page = await this.read(path, options)
       for (const { entry } of page.versions.filter((each) => each.version === version)) {
-        // A derived delete shares its version id with the deleted entry.
+        // An eviction has the same version id as the entry that it deleted.
         const { data } = storedEntry(entry)
         if (data !== null) return data
         deleted = true

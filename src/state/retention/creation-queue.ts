@@ -62,8 +62,7 @@ export class CreationQueue implements ExpiryQueue {
 
   async #fill(): Promise<void> {
     // A scan that failed may have left entries that were deleted since.
-    this.#createdByPath.clear()
-    this.#oldestFirst.clear()
+    for (const tracked of [this.#createdByPath, this.#oldestFirst]) tracked.clear()
     const changes = (this.#changesDuringScan = new Map<string, Entry | undefined>())
     try {
       await this.#visit(({ path, created }) => this.#track(path, created))

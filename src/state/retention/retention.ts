@@ -34,11 +34,7 @@ export interface RetentionRule {
   readonly holds: (path: string) => boolean
 }
 
-/**
- * Enforces a limit or a time to live. Deletes surplus entries at once, and expired entries on a timer. A tombstone gets
- * the timestamp and origin of its entry, so all nodes create the same tombstone. These deletes replicate like any
- * other.
- */
+/** Enforces a limit or a time to live. Its deletes keep the entry's timestamp, so all nodes make the same tombstone. */
 export class Evictor {
   readonly #context: RetentionContext
   readonly #rule: RetentionRule
@@ -148,7 +144,7 @@ export class Evictor {
     const written = evictions.length === 0 ? [] : await store.write(evictions.map(writeOf))
     const removed = evictions.filter((_, at) => written[at]!.changed)
     for (const eviction of removed) this.#queue.evicted?.(eviction)
-    // A deferred version can block an eviction: retry later instead of spinning.
+    // A hidden, future-dated version can block an eviction, so retry later instead of spinning.
     if (removed.length < evictions.length) this.#scheduleSweep(store.time())
     this.#sweepRequested ||= more && (advances || removed.length > 0)
     this.#scheduleSweep(this.#queue.soonest)

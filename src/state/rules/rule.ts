@@ -93,10 +93,6 @@ const limitChecks: Record<keyof Limit, Check> = {
   cleanupIntervalMs: isWhole,
 }
 
-/**
- * Validates a filter's limit on the number and age of entries.
- * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
- */
 function assertLimit(name: string, limit: unknown): void {
   if (!isObject(limit)) throw skerryError('OPTION_INVALID', name, limit, 'it must be an object')
   assertParts(name, limit, limitChecks)
