@@ -1,5 +1,6 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { type Browser as Chromium, type BrowserContext, chromium, type Page } from 'playwright-core'
-import { afterAll, onTestFinished } from 'vitest'
+import { afterAll, onTestFinished, vi } from 'vitest'
 import { pathOf, whyMissing } from '../packages.ts'
 
 /** A browser that does what the page does, and nothing of its own. */
@@ -35,9 +36,24 @@ let shared: Promise<Chromium> | undefined
 /** Has the tests of a file share one process of Chromium, which takes seconds to start; call it at its top. */
 export function shareChromium(): void {
   afterAll(async () => {
-    await (await shared)?.close()
+    const browser = await shared
     shared = undefined
+    if (browser !== undefined) await closeWithHooks(browser)
   })
+}
+
+/**
+ * Closes Chromium, and turns off Playwright's `AsyncLocalStorage` until its next use. Otherwise Node would track every
+ * promise, timer and socket of all later test files in this process, which slows them down.
+ */
+async function closeWithHooks(browser: Chromium): Promise<void> {
+  const run = vi.spyOn(AsyncLocalStorage.prototype, 'run')
+  try {
+    await browser.close()
+    for (const storage of new Set(run.mock.contexts)) (storage as AsyncLocalStorage<never>).disable()
+  } finally {
+    run.mockRestore()
+  }
 }
 
 /** A browser as a test sees it, with a fresh profile that is gone when the test ends. */
