@@ -96,6 +96,19 @@ function restamping(test: Test): void {
     assert.equal(await dataAt(store, 'x/3'), '2')
   })
 
+  test('a path that is written at every step of stamping anew is not left far ahead', async (scene) => {
+    const store = await scene.store()
+    scene.env.stepClock(HOUR_MS)
+    await set(store, 'x', '0')
+    scene.env.stepClock(-HOUR_MS)
+    let isDone = false
+    const restamping = store.restamp().finally(() => (isDone = true))
+    for (let count = 1; !isDone; count++) await set(store, 'x', `${count}`)
+    await restamping
+    const entry = await store.newest('x')
+    assert.ok(stampOf(entry!) <= scene.env.now() + 60_000n * NS_PER_MS)
+  })
+
   test('a node whose clock was right stamps nothing anew', async (scene) => {
     const store = await scene.store()
     await set(store, 'a', '1')

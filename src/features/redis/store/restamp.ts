@@ -2,6 +2,8 @@ import { stampOf } from '../../../core/entry.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { patternRange } from '../../../store/layout.ts'
+import { floorOf } from '../../../store/commit/replaced.ts'
+import type { Held } from '../../../store/held.ts'
 import { DriftSurvey, mayLower } from '../../../store/clock/restamp.ts'
 import { parseHeld } from './keyspace.ts'
 import type { NodeServer } from './server.ts'
@@ -40,9 +42,15 @@ function restampOwn(server: NodeServer, survey: DriftSurvey, group: Group): numb
     acknowledged: (path: string, seq: number) => server.ledger.wasAcknowledged(path, seq),
   }
   for (const { entry } of group.records.values()) survey.note(entry)
+  // A write that came after the clock was lowered has overruled the version before it, even one of this node's own.
+  // It needs its high stamp only if a peer knows a future-dated version of the path.
+  const asWritten = (held: Held): Held => {
+    const { overrules, ...entry } = held.entry
+    return overrules && !clock.isAhead(floorOf(held, knowledge)) ? { ...held, entry } : held
+  }
   const own = [...survey.ahead]
     .flatMap((path) => group.held(path) ?? [])
-    .filter((held) => clock.isAhead(stampOf(held.entry)) && mayLower(held, knowledge))
+    .filter((held) => clock.isAhead(stampOf(held.entry)) && mayLower(asWritten(held), knowledge))
     .sort((a, b) => (stampOf(a.entry) < stampOf(b.entry) ? -1 : 1))
   for (const held of own) group.restamp(held)
   return own.length
