@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { TAGS } from './test/repo/features.ts'
@@ -43,6 +44,12 @@ export const COSTLY = [
 
 export const GLOBAL_SETUP = ['./test/outside-calls.ts', './test/released/builds.ts']
 
+/** Keeps the flags that this version of Node knows. An unknown one would end each worker at its start. */
+function knownFlags(...flags: string[]): string[] {
+  const known = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' })
+  return flags.filter((flag) => known.includes(`  ${flag.replace(/^--no-/, '--').split('=')[0]} `))
+}
+
 export default defineConfig({
   test: {
     include: ['test/**/*.test.ts', 'sim/**/*.test.ts'],
@@ -59,6 +66,12 @@ export default defineConfig({
     experimental: { fsModuleCache: true },
     // More than there are cores, since tests wait for leases, processes and sockets half of the time.
     maxWorkers: availableParallelism() + 4,
+    // Tests run much code a few times each. With V8's defaults, a quarter of their time goes into optimising it, and
+    // a tenth into collecting garbage.
+    execArgv: knownFlags(
+      ...['--no-turbo-inlining', '--interrupt-budget=150000', '--no-flush-bytecode'],
+      ...['--min-semi-space-size=32', '--max-semi-space-size=32', '--initial-old-space-size=512'],
+    ),
     // CommonJS packages look to the tests as Node shows them to the product.
     deps: { interopDefault: false },
     // Nor is what is built compiled once more.

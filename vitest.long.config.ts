@@ -19,6 +19,8 @@ export default defineConfig({
     exclude: [],
     // Fewer than for `npm test`, since simulations never wait.
     maxWorkers: availableParallelism() + 2,
+    // Long simulations repay V8's optimising, and tests of budgets measure a process as users run it.
+    execArgv: [],
     env: {
       SKERRY_RUNS: env['SKERRY_RUNS'] ?? '25',
       SKERRY_SEED: env['SKERRY_SEED'] ?? '20778000',
