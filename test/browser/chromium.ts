@@ -50,7 +50,8 @@ async function closeWithHooks(browser: Chromium): Promise<void> {
   const run = vi.spyOn(AsyncLocalStorage.prototype, 'run')
   try {
     await browser.close()
-    for (const storage of new Set(run.mock.contexts)) (storage as AsyncLocalStorage<never>).disable()
+    for (const storage of new Set(run.mock.contexts))
+      (storage as AsyncLocalStorage<never>).disable()
   } finally {
     run.mockRestore()
   }
