@@ -16,18 +16,15 @@ import { say } from './say.ts'
 import { isSame, newestOn, type HistoryOptions, type Published, type Witness } from './witness.ts'
 import type { World } from './world.ts'
 
-/**
- * A record that a node lowered a version's timestamp after its clock was corrected: the original version, and the time.
- */
+/** The original of a version whose timestamp was lowered after a clock correction, and when that happened. */
 interface Restamp {
   readonly from: Entry
   readonly atMs: number
 }
 
 /**
- * Records all writes and acknowledgements of a simulation, and checks durability and ordering
- * against them. For each path it keeps a "floor": the newest acknowledged version that must not be
- * lost.
+ * Records all writes and acknowledgements of a simulation, and checks durability and ordering against them. For each
+ * path it keeps a "floor": the newest acknowledged version that must not be lost.
  */
 export class History {
   readonly #world: World
@@ -44,10 +41,7 @@ export class History {
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Fingerprints of the versions that have reached a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /**
-   * Fingerprints of the writes that first reached a peer after a newer delete of their path. Such a write may undo the
-   * delete, if the tombstone is purged by then.
-   */
+  /** Fingerprints of writes that first reached a peer after a newer delete. They may undo a purged delete. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new RequestedDeletes()
@@ -175,9 +169,7 @@ export class History {
     }
   }
 
-  /**
-   * Records that a node's disk was wiped or rolled back. Writes that were only on that disk no longer have to survive.
-   */
+  /** Records that a node's disk was wiped or rolled back. Writes that only it had may now be missing. */
   lost(witness: Witness): void {
     this.#expectDueTombstones(witness)
     this.#contacts.lost(witness.name)
@@ -265,20 +257,14 @@ export class History {
     }
   }
 
-  /**
-   * Records that an operator has accepted or discarded a version of the path. Earlier writes of it no longer have to
-   * survive.
-   */
+  /** Records that an operator has accepted or discarded a version of the path. Earlier writes may now be missing. */
   decided(path: string): void {
     for (const published of this.#published.values()) published.delete(path)
     this.#floors.delete(path)
     this.#requested.decided(path)
   }
 
-  /**
-   * True if the acknowledged version `floor` is missing for a valid reason: the path was deleted, and its tombstone was
-   * purged.
-   */
+  /** True if the acknowledged version `floor` may be missing, because a later delete's tombstone was purged. */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
@@ -368,10 +354,7 @@ export class History {
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /**
-   * True if `entry` may reappear on a node after a delete. That is so for a long-delayed write, once the node has
-   * purged the path's tombstone.
-   */
+  /** True if `entry` may undo a delete: it is a long-delayed write, and the node has purged the tombstone. */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -429,10 +412,7 @@ export class History {
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
-  /**
-   * Handles a write whose timestamp was lowered by a clock correction. From now on `entry` must survive, in place of
-   * the original.
-   */
+  /** Requires `entry` to survive in place of its original, if a clock correction has lowered its timestamp. */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
     if (floor === undefined || compareVersions(entry, floor, sha256) >= 0) return
