@@ -39,9 +39,9 @@ export function stopwatch(world: World, process: Process, disk: Disk, what: 'rea
 export function checkDeleted(
   world: World,
   { name, disk }: Witness,
-  { changes, deleted = [] }: Commit,
+  { changes, deleted = [], spares }: Commit,
 ): void {
-  if (deleted.length === 0) return
+  if (deleted.length === 0 || spares) return
   const written = new Set(changes.map(({ entry }) => entry.path))
   for (const path of disk.visiblePaths) {
     const glob = deleted.find((each) => matches(each, path))

@@ -247,7 +247,8 @@ export class Node {
     this.store.write(this.#recordingDeletes(writes)).then(
       (written) => {
         if (!process.alive) return
-        checkLatency()
+        // An expanded glob may take several commits.
+        if (writes[0]?.expansion === undefined) checkLatency()
         for (const { entry, changed } of written) {
           if (changed) history.acknowledgedWrite(this, entry!, sinceMs)
         }
@@ -313,6 +314,8 @@ export class Node {
     return writes.map((write) => {
       const { path, decide } = write
       if (typeof path !== 'string') return write
+      // A range delete calls no `decide`.
+      if (write.expansion) this.#shared.history.deleting(this, path)
       const noted: Write['decide'] = (held, isDamaged) => {
         const data = decide(held, isDamaged)
         if (data === null && (held !== undefined || isDamaged))

@@ -90,12 +90,14 @@ export class Workload {
 
   #deleteGlob(node: Node): void {
     const glob = this.#random.pick(GLOBS)
-    if (this.#random.chance(0.5)) return node.deleteAll(glob)
-    node.list(glob, ({ entries }) => {
-      const some = entries.slice(0, MAX_DELETED)
-      if (node.serving && some.length > 0) {
-        node.write(some.map(({ path }) => ({ path, decide: () => null })))
-      }
+    const way = this.#random.pick(['whole', 'whole', 'expanded', 'some'])
+    if (way === 'whole') return node.deleteAll(glob)
+    node.list(glob, ({ entries, seq }) => {
+      if (!node.serving || entries.length === 0) return
+      const deletes = entries.map(({ path }) => ({ path, decide: () => null }))
+      if (way === 'some') return node.write(deletes.slice(0, MAX_DELETED))
+      const expansion = { glob, seq, count: entries.length, characters: 0 }
+      node.write([...deletes.map((write) => ({ ...write, expansion })), this.#push()])
     })
   }
 }

@@ -52,6 +52,24 @@ export interface Write {
   readonly inferred?: true
   /** True if the write only gives existing data a newer timestamp, to beat a peer's version. It adds no history. */
   readonly restated?: true
+  /** Set for the delete of an entry that matched a glob. The deletes of one glob follow each other. */
+  readonly expansion?: Expansion | undefined
+}
+
+/** A glob that was expanded into single deletes. A store may replace many of them by one range delete. */
+export interface Expansion {
+  readonly glob: string
+  /** The store's sequence number when the matching entries were listed. */
+  readonly seq: number
+  /** The number of matching entries. */
+  readonly count: number
+  /** The total size of the matching entries. */
+  readonly characters: number
+}
+
+/** True if the delete names its whole glob, in place of the single deletes that the glob expands to. */
+export function isRange({ path, expansion }: Pick<Write, 'path' | 'expansion'>): boolean {
+  return path === expansion?.glob
 }
 
 /** The result of a write. */
@@ -65,7 +83,7 @@ export interface Written {
 }
 
 /** A write from an offline-capable client. Its timestamp comes from the client's clock, and may be long past. */
-export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
+export interface Delivery extends Pick<Write, 'edit' | 'prepare' | 'expansion'> {
   /** The principal that made the write. Default: this process. */
   readonly by?: Writer | undefined
   readonly path: string
@@ -130,6 +148,8 @@ export interface Commit {
   readonly summarized?: true
   /** Globs whose entries this commit deletes before its other changes. The tombstones follow in later commits. */
   readonly deleted?: readonly string[]
+  /** Set if some entries under the globs in `deleted` may remain. Listeners must reload those globs. */
+  readonly spares?: true
   /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
   readonly bulk?: Bulk
   /**

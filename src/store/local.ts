@@ -9,7 +9,7 @@ import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
 import { closable, type ClosableEngine } from './disk/closable.ts'
 import { CommitQueue, type Submit } from './commit/queue.ts'
-import { isBulk, summarizing } from './feed/bulk.ts'
+import { deletedIn, isBulk, summarizing } from './feed/bulk.ts'
 import type { Bulk } from './entry-store.ts'
 import { deliver } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
@@ -27,6 +27,7 @@ import { endsWithEpoch, type PeerLedger } from './epochs/peer-ledger.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
 import { Reader } from './reads/reader.ts'
+import { Expansions } from './deletes/expansions.ts'
 import { RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
 import { restamp } from './clock/restamp.ts'
@@ -48,6 +49,7 @@ export class LocalStore implements port.Store {
   readonly #feed: Feed
   readonly #digests: Digests
   readonly #ranges: RangeDeletes
+  readonly #expansions: Expansions
   readonly #queue: CommitQueue
   readonly disk: Disk
   readonly pages: Reader
@@ -110,6 +112,7 @@ export class LocalStore implements port.Store {
       commit: (group, turns) => this.#commit(group, turns),
       admit: (group) => this.disk.admit(group),
     })
+    this.#expansions = new Expansions(env, this, this.#submit, this.#ranges)
     this.disk = new Disk(env, engine, this.#queue, (loss) => this.#mend(loss))
     this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, this.#submit)
     const { ledger } = opened
@@ -183,6 +186,7 @@ export class LocalStore implements port.Store {
   }
 
   write(writes: readonly port.Write[]): Promise<port.Written[]> {
+    if (this.#expansions.areLarge(writes)) return this.#expansions.write(writes)
     return this.#submit((group) => group.writeAll(writes))
   }
 
@@ -193,7 +197,9 @@ export class LocalStore implements port.Store {
 
   deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
     const parts = { engine: this.#engine, clock: this.#clock }
-    return this.#submit((group) => deliver(group, origin, deliveries, parts))
+    const run = (group: Group, some = deliveries) => deliver(group, origin, some, parts)
+    if (!this.#expansions.areLarge(deliveries)) return this.#submit(run)
+    return this.#expansions.deliver(origin, deliveries, run)
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
@@ -359,6 +365,7 @@ export class LocalStore implements port.Store {
   /** Recovers from damaged or lost data: gives the change feed a new id, so that peers resend missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
+    this.#expansions.invalidate()
     if (loss !== undefined) this.pages.clearCache()
     await this.#submit((group) => this.#renew(group, loss !== undefined))
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
@@ -428,13 +435,14 @@ export class LocalStore implements port.Store {
     else this.pages.follow(group)
     this.disk.damage.replaced(group.records.keys())
     for (const [path, { seq }] of group.collected) this.#feed.drop(path, seq)
+    const isRelease = group.changes.some(({ seq }) => seq <= this.#seq)
     this.#seq = group.seq
+    if (isRelease) this.#expansions.invalidate()
     group.finish()
     this.#deferred.follow(group)
-    const { changes, deleted } = group
-    const commit = { changes, seq: this.#seq, ...(deleted.length > 0 && { deleted }) }
+    const commit = { changes: group.changes, seq: this.#seq, ...deletedIn(group) }
     if (bulk) return this.#feed.announce({ ...commit, bulk })
-    if (changes.length + deleted.length > 0) this.#feed.publish(commit)
+    if (commit.changes.length > 0 || commit.deleted) this.#feed.publish(commit)
     return undefined
   }
 }

@@ -1,4 +1,5 @@
 import { pack, readCount, readStamp, readText, readTuple, unpack } from '../core/codec.ts'
+import { wholeStamp } from '../core/members/entries.ts'
 import { matches } from '../core/path.ts'
 import type { EngineOp } from './engine.ts'
 import { type Held, visible } from './held.ts'
@@ -12,12 +13,19 @@ export interface RangeDelete {
   readonly seq: number
   /** The name of the caller that made the delete. It is recorded in each tombstone. */
   readonly by?: string | undefined
+  /** The offline client that made the delete, and its timestamp. The delete then spares entries written after that. */
+  readonly client?: { readonly origin: string; readonly stamp: bigint } | undefined
 }
 
 /** Finds the oldest range delete that matches the record's path and happened after the record was written. */
 export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDelete | undefined {
   const { path } = held.entry
-  return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))
+  return deletes.find(
+    ({ pattern, seq, client }) =>
+      held.seq <= seq &&
+      matches(pattern, path) &&
+      (client === undefined || wholeStamp(held.entry) < client.stamp),
+  )
 }
 
 /** Returns the unfinished range delete that hides this record's entry. Undefined if no entry is visible anyway. */
@@ -29,16 +37,23 @@ export function deletedBy(
   return coveredBy(held, deletes)
 }
 
-export function rangeDeleteOp({ pattern, stamp, seq, by }: RangeDelete): EngineOp {
-  return { key: rangeDeleteKey(stamp), value: pack([pattern, stamp, seq, by ?? null]) }
+export function rangeDeleteOp({ pattern, stamp, seq, by, client }: RangeDelete): EngineOp {
+  const ofClient = client ? [client.origin, client.stamp] : []
+  return { key: rangeDeleteKey(stamp), value: pack([pattern, stamp, seq, by ?? null, ...ofClient]) }
 }
 
 export function unpackRangeDelete(bytes: Uint8Array): RangeDelete {
-  const [pattern, stamp, seq, by = null] = readTuple(unpack(bytes), 'range delete')
+  const [pattern, stamp, seq, by = null, origin, clientStamp] = readTuple(
+    unpack(bytes),
+    'range delete',
+  )
   return {
     pattern: readText(pattern, 'pattern'),
     stamp: readStamp(stamp, 'stamp'),
     seq: readCount(seq, 'sequence'),
     by: by === null ? undefined : readText(by, 'by'),
+    ...(origin !== undefined && {
+      client: { origin: readText(origin, 'origin'), stamp: readStamp(clientStamp, 'stamp') },
+    }),
   }
 }

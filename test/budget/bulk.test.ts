@@ -57,14 +57,14 @@ test.each(Object.entries(DELETES))(
   },
 )
 
-test('deletes with history are done or refused, but never end the node', PATIENCE, async () => {
+test('deletes with history never end the node', PATIENCE, async () => {
   const history = { '*/*': 1 }
   const node = await CappedNode.start({ memory: false, data: await directory(), history })
   await node.fill('many', MAX_MANY / 2)
   await node.fill('more', MAX_MANY / 2)
   const both = '[{"op":"delete","path":"many/*"},{"op":"delete","path":"more/*"}]'
-  expect((await node.send('POST', '_skerry/batch', both)).code).toBe('WRITE_TOO_HEAVY')
-  expect((await node.send('DELETE', 'many/*?commit=ONE')).status).toBe(204)
+  const { text } = await node.send('POST', '_skerry/batch', both)
+  expect(JSON.parse(text)).toMatchObject([{ deleted: MAX_MANY / 2 }, { deleted: MAX_MANY / 2 }])
   await node.assertShared('history')
 })
 
@@ -72,8 +72,14 @@ test('a batch that would read more than the heap holds is refused', PATIENCE, as
   const node = await CappedNode.start({ memory: false, data: await directory() })
   const film = JSON.stringify('x'.repeat(9_900_000))
   for (let at = 0; at < 30; at++) await node.send('POST', `films/${at}`, film)
-  const { code } = await node.send('POST', '_skerry/batch', '[{"op":"delete","path":"films/*"}]')
+  const batch = (...paths: string[]) =>
+    node.send(
+      'POST',
+      '_skerry/batch',
+      JSON.stringify(paths.map((path) => ({ op: 'delete', path }))),
+    )
+  const { code } = await batch(...Array.from({ length: 30 }, (_, at) => `films/${at}`))
   expect(code).toBe('WRITE_TOO_HEAVY')
-  expect((await node.send('DELETE', 'films/*')).status).toBe(204)
+  expect((await batch('films/*')).text).toContain('"deleted":30')
   await node.assertShared('films')
 })

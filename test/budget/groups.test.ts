@@ -51,13 +51,16 @@ test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', asyn
     expect(each.root()).toBe(scanned.root())
 })
 
-test(
-  'after a bulk commit, lists and indexes are whole, and hooks get each change in order',
+test.each([
+  ['a bulk commit', Infinity],
+  ['a range delete in a batch', 500],
+])(
+  'after %s, lists and indexes are whole, and hooks get each change of a path in order',
   { tags: ['indexes'] },
-  async () => {
+  async (_kind, deletesPerStep) => {
     const env = new HurriedEnv()
-    const store = await LocalStore.open(new MemoryEngine(), env)
-    const paths = pathsOf(16_000)
+    const store = await LocalStore.open(new MemoryEngine(), env, { deletesPerStep })
+    const paths = pathsOf(Math.min(16_000, 2 * deletesPerStep))
     await store.write(writesOf([...paths, 'other/a'], '{"code":1}'))
     const changed: string[] = []
     const onChange = ({ path, after }: StateChange) =>
@@ -87,9 +90,13 @@ test(
     expect(JSON.parse(list[1]!)).toMatchObject({ snapshot: true, data: [{ path: 'box/7' }] })
     expect(entry[1]).not.toContain('box/9')
     expect((await post(1)).status).toBe(200)
-    const deletes = paths.toSorted().map((path) => `${path} false`)
+    const deletes = paths.map((path) => `${path} false`)
     await expect.poll(() => changed.length).toBe(paths.length + 2)
-    expect(changed).toEqual([...deletes, 'box/7 true', 'box/new true'])
+    expect(changed.toSorted()).toEqual([...deletes, 'box/7 true', 'box/new true'].sort())
+    expect(changed.filter((change) => change.startsWith('box/7 '))).toEqual([
+      'box/7 false',
+      'box/7 true',
+    ])
     expect(other).toHaveLength(1)
   },
 )
@@ -127,11 +134,12 @@ async function heavyStore() {
 test('an atomic step that replaces more than fits into memory is refused whole', async () => {
   const { store, state, paths, tombstones } = await heavyStore()
   const refusal = { code: 'SKERRY_WRITE_TOO_HEAVY' }
-  await expect(state.batch([{ op: 'delete', path: 'box/*' }])).rejects.toMatchObject(refusal)
+  const deletes = paths.map((path) => ({ op: 'delete', path }) as const)
+  await expect(state.batch(deletes)).rejects.toMatchObject(refusal)
   await expect(store.merge(tombstones, { peer: '' })).rejects.toMatchObject(refusal)
   const offline = (path: string, at: number) =>
     ({ kind: 'delete', path, data: '', stamp: store.time() + BigInt(100 + at) }) as const
-  const delivered = await state.deliver('a'.repeat(32), ['box/*', 'other/*'].map(offline))
+  const delivered = await state.deliver('a'.repeat(32), [paths.map(offline), offline('other/*', 9)])
   expect(delivered).toMatchObject([refusal, 'written'])
   expect(await state.keys()).toEqual(paths)
   expect(await state.deliver('b'.repeat(32), paths.map(offline))).toEqual(

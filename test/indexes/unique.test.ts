@@ -2,6 +2,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
 import { Indexes } from '../../src/features/indexes/indexes.ts'
 import { State } from '../../src/state/state.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
 import { scratchDir } from '../cli/command.ts'
 import { connected, untilOnline } from '../client/connected.ts'
@@ -131,4 +133,34 @@ test('without its index, no new value is let through', async () => {
   await expect(state.set('users/b', '{"email":"a"}')).rejects.toMatchObject({
     code: 'SKERRY_INDEX_UNAVAILABLE',
   })
+})
+
+test('a large delete by glob frees its values for the later writes of its batch', async () => {
+  const env = new VirtualEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env, { deletesPerStep: 2 })
+  const state = new State({ store, env, indexes: new Indexes({ store, env, unique }) })
+  const write = (name: string, email: number) =>
+    ({ op: 'set', path: `users/${name}`, data: `{"email":${email}}` }) as const
+  const all = { op: 'delete', path: 'users/*' } as const
+  const fill = () => state.batch([0, 1, 2, 3].map((email) => write(`${email}`, email)))
+  await fill()
+  await expect(state.batch([write('new', 1), all])).rejects.toMatchObject(TAKEN)
+  expect(await state.batch([all, write('new', 1)])).toMatchObject([{ deleted: 4 }, {}])
+  await state.delete('users/new')
+  await fill()
+  env.advance(1000)
+  const stamp = store.time()
+  env.advance(1000)
+  await state.batch([write('3', 3)])
+  const offline = (client: string, email: number) =>
+    state.deliver(client.repeat(32), [
+      [
+        { kind: 'delete', path: 'users/*', data: '', stamp },
+        { kind: 'set', path: 'users/new', data: `{"email":${email}}`, stamp: stamp + 1n },
+      ],
+    ])
+  // The delete spares the entry that was written after it.
+  expect(await offline('a', 3)).toMatchObject([TAKEN])
+  expect(await offline('b', 2)).toEqual(['written'])
+  expect(await state.keys()).toEqual(['users/3', 'users/new'])
 })

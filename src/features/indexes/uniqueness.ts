@@ -1,6 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { wholeStamp } from '../../core/members/entries.ts'
 import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson } from '../../core/query/key.ts'
@@ -30,6 +31,8 @@ type Call = Map<string, readonly Claim[]>
 /** The state of one write during its check against unique constraints. `held` is the entry being overwritten. */
 interface Decision {
   readonly call: Call
+  /** Tests whether an earlier delete by glob in the same call removes the path. */
+  readonly isDeleted: (path: string) => boolean
   held?: Entry | undefined
   /** The path of the entry being written. Set once the values of the entry's unique fields are reserved. */
   path?: string
@@ -80,7 +83,7 @@ export class UniqueMembers implements Uniqueness {
         // Duplicates that came from other nodes can still be edited.
         if (key === before?.(member)) continue
         if (!index.isUsable) throw skerryError('INDEX_UNAVAILABLE', pattern, index.state)
-        if (this.#isTaken(call, claim, index.holders(member, key)))
+        if (this.#isTaken(decision, claim, index.holders(member, key)))
           throw skerryError('VALUE_TAKEN', pattern, member)
       }
     }
@@ -99,9 +102,13 @@ export class UniqueMembers implements Uniqueness {
     const call: Call = new Map()
     // The many deletes of a glob share one decision, and so one guard.
     const guards = new Map<Decide, Decide>()
-    const guarded = writes.map((write) => {
-      if (!guards.has(write.decide)) guards.set(write.decide, this.#guard(call, write.decide))
-      return { ...write, decide: guards.get(write.decide)! }
+    const isDeleted = this.#deletedByGlob(writes)
+    const guarded = writes.map((write, at) => {
+      const { decide } = write
+      if (!guards.has(decide)) {
+        guards.set(decide, this.#guard({ call, isDeleted: (path) => isDeleted(path, at) }, decide))
+      }
+      return { ...write, decide: guards.get(decide)! }
     })
     return this.#submitWhenCurrent(concerned, () => submit(guarded)).finally(() =>
       this.#release(call),
@@ -119,8 +126,25 @@ export class UniqueMembers implements Uniqueness {
     return result
   }
 
-  #guard(call: Call, decide: Decide): Decide {
-    const decision: Decision = { call }
+  /**
+   * Returns a test for paths that a glob deletes before a given position in `writes`. A local store may commit those
+   * deletes as one range delete, without calling their `decide` callbacks.
+   */
+  #deletedByGlob(writes: readonly (Write | Delivery)[]): (path: string, before: number) => boolean {
+    let positions: Map<unknown, number> | undefined
+    return (path, before) => {
+      positions ??= new Map(
+        writes.map((each, at) => [each.expansion && each.path, at] as const).reverse(),
+      )
+      const at = positions.get(path) ?? before
+      const entry = at < before ? this.#store.readNow?.(path) : undefined
+      const write = writes[at]!
+      return entry !== undefined && (!('stamp' in write) || wholeStamp(entry) < write.stamp)
+    }
+  }
+
+  #guard(decision: Decision, decide: Decide): Decide {
+    const { call } = decision
     return (...seen) => {
       decision.held = seen[0]
       this.#deciding = decision
@@ -138,8 +162,13 @@ export class UniqueMembers implements Uniqueness {
     }
   }
 
-  #isTaken(call: Call, { name, path }: Claim, holders: Iterable<string>): boolean {
-    for (const holder of holders) if (holder !== path && !call.has(holder)) return true
+  #isTaken(
+    { call, isDeleted }: Decision,
+    { name, path }: Claim,
+    holders: Iterable<string>,
+  ): boolean {
+    for (const holder of holders)
+      if (holder !== path && !call.has(holder) && !isDeleted(holder)) return true
     for (const claim of this.#claims.get(name) ?? []) if (claim.path !== path) return true
     return false
   }

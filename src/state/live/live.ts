@@ -307,9 +307,11 @@ export class Live {
   }
 
   /** Updates a live view for changes not listed path by path: rollbacks, glob deletes and bulk writes. */
-  *#applyWithoutPaths(view: View, { rewound, bulk, deleted = [] }: Commit): Steps<void> {
-    if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#reload(view)
-    for (const glob of deleted) {
+  *#applyWithoutPaths(view: View, commit: Commit): Steps<void> {
+    const { rewound, bulk, spares, deleted = [] } = commit
+    const unknown = [...(bulk?.patterns ?? []), ...(spares ? deleted : [])]
+    if (rewound || unknown.some((glob) => intersect(glob, view.pattern))) this.#reload(view)
+    for (const glob of spares ? [] : deleted) {
       const deleting = stepOf(() => view.delete(glob))
       if (intersect(glob, view.pattern) !== undefined) yield* this.#update(view, deleting)
     }

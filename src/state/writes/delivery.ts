@@ -152,9 +152,10 @@ function finalRefusal(error: unknown): SkerryError {
 
 function deliveryOf(write: ClientWrite, planned: Write, decide = planned.decide): Delivery {
   const { stamp, place, receipts } = write
-  const { by, edit, prepare } = planned
+  const { by, edit, prepare, expansion } = planned
+  const path = planned.path as string
   const lost = guarded(planned.decide, () => undefined)
-  return { path: planned.path as string, by, edit, prepare, decide, stamp, place, receipts, lost }
+  return { path, by, edit, prepare, expansion, decide, stamp, place, receipts, lost }
 }
 
 function assertClient(client: string, writes: readonly ClientWrite[]): void {

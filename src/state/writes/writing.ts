@@ -1,4 +1,4 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { MAX_DEPTH, scanData, scanningData } from '../../core/json-scan.ts'
@@ -309,33 +309,34 @@ export class Planner {
   #delete(request: WriteRequest & { op: 'delete' }, batch?: Rewriting): Plan | Promise<Plan> {
     this.#assertDeletes(request)
     const { path, by } = request
-    const writes: Write[] = []
-    // The globs of a batch share the limit, or a repeated glob would multiply the memory.
-    const count = (isGlob(path) && batch) || { listedDeletes: 0 }
+    if (isGlob(path)) return this.#expand(path, by, batch)
+    this.#options.rules.delete(path, by)
     const checked: Decide = (...seen) => {
       this.#assertCondition(request, ...seen)
       return null
     }
     const decide = isUnconditional(request) ? DELETE : checked
-    const add = (at: string): void => {
-      if (
-        ++count.listedDeletes > MAX_LISTED_DELETES &&
-        this.#options.store.deleteAll !== undefined
-      ) {
-        throw skerryError('DELETE_TOO_LARGE', path, MAX_LISTED_DELETES)
+    return { writes: [{ path, decide, by }], result: countDeleted }
+  }
+
+  /**
+   * Plans a delete for each entry that matches the glob.
+   * @param total is shared by the globs of a batch, or a repeated glob would multiply the memory
+   */
+  async #expand(glob: string, by: Writer | undefined, total = { listedDeletes: 0 }): Promise<Plan> {
+    const { store, rules } = this.#options
+    const writes: Write[] = []
+    const expansion = { glob, seq: 0, count: 0, characters: 0 }
+    expansion.seq = await store.visit(glob, (entry) => {
+      if (++total.listedDeletes > MAX_LISTED_DELETES && store.deleteAll !== undefined) {
+        throw skerryError('DELETE_TOO_LARGE', glob, MAX_LISTED_DELETES)
       }
       // Run the filter before any write: one refusal cancels the delete of the whole glob.
-      this.#options.rules.delete(at, by)
-      writes.push({ path: at, decide, by })
-    }
-    const plan: Plan = {
-      writes,
-      result: (written) => ({ deleted: written.filter(({ changed }) => changed).length }),
-    }
-    if (isGlob(path))
-      return this.#options.store.visit(path, (entry) => add(entry.path)).then(() => plan)
-    add(path)
-    return plan
+      rules.delete(entry.path, by)
+      expansion.count = writes.push({ path: entry.path, decide: DELETE, by, expansion })
+      expansion.characters += sizeOf(entry)
+    })
+    return { writes, result: countDeleted }
   }
 
   #assertDeletes(request: WriteRequest & { op: 'delete' }): void {
@@ -395,6 +396,10 @@ export class Planner {
     }
     return this.#suffix.digits
   }
+}
+
+function countDeleted(written: readonly Written[]): WriteResult {
+  return { deleted: written.filter(({ changed }) => changed).length }
 }
 
 const NOTHING_PRECOMPUTED: Precomputed = {}

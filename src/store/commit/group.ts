@@ -8,7 +8,7 @@ import { lossOf } from '../../core/members/loss.ts'
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, restampedMembers } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
-import { authorName } from '../entry-store.ts'
+import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
 import { type Held, JOINED, visible } from '../held.ts'
 import { nameInKey, overruledKey } from '../layout.ts'
@@ -37,6 +37,8 @@ export class Group extends Staging {
   readonly #durable = new Map<string, Held | undefined>()
   /** The highest timestamp that the hybrid logical clock had reached when this commit began. */
   readonly mark: bigint
+  /** True if a range delete of this commit may spare entries that match its glob. */
+  spares = false
 
   /** @param seq the newest durable sequence number */
   constructor(context: GroupContext, seq: number) {
@@ -50,10 +52,9 @@ export class Group extends Staging {
     return this.#durable.get(path)
   }
 
-  /** The globs of the range deletes made in this commit. */
-  get deleted(): string[] {
-    const made = this.rangeDeletes.slice(this.#context.rangeDeletes?.length)
-    return made.map(({ pattern }) => pattern)
+  /** The range deletes made in this commit. */
+  get newRanges(): RangeDelete[] {
+    return this.rangeDeletes.slice(this.#context.rangeDeletes?.length)
   }
 
   /**
@@ -73,19 +74,33 @@ export class Group extends Staging {
     }
     const range = deletedBy(durable, this.rangeDeletes)
     if (range === undefined) return durable
-    const deleted = this.#version(durable, { path, data: null, next: range.stamp, by: range.by })
-    this.#put(deleted, '', durable)
+    const { stamp, by, client } = range
+    const hand = client && { ...client, by, via: this.#context.nodeId }
+    if (hand)
+      this.#putDelivered(this.#winner(durable, versionOf(path, undefined, null, hand)), durable)
+    else this.#put(this.#version(durable, { path, data: null, next: stamp, by }), '', durable)
     this.changes.push({ ...this.changes.pop()!, range })
     return this.records.get(path)
   }
 
   /** Deletes all visible entries that match the glob, by writing a single range tombstone. */
   deleteRange(pattern: string, by?: Writer): RangeDelete {
-    const range = { pattern, stamp: this.#context.clock.next(), seq: this.seq, by: authorName(by) }
+    const range = { pattern, seq: this.seq, by: authorName(by) }
     // Earlier writes of this group have no durable record that readers could skip.
     for (const path of [...this.records.keys()]) {
       if (matches(pattern, path)) this.write({ path, by, decide: () => null })
     }
+    return this.#addRange(range)
+  }
+
+  /** Deletes the entries of an expanded glob that have not changed since, by a single range tombstone. */
+  #deleteExpansion({ expansion, by }: Write | Delivery, client?: RangeDelete['client']): void {
+    this.spares = true
+    this.#addRange({ pattern: expansion!.glob, seq: expansion!.seq, by: authorName(by), client })
+  }
+
+  #addRange(unstamped: Omit<RangeDelete, 'stamp'>): RangeDelete {
+    const range = { ...unstamped, stamp: this.#context.clock.next() }
     this.rangeDeletes = [...this.rangeDeletes, range]
     this.keep(rangeDeleteOp(range))
     return range
@@ -96,8 +111,9 @@ export class Group extends Staging {
     const written: Written[] = []
     for (const write of writes) {
       if (written.length > 0) yield
+      if (isRange(write)) this.#deleteExpansion(write)
       // The next sweep repeats a skipped eviction.
-      if (write.inferred && this.#isOverloaded) {
+      if (isRange(write) || (write.inferred && this.#isOverloaded)) {
         written.push(left(undefined))
         continue
       }
@@ -179,6 +195,10 @@ export class Group extends Staging {
     this.#assertRoom()
     this.by = delivery.by
     const { path, stamp } = delivery
+    if (isRange(delivery)) {
+      this.#deleteExpansion(delivery, { stamp, origin })
+      return 'written'
+    }
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
     const newest = held === undefined ? -1n : wholeStamp(held.entry)
@@ -194,9 +214,13 @@ export class Group extends Staging {
       this.#recordLoser(entry, held)
       return 'overruled'
     }
-    this.#context.clock.observe(stampOf(winner))
-    this.#put(winner, '', held)
+    this.#putDelivered(winner, held)
     return 'written'
+  }
+
+  #putDelivered(entry: Entry, held: Held | undefined): void {
+    this.#context.clock.observe(stampOf(entry))
+    this.#put(entry, '', held)
   }
 
   /** Handles an offline client's write that lost to a newer version. The write goes only into the path's history. */

@@ -48,15 +48,21 @@ export class RangeDeletes {
   }
 
   /** Starts writing the tombstones of a committed range delete. */
-  add(made: RangeDelete): void {
-    this.#pending = [...this.#pending, made]
+  add(...made: RangeDelete[]): void {
+    this.#pending = [...this.#pending, ...made]
     this.resume()
   }
 
-  /** Resolves once the tombstones of all unfinished range deletes are written. */
-  settled(): Promise<void> {
-    if (this.#pending.length === 0 || this.#isClosed) return Promise.resolve()
-    return new Promise((resolve) => this.#waiters.push(resolve))
+  /**
+   * Waits until the tombstones of the given range deletes are written, by default those of all.
+   * @returns false if the store was closed first
+   */
+  async settled(ranges?: ReadonlySet<RangeDelete>): Promise<boolean> {
+    while (this.#pending.some((range) => ranges?.has(range) ?? true)) {
+      if (this.#isClosed) return false
+      await new Promise<void>((resolve) => this.#waiters.push(resolve))
+    }
+    return true
   }
 
   /** Writes a path's tombstone at once if a pending range delete covers the path. */
@@ -91,8 +97,8 @@ export class RangeDeletes {
         group.keep({ key: rangeDeleteKey(range.stamp) })
         group.afterwards(() => (this.#pending = this.#pending.filter((each) => each !== range)))
       })
+      this.#wakeWaiters()
     }
-    this.#wakeWaiters()
   }
 
   async #writeTombstones(range: RangeDelete): Promise<void> {

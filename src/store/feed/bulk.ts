@@ -1,7 +1,8 @@
 import type { Entry } from '../../core/entry.ts'
-import type { Steps } from '../../core/turns.ts'
+import { EVERYTHING } from '../../core/path.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
 import type { Group } from '../commit/group.ts'
-import type { Bulk } from '../entry-store.ts'
+import type { Bulk, Commit } from '../entry-store.ts'
 import { visible } from '../held.ts'
 
 /** The most changes of a commit to announce in one event-loop turn. Larger commits take several turns. */
@@ -16,20 +17,32 @@ export function isBulk({ changes, loaded }: Group): boolean {
 }
 
 /** Builds a summary of a large commit: the written entries, and a few globs covering every changed path. */
-export function* summarizing(group: Group): Steps<Bulk> {
-  const patterns = new Map<string, string[]>()
+export function* summarizing({ records }: Group): Steps<Bulk> {
   const written: Entry[] = []
-  for (const [path, held] of group.records) {
+  for (const held of records.values()) {
     const entry = visible(held)
-    if (entry !== undefined) written.push(entry)
+    if (entry !== undefined) yield void written.push(entry)
+  }
+  return { patterns: yield* covering(records.keys()), written }
+}
+
+/** Describes the range deletes of a commit for its listeners. */
+export function deletedIn({ newRanges, spares }: Group): Pick<Commit, 'deleted' | 'spares'> {
+  const globs = newRanges.map(({ pattern }) => pattern)
+  if (globs.length === 0) return {}
+  return spares ? { deleted: atOnce(covering(globs)), spares } : { deleted: globs }
+}
+
+/** Finds a few globs that together cover all the given paths and globs. */
+function* covering(paths: Iterable<string>): Steps<string[]> {
+  const patterns = new Map<string, string[]>()
+  for (const path of paths) {
     const parts = path.split('/')
     const own = `${parts.length} ${parts[0]}`
     const name = patterns.has(own) || patterns.size < MAX_PATTERNS ? own : `${parts.length}`
-    const known = patterns.get(name) ?? parts
-    yield void patterns.set(
-      name,
-      known.map((part, at) => (part === parts[at] ? part : '*')),
-    )
+    const widened = (part: string, at: number) =>
+      part === parts[at] ? part : [part, parts[at]].includes(EVERYTHING) ? EVERYTHING : '*'
+    yield void patterns.set(name, patterns.get(name)?.map(widened) ?? parts)
   }
-  return { patterns: [...patterns.values()].map((parts) => parts.join('/')), written }
+  return [...patterns.values()].map((parts) => parts.join('/'))
 }

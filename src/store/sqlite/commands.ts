@@ -62,7 +62,7 @@ export class Commands {
     for (const [key, value] of records) {
       if (value === undefined) rest.push(['DELETE FROM records WHERE key = ?', [key]])
       else put.push([key, value, recordSum(key, value)])
-      if (RANGE_DELETE_KEY.test(key)) rest.push(rangeDeleteCommand(key, value))
+      if (RANGE_DELETE_KEY.test(key)) rest.push(...rangeDeleteCommands(key, value))
     }
     if (this.#lastId > before) rest.push([LIST_NEW, [before]])
     return [...CREATE(created), ...OVERWRITE(overwritten), ...PUT(put), ...rest]
@@ -84,13 +84,15 @@ export class Commands {
   }
 }
 
-function rangeDeleteCommand(key: string, value: Uint8Array | undefined): Command {
-  if (value === undefined) return ['DELETE FROM range_deletes WHERE key = ?', [key]]
-  const { pattern, seq } = unpackRangeDelete(value)
+function rangeDeleteCommands(key: string, value: Uint8Array | undefined): Command[] {
+  if (value === undefined) return [['DELETE FROM range_deletes WHERE key = ?', [key]]]
+  const { pattern, seq, client } = unpackRangeDelete(value)
+  // The view can't tell which entries an offline client's delete spares, so it shows each until its tombstone comes.
+  if (client !== undefined) return []
   const glob = pattern.replace(/[?[]/g, '[$&]')
   // SQLite's `*` matches slashes too, unless the depth rules that out.
   const depth = pattern.endsWith('**') ? null : depthOf(pattern)
-  return ['INSERT OR REPLACE INTO range_deletes VALUES (?, ?, ?, ?)', [key, glob, depth, seq]]
+  return [['INSERT OR REPLACE INTO range_deletes VALUES (?, ?, ?, ?)', [key, glob, depth, seq]]]
 }
 
 /** Builds a function that turns rows into SQL upserts. If a row's `key` exists, its `columns` are updated. */

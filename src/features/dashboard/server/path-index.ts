@@ -54,7 +54,7 @@ export class PathIndex {
     // Commits from now on are buffered and applied after the listing, so that none is missed.
     let early: Change[] | undefined = []
     const unwatch = this.#store.watch((commit) => {
-      if (commit.rewound) return this.close()
+      if (commit.rewound || commit.spares) return this.close()
       for (const change of changesOf(commit)) {
         if (early === undefined) change(paths)
         else early.push(change)

@@ -1,0 +1,166 @@
+import { stampOf, tombstone } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { type Steps, Turns } from '../../core/turns.ts'
+import type { Group } from '../commit/group.ts'
+import { left } from '../commit/outcome.ts'
+import type { Submit } from '../commit/queue.ts'
+import { isRange } from '../entry-store.ts'
+import type { Commit, Delivered, Delivery, EntryStore, Write, Written } from '../entry-store.ts'
+import type { RangeDelete } from '../range-delete.ts'
+import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
+
+type Item = Write | Delivery
+
+/** The outcome of an atomic step with range deletes. */
+interface Compressed<Result> {
+  /** The results of the items that the atomic step itself applied. */
+  readonly results: Map<Item, Result>
+  /** The tombstones of its range deletes, by path. */
+  readonly tombstones: Map<string, Written>
+  /** False if the store closed before all tombstones were written. */
+  readonly isSettled: boolean
+}
+
+/**
+ * Commits the many single deletes of expanded globs as range deletes, so that other writes don't wait for them. The
+ * atomic step stores one record for each glob. The tombstones follow in small commits, and the caller waits for those.
+ */
+export class Expansions {
+  readonly #env: Env
+  readonly #store: Pick<EntryStore, 'seq' | 'time' | 'watch' | 'changesAfter'>
+  readonly #submit: Submit
+  readonly #ranges: RangeDeletes
+  /** The sequence number of the last change to visible entries that the change feed does not list. */
+  #unlistedAt = -1
+
+  constructor(env: Env, store: EntryStore, submit: Submit, ranges: RangeDeletes) {
+    this.#env = env
+    this.#store = store
+    this.#submit = submit
+    this.#ranges = ranges
+  }
+
+  /** Notes a released future-dated version, or lost data. Earlier expansions can no longer become range deletes. */
+  invalidate(): void {
+    this.#unlistedAt = this.#store.seq
+  }
+
+  /** True if the expanded globs among the items delete too much for one commit. */
+  areLarge(items: readonly Item[]): boolean {
+    let count = 0
+    let characters = 0
+    for (const { expansion } of items) {
+      if (expansion === undefined) continue
+      characters += expansion.characters / expansion.count
+      if (++count > this.#ranges.deletesPerStep || characters > CHARACTERS_PER_STEP) return true
+    }
+    return false
+  }
+
+  async write(writes: readonly Write[]): Promise<Written[]> {
+    const compressed = await this.#commit(writes, (group, some) => group.writeAll(some))
+    const { results, tombstones, isSettled } = compressed
+    const written: Written[] = []
+    await new Turns(this.#env).each(writes, (write) => {
+      const path = write.path as string
+      // The next start writes the missing tombstones. No peer has acknowledged them.
+      const unwritten = () => ({ entry: tombstone(path, 0n, ''), changed: true, seq: Infinity })
+      const own = results.get(write)
+      written.push(own ?? tombstones.get(path) ?? (isSettled ? left(undefined) : unwritten()))
+      if (own === undefined) tombstones.delete(path)
+    })
+    return written
+  }
+
+  /** @param run applies deliveries to a group commit, and skips duplicates */
+  async deliver(
+    origin: string,
+    deliveries: readonly Delivery[],
+    run: (group: Group, deliveries: readonly Delivery[]) => Steps<Delivered[]>,
+  ): Promise<Delivered[]> {
+    const { results, tombstones } = await this.#commit(deliveries, run)
+    const ofRanges = [...results].filter(([item]) => isRange(item))
+    const ofGlobs = new Map(ofRanges.map(([{ expansion }, result]) => [expansion, result]))
+    const delivered: Delivered[] = []
+    const spared: number[] = []
+    await new Turns(this.#env).each(deliveries, (delivery) => {
+      const { path, expansion } = delivery
+      const own = results.get(delivery)
+      const { outcome } = own ?? ofGlobs.get(expansion)!
+      if (!own && outcome === 'written' && !tombstones.delete(path)) spared.push(delivered.length)
+      delivered.push({ path, outcome })
+    })
+    // Deliver the deletes that lost to newer entries one by one, so that the history records them.
+    const { deletesPerStep } = this.#ranges
+    function* deliverSome(group: Group): Steps<void> {
+      for (let done = 0; done < deletesPerStep && spared.length > 0 && !group.isFull; done++) {
+        const at = spared.pop()!
+        const outcome = yield* group.deliver(deliveries[at]!, origin)
+        delivered[at] = { path: deliveries[at]!.path, outcome }
+      }
+    }
+    while (spared.length > 0) await this.#submit(deliverSome)
+    return delivered
+  }
+
+  async #commit<T extends Item, Result>(
+    items: readonly T[],
+    run: (group: Group, items: readonly T[]) => Steps<Result[]>,
+  ): Promise<Compressed<Result>> {
+    // A range delete spares records written after its glob was expanded. Their deletes stay in the atomic step.
+    const rewritten = new Set<unknown>()
+    const tombstones = new Map<string, Written>()
+    let ranges = new Set<RangeDelete>()
+    const follow = ({ changes }: Commit): void => {
+      for (const { entry, seq, range, after } of changes) {
+        if (range && ranges.has(range)) tombstones.set(entry.path, { entry, changed: true, seq })
+        else if (after !== undefined && ranges.size === 0) rewritten.add(entry.path)
+      }
+    }
+    const since = items.reduce((min, item) => Math.min(min, item.expansion?.seq ?? min), Infinity)
+    const isOutdated = () => this.#unlistedAt >= since
+    const sweeper = this.#ranges
+    function* step(group: Group): Steps<Map<Item, Result>> {
+      for (const path of group.records.keys()) rewritten.add(path)
+      const some = isOutdated() ? items : compress(items, rewritten)
+      const earlier = group.newRanges.length
+      const results = yield* run(group, some)
+      const made = group.newRanges.slice(earlier)
+      ranges = new Set(made)
+      group.afterwards(() => sweeper.add(...made))
+      return new Map(some.map((item, at) => [item, results[at]!]))
+    }
+    const stop = this.#store.watch(follow)
+    try {
+      await this.#addWrittenPaths(since, rewritten)
+      const results = await this.#submit(step)
+      return { results, tombstones, isSettled: await this.#ranges.settled(ranges) }
+    } finally {
+      stop()
+    }
+  }
+
+  async #addWrittenPaths(since: number, paths: Set<unknown>): Promise<void> {
+    for (let at = since, end = this.#store.seq; at < end;) {
+      const { changes, upTo } = await this.#store.changesAfter(at, this.#ranges.deletesPerStep)
+      for (const { entry } of changes) {
+        // A future-dated tombstone leaves the entry visible.
+        if (entry.data !== null || stampOf(entry) > this.#store.time()) paths.add(entry.path)
+      }
+      at = upTo
+    }
+  }
+}
+
+/** Replaces the deletes of each expanded glob by one delete of the glob itself, except those of `rewritten` paths. */
+function compress<T extends Item>(items: readonly T[], rewritten: Set<unknown>): T[] {
+  const kept: T[] = []
+  for (const [at, item] of items.entries()) {
+    const { path, expansion } = item
+    if (expansion === undefined) rewritten.add(path)
+    if (rewritten.has(path)) kept.push(item)
+    const isLast = expansion !== undefined && expansion !== items[at + 1]?.expansion
+    if (isLast) kept.push({ ...item, path: expansion.glob })
+  }
+  return kept
+}
