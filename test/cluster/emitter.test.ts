@@ -26,6 +26,16 @@ test('a listener that waits for the next event can be taken back', () => {
   expect(heard).toEqual([])
 })
 
+test("a listener of `once` is called once, and Node's names add and remove a listener", () => {
+  const bell = new Bell()
+  const heard: number[] = []
+  const listener = (times: number) => heard.push(times)
+  bell.once('ring', (times) => heard.push(-times)).addListener('ring', listener)
+  for (const times of [1, 2]) bell.ring(times)
+  bell.removeListener('ring', listener).ring(3)
+  expect(heard).toEqual([-1, 1, 2])
+})
+
 test("Node's once leaves no listener behind", async () => {
   const bell = new Bell()
   const rung = once(bell as unknown as NodeJS.EventEmitter, 'ring')

@@ -4,6 +4,7 @@ import { KeptRegistry } from '../../src/features/cluster/keepers/registry.ts'
 import { RowStore } from '../../src/features/cluster/keepers/row-store.ts'
 import { newMember } from '../../src/features/cluster/member.ts'
 import { EmbeddedRegistry, supersedeEpochs } from '../../src/features/cluster/registry/embedded.ts'
+import { cluster as plugin } from '../../src/features/cluster/plugin.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -37,7 +38,7 @@ async function stopped(shared = true) {
     await change(store)
     await store.close()
   }
-  return { env, head, again, tamper }
+  return { env, engine, head, again, tamper }
 }
 
 test('a registry that restarts whole is the same one, and takes changes while it recovers', async () => {
@@ -72,6 +73,17 @@ test('a registry from a backup takes no change, but a newer view, which it keeps
   await registry.restore({ ...view, run: (await registry.head()).run })
   await registry.close()
   expect(await (await again()).read()).toMatchObject(view)
+})
+
+test('a restore from a backup puts the epochs a year ahead', async () => {
+  const { engine, again } = await stopped(false)
+  const leastMs = Date.now() + 365 * 86_400_000
+  await plugin.restored!(new Map([['cluster', engine]]))
+  const registry = await again()
+  await registry.openSession('s', 'a')
+  expect(await registry.claim('s', 1, [0])).toMatchObject({
+    granted: [{ epoch: expect.toSatisfy((epoch: number) => epoch > leastMs) as number }],
+  })
 })
 
 test('keys are distributed at once while a registry from a backup recovers', async () => {

@@ -95,6 +95,58 @@ describe('Redis only', () => {
     expect(await registry.commit({ base: 7, ...change })).toBe('recovering')
   })
 
+  test('a restore replaces all members and outdates older tables, unless somebody joined first', async () => {
+    const registry = newRegistry()
+    const [a, b] = ['a', 'b'].map((id) => newMember({ id, address: 'x', port: 1 }, 1))
+    const restore = async (version: number, member = a!) => {
+      const { run } = await registry.head()
+      await registry.restore({ run, version, members: [member], owners: ['', ''], faults: [] })
+      return (await registry.read()).members
+    }
+    await registry.open(2)
+    expect([await restore(5), await restore(6, b), await restore(6)]).toEqual([[a], [b], [b]])
+    const { run, life } = await registry.head()
+    await registry.endRecovery(1, run)
+    expect((await registry.head()).recovering).toBe(true)
+    await registry.endRecovery(0, run)
+    await registry.openSession('s', 'b')
+    expect(await registry.claim('s', 5, [0])).toBe('stale')
+    await client.del('skerry:test:members')
+    expect((await registry.head()).life).not.toBe(life)
+    await expect(newRegistry().open(3)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_MISMATCH' })
+    await registry.commit({ base: 0, members: [b!], left: [], moves: [], owners: ['', ''] })
+    expect(await restore(7)).toEqual([b])
+  })
+
+  test('a log with a gap or an unreadable record gives no changes', async () => {
+    const registry = newRegistry()
+    await registry.open(2)
+    const { run } = await registry.head()
+    for (const base of [0, 1])
+      await registry.commit({ base, members: [], left: [], moves: [], owners: ['', ''] })
+    await client.xdel('skerry:test:log', '1-1')
+    expect(await registry.changesAfter(run, 0)).toBeUndefined()
+    expect(await registry.changesAfter(run, 1)).toHaveLength(1)
+    await client.multi().del('skerry:test:log').xadd('skerry:test:log', '2-1', 'change', '{').exec()
+    expect(await registry.changesAfter(run, 1)).toBeUndefined()
+  })
+
+  test('rights, keys and checkpoints of more than one batch are all handled', async () => {
+    const registry = newRegistry()
+    const slots = Array.from({ length: 2500 }, (_, slot) => slot)
+    await registry.open(slots.length)
+    await registry.reassert(
+      { session: 's', worker: 'a' },
+      slots.map((slot) => ({ slot, epoch: 1 })),
+    )
+    expect(await registry.rights()).toEqual(new Map(slots.map((slot) => [slot, 's'])))
+    const keys = new Map([[0, slots.map(String)]])
+    expect(await registry.addKeys(keys)).toBe(2500)
+    await client.hset('skerry:test:checkpoints', Object.fromEntries(slots.entries()))
+    expect(await registry.removeKeys(keys)).toBe(2500)
+    expect(await client.hlen('skerry:test:checkpoints')).toBe(0)
+  })
+
   test('the database number counts, the braces of Redis Cluster keep keys together', async () => {
     const registry = newRegistry({ database: 5 })
     await registry.open(2)

@@ -100,13 +100,14 @@ export function registrySuite(name: string, open: () => Promise<Opened>): void {
       expect(await registry.lead(1)).toBe(true)
       const led = (await registry.head()).leadership
       expect(led.beat).toBe(1)
-      expect(await registry.campaign('m2', { ...led, beat: 0 })).toBeUndefined()
+      for (const outdated of [{ beat: 0 }, { term: 0 }, { monitor: '' }])
+        expect(await registry.campaign('m2', { ...led, ...outdated })).toBeUndefined()
       expect(await registry.campaign('m2', led)).toBe(2)
       expect(await registry.lead(1)).toBe(false)
       expect(await registry.commit({ ...joining(a, 0), term: 1 })).toBe('deposed')
       expect(await registry.commit({ ...joining(a, 0), term: 2 })).toBe('done')
       await registry.resign(1)
-      expect((await registry.head()).leadership.monitor).toBe('m2')
+      expect((await registry.head()).leadership).toEqual({ monitor: 'm2', term: 2, beat: 0 })
       await registry.resign(2)
       expect((await registry.head()).leadership).toMatchObject({ monitor: '', term: 2 })
       expect(await registry.lead(2)).toBe(false)
@@ -126,6 +127,23 @@ export function registrySuite(name: string, open: () => Promise<Opened>): void {
       expect(found.get(3)).toEqual(['z'])
       expect(await registry.removeKeys(new Map([[3, ['z', 'unknown']]]))).toBe(1)
       expect((await registry.keysIn([3])).get(3) ?? []).toEqual([])
+    })
+
+    test('the stamp of the keys changes exactly when they do', async () => {
+      const changed = []
+      for (const verb of ['addKeys', 'addKeys', 'removeKeys', 'removeKeys'] as const) {
+        const { keysStamp } = await registry.head()
+        await registry[verb](new Map([[0, ['k']]]))
+        changed.push((await registry.head()).keysStamp !== keysStamp)
+      }
+      expect(changed).toEqual([true, false, true, false])
+    })
+
+    test('a registry that has recovered takes no older state back', async () => {
+      await lead()
+      const { run } = await registry.head()
+      await registry.restore({ run, version: 9, members: [a], owners: owners('a'), faults: [] })
+      expect(await registry.read()).toMatchObject({ run, version: 0, members: [] })
     })
 
     test('a slot is granted to one session, with growing epochs', async () => {
@@ -174,9 +192,9 @@ export function registrySuite(name: string, open: () => Promise<Opened>): void {
 
     test('a session is fenced only if its beat stood still, and by the leader', async () => {
       const term = await lead()
-      await registry.openSession('s1', 'a')
+      await registry.openSession('s1', 'a b')
       expect(await registry.beatSession('s1')).toBe('held')
-      expect(await registry.sessions()).toEqual([{ session: 's1', worker: 'a', beat: 1 }])
+      expect(await registry.sessions()).toEqual([{ session: 's1', worker: 'a b', beat: 1 }])
       expect(await registry.fence(term, { session: 's1', worker: 'a', beat: 0 })).toBe(false)
       expect(await registry.fence(term - 1, { session: 's1', worker: 'a', beat: 1 })).toBe(false)
       expect(await registry.fence(term, { session: 's1', worker: 'a', beat: 1 })).toBe(true)

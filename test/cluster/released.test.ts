@@ -57,3 +57,21 @@ test.each(['this release', 'release 0.1.0'])(
     }
   },
 )
+
+test.each(['slots', 'rendezvous', 'maglev', 'ketama', 'crc32'] as const)(
+  'the ring %s names the same owners and fallbacks as in the last release',
+  async (ring) => {
+    const found = []
+    for (const release of [{ createServer }, await releasedBuild('7deacef')]) {
+      const options = { ring, slots: SLOTS, weight: 0, monitor: false }
+      const node = await release.createServer({ port: 0, memory: true, cluster: options })
+      onTestFinished(() => node.close())
+      await node.listen()
+      for (const [id, weight] of Object.entries({ c: 1, a: 2.5, d: 1, b: 1 }))
+        await node.cluster.join({ id, weight, address: '127.0.0.1', port: 1 })
+      await node.cluster.leave('d')
+      found.push(KEYS.map((key) => node.cluster.getKeyNodes(key, 3).join()))
+    }
+    expect(found[0]).toEqual(found[1])
+  },
+)

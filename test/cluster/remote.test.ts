@@ -1,8 +1,12 @@
+import { once } from 'node:events'
+import { createServer, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { fastify } from 'fastify'
 import { afterEach, expect, test } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
 import { RemoteRegistry } from '../../src/features/cluster/registry/remote.ts'
+import { perform, readResult } from '../../src/features/cluster/registry/verbs.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { authenticate, openAccess } from '../../src/server/access/access.ts'
 import { registryRoutes } from '../../src/features/cluster/server/registry.ts'
@@ -143,4 +147,32 @@ test('credentials that can not be read end no process: notices are asked for aga
     registry.subscribe(({ type }) => notices.push(type))
     while (notices.length === 0) await registry.publish({ type: 'changed' })
   })
+})
+
+test('a notice may arrive in pieces, an endless line is dropped, and closing ends the stream', async () => {
+  const streams: ServerResponse[] = []
+  const server = createServer(({ method }, response) => {
+    if (method === 'POST') return void response.end('[]')
+    streams.push(response)
+    response.write('\n{"type":"changed"}\n{"type":')
+  })
+  endings.push(async () => server.close().closeAllConnections())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const registry = remote(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  const heard: string[] = []
+  registry.subscribe(({ type }) => heard.push(type))
+  await registry.open(1)
+  await until(() => heard.length === 1, 'the first notice')
+  streams[0]!.write(`"vouch","id":"a","incarnation":1}\n${'x'.repeat(65_537)}`)
+  await until(() => heard.length === 3, 'a new stream')
+  expect(heard).toEqual(['changed', 'vouch', 'changed'])
+  await Promise.all([once(streams[1]!, 'close'), registry.close()])
+})
+
+test('the errors about damaged records reach another process', async () => {
+  const registry = new EmbeddedRegistry(machineEnv)
+  const snapshot = { ...(await registry.read()), faults: [new Error('damaged')] }
+  registry.read = async () => snapshot
+  const answer = JSON.stringify(await perform(registry, ['read']))
+  expect(readResult('read', JSON.parse(answer) as unknown[])).toEqual(snapshot)
 })

@@ -1,5 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
+import { createRing } from '../../src/features/cluster/ring/create.ts'
+import { slotOf } from '../../src/features/cluster/ring/slots.ts'
+import { Workload } from '../../src/features/cluster/work/workload.ts'
+import { VirtualEnv } from '../../src/testing.ts'
 import {
   formatSlots,
   movesBetween,
@@ -116,4 +121,34 @@ test.each([
   const { owners, faults } = readKeptTable(text, 16)
   expect(owners).toEqual(new Array(16).fill(NOBODY))
   expect(faults).toMatchObject([{ code: 'SKERRY_REGISTRY_TABLE_INVALID' }])
+})
+
+test('slots stay while their owners are within the balance factor, and move beyond it', () => {
+  const shares = ['a', 'b', 'c', 'd'].map((id) => ({ id, weight: 1 }))
+  const after = (...counts: number[]) => {
+    const owners = counts.flatMap((count, at) => Array<string>(count).fill(shares[at]!.id))
+    const next = rebalance(owners, shares, 1.25)
+    return shares.map(({ id }) => next.filter((owner) => owner === id).length)
+  }
+  expect(after(25, 16, 19, 20)).toEqual([25, 16, 19, 20])
+  expect(after(26, 17, 18, 19)).toEqual([25, 18, 18, 19])
+  expect(Math.min(...after(22, 15, 21, 22))).toBe(20)
+})
+
+test('keys are balanced by count up to one for every four slots', async () => {
+  const workload = new Workload(new EmbeddedRegistry(new VirtualEnv()), 1100)
+  const keys = Array.from({ length: 275 }, (_, n) => `key-${n}`)
+  await workload.add(keys)
+  const used = new Set(keys.map((key) => slotOf(key, 1100)))
+  expect(await workload.usedSlots()).toEqual([...used].sort((a, b) => a - b))
+  await workload.add(['one more'])
+  expect(await workload.usedSlots()).toEqual([])
+})
+
+test('an unavailable node of a ring stays so when its weight changes', () => {
+  const ring = createRing()
+  ring.add({ id: 'a' })
+  ring.setAvailable('a', false)
+  ring.add({ id: 'a', weight: 2 })
+  expect(ring.getNode('k')).toBeUndefined()
 })

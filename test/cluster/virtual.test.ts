@@ -260,6 +260,24 @@ describe('a keeper', () => {
     expect(await store.rows()).toEqual(rows)
   })
 
+  test('adopts the higher term of a voter or a follower, and then does not lead', async () => {
+    const { keeper, env, store, ask } = await alone()
+    const replies = (more: number, isGranted: boolean) =>
+      ask.mockImplementation((async (_: string, { term }: KeeperMessage) => {
+        return { term: term + more, isGranted, position: position(0, 0), silentMs: 0 }
+      }) as never)
+    replies(4, false)
+    await passTime(env, 1000, 100)
+    expect([(await store.read()).term, keeper.leader]).toEqual([5, ''])
+    replies(0, true)
+    await passTime(env, 2000, 100)
+    expect([await store.read(), keeper.leader]).toMatchObject([{ term: 6, vote: 'a' }, 'a'])
+    expect((await keeper.receive(elect(7, 'b'))).isGranted).toBe(false)
+    replies(3, false)
+    await passTime(env, 250)
+    expect([await store.read(), keeper.leader]).toMatchObject([{ term: 9, vote: '' }, ''])
+  })
+
   test('keeps its term while it reaches nobody, and is silent once closed', async () => {
     const { keeper, env, store, ask } = await alone()
     await passTime(env, 5000, 500)
@@ -331,6 +349,22 @@ describe('a connection to a registry', () => {
     await registry.close()
     await expect(registry.open(1)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_CLOSED' })
     expect(open()).toBe(0)
+  })
+
+  test('of several keepers retries a failed call, but not a mismatch', async () => {
+    const env = new VirtualEnv()
+    const kept = new EmbeddedRegistry(env)
+    await kept.open(1)
+    const registry = new SeveralRegistry(env, [() => kept])
+    await expect(registry.open(2)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_MISMATCH' })
+    await registry.open(1)
+    vi.spyOn(kept, 'sessions').mockRejectedValueOnce(new Error('away'))
+    expect(await registry.sessions()).toEqual([])
+    vi.spyOn(kept, 'sessions').mockReturnValue(new Promise(vi.fn()))
+    await Promise.all([
+      expect(registry.sessions()).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_CLOSED' }),
+      registry.close(),
+    ])
   })
 
   test('of several keepers leaves a silent leader for the next, and gives up after 4 s', async () => {

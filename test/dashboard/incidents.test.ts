@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { SAMPLE_MS } from '../../src/features/dashboard/journal.ts'
+import { type JournalPage, SAMPLE_MS } from '../../src/features/dashboard/journal.ts'
 import { Inspector } from '../../src/features/dashboard/server/inspector.ts'
 import { Incidents } from '../../src/features/dashboard/server/journal/incidents.ts'
 import { Journal } from '../../src/features/dashboard/server/journal/journal.ts'
@@ -12,6 +12,8 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
 
 const opened = (env = new VirtualEnv()) => LocalStore.open(new MemoryEngine(), env, { nodeId: 'n' })
 
@@ -242,4 +244,15 @@ describe('the journal', () => {
     await journal.refresh()
     expect(journal.conflicts.records.size).toBe(0)
   })
+})
+
+test('a node that is closed and started again has stopped, and not crashed', async () => {
+  const options = { id: 'n', memory: false, data: await directory() }
+  const incidents = async () => {
+    const node = await runningNode(options)
+    const page = (await (await fetch(`${node.url}/?api=journal`)).json()) as JournalPage
+    await node.close()
+    return page.incidents
+  }
+  expect([await incidents(), await incidents()]).toMatchObject([[], [{ kind: 'stopped' }]])
 })

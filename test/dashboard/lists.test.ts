@@ -262,3 +262,45 @@ test('the cache of paths is kept while in use, and dropped after a failure or a 
   await index.read()
   expect([visit.mock.calls.length, unwatch.mock.calls.length]).toEqual([3, 2])
 })
+
+test('a peer that is away is shown with the version of the moment it left, for up to 20 peers', async () => {
+  const node = await runningNode({ history: { a: 5 } })
+  const { store, state } = node
+  const stamps: number[] = []
+  for (const n of [1, 2, 3, 4]) {
+    await state.set('a', n)
+    stamps.push(Date.now())
+    await expect.poll(() => Date.now(), { interval: 1 }).toBeGreaterThan(stamps.at(-1)! + 1)
+  }
+  const peers = Array.from({ length: 21 }, (_, n) => ({
+    peer: `p${n}`,
+    durable: true,
+    endedMs: stamps[1]! + 1,
+  }))
+  const source = {
+    ...{ store, state: state.text, inspector: new Inspector(state.text.parts) },
+    status: () => ({ sync: { peers } }),
+    positions: () => peers.map(({ peer }) => ({ peer, key: 'a', position: 0 })),
+  }
+  const query = new URLSearchParams('api=copies&path=a')
+  expect(await apiPage(source as never, query, { may: () => true } as never)).toMatchObject({
+    copies: [...Array<object>(20).fill({ there: { text: '2' } }), { there: undefined }],
+  })
+})
+
+test('the page of the node has its identity and progress, and that of rights their expiry', async () => {
+  const node = await runningNode()
+  const { id, url, epoch, run, seq } = node.status()
+  expect(await page(node, 'info')).toEqual({
+    ...{ id, url, epoch, run, seq, ready: true, durable: false, sockets: 0, watched: 0 },
+    uptimeMs: expect.any(Number) as number,
+  })
+  const principal = { name: 'ada', expiresMs: 7, may: () => true }
+  expect(
+    apiPage(
+      { state: node.state.text } as never,
+      new URLSearchParams('api=rights'),
+      principal as never,
+    ),
+  ).toMatchObject({ name: 'ada', expiresMs: 7 })
+})

@@ -1,5 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { APP_PATH } from '../../src/core/rollout.ts'
+import { Probes } from '../../src/features/rollouts/probes.ts'
 import { Rollouts } from '../../src/features/rollouts/rollouts.ts'
+import { VirtualEnv } from '../../src/testing.ts'
 import { disk, remove } from '../sync/absence.ts'
 import { Loop, loopNode, put } from '../sync/loop.ts'
 
@@ -94,4 +97,78 @@ test.each([
     state,
     undefined,
   ])
+})
+
+test('a node tells its leader of shared settings only, and its followers of none', async () => {
+  const loop = new Loop()
+  const office = await nodeOf(loop, 'office')
+  const shop = await nodeOf(loop, 'shop', { leader: 'office', keys: ['s', 't'] })
+  await put(shop, 'own', 1)
+  for (const path of ['s', 't', 'own']) await put(office, path, 1)
+  await loop.settled()
+  await office.rollouts.report('t', {})
+  for (const path of ['s', 'own']) await shop.rollouts.report(path, {})
+  await loop.settled()
+  const known = async ({ rollouts }: typeof shop) =>
+    (await rollouts.lastKnown()).map(({ path, nodes }) =>
+      [path, ...nodes.map(({ node }) => node)].join(' '),
+    )
+  expect(await known(office)).toEqual(['s shop', 't office shop'])
+  expect(await known(shop)).toEqual(['own shop', 's shop'])
+  await expect(office.rollouts.beginTrial('s', '2', ['shop'])).rejects.toThrow(/shares the path/)
+})
+
+test('an app is listed while it is served, beside the settings, and costs no write unchanged', async () => {
+  const { loop, shop, rollouts, report } = await fleet()
+  const listed = async () =>
+    (await loop.settled(), await rollouts.lastKnown()).map(({ path }) => path)
+  await shop.rollouts.reportApp('v1')
+  await report('s')
+  expect(await listed()).toEqual([APP_PATH, 's'])
+  const saves = vi.spyOn(shop.store, 'saveNotes')
+  await shop.rollouts.reportApp('v1')
+  await shop.rollouts.report('s', {})
+  expect(saves).not.toHaveBeenCalled()
+  await shop.rollouts.reportApp(undefined)
+  expect(await listed()).toEqual(['s'])
+})
+
+test('a node that is away is shown with the version that it applied last, and since when', async () => {
+  const { loop, shop, report, shown } = await fleet()
+  await report('s', { version: 'v0' })
+  shop.env.advance(1000)
+  await report('s', { version: 'v0.1' })
+  await report('s', { version: 'v0.2', error: 'too old' })
+  await shop.sync.stop()
+  await loop.settled()
+  expect(await shown()).toEqual({
+    ...{ node: 'shop', state: 'received', version: 'v0.1', linked: false },
+    sinceMs: Number(shop.env.now() / 1_000_000n),
+  })
+})
+
+test('a peer is pinged after 20 s of silence: 180 times, then every 30 minutes unless it is urgent', async () => {
+  const env = new VirtualEnv()
+  const probes = new Probes(env)
+  const pings = async (
+    times: number,
+    { nodeId = 'a', isUrgent = false, ...silence }: Record<string, unknown> = {},
+  ) => {
+    const wire = { silentMs: 20_000, unansweredMs: 0, probe: vi.fn(), ...silence }
+    for (let n = 0; n < times; n++)
+      await probes.probe({ wire, peer: { nodeId } } as never, isUrgent === true)
+    return wire.probe.mock.calls.length
+  }
+  expect([await pings(1, { silentMs: 19_999 }), await pings(1, { unansweredMs: 60_000 })]).toEqual([
+    0, 0,
+  ])
+  expect([
+    await pings(200),
+    await pings(2, { isUrgent: true }),
+    await pings(1, { nodeId: 'b' }),
+  ]).toEqual([180, 2, 1])
+  env.advance(1_800_000)
+  expect(await pings(2)).toBe(1)
+  env.advance(1000 * 1_800_000)
+  expect(await pings(200)).toBe(180)
 })

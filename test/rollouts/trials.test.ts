@@ -53,6 +53,18 @@ test('a new trial replaces a running one, and passes once each of its nodes has 
   expect(await rollout()).toMatchObject({ version: '2', trial: { state: 'passed' } })
 })
 
+test('a trial waits for a node that is away, which is shown with the time when it left', async () => {
+  const { a, rollout, begin } = await fleet()
+  const beforeMs = Date.now()
+  await a.close()
+  await begin('a')
+  const awaySinceMs = expect.toSatisfy((ms: number) => ms >= beforeMs) as number
+  await expect.poll(rollout).toMatchObject({
+    nodes: [{ linked: false, awaySinceMs }, { awaySinceMs: undefined }],
+    trial: { state: 'running' },
+  })
+})
+
 test('the data of a trial must pass the filters of its setting', async () => {
   const filters = { 's/till': { schema: { type: 'object' } } }
   const { begin, paths } = await fleet({ filters })
