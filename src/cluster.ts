@@ -6,7 +6,7 @@ import type { ClusterOptions as Options } from './features/cluster/options.ts'
 import type { RedisOptions } from './features/redis/connection.ts'
 import type { Registry } from './features/cluster/registry/registry.ts'
 import { randomId } from './core/env.ts'
-import { distantRegistry } from './features/cluster/server/registries.ts'
+import { registryClient } from './features/cluster/server/registries.ts'
 import { machineEnv } from './server/machine/env.ts'
 import { openEngine } from './store/sqlite.ts'
 import { LocalStore } from './store/local.ts'
@@ -64,11 +64,11 @@ export function createCluster({ registry, probe, ...options }: ClusterOptions = 
 
 function registryOf(given: ClusterOptions['registry'], prefix: string, name: string): Registry {
   if (given === undefined) return new EmbeddedRegistry(machineEnv)
-  if (typeof given === 'string') return distantRegistry(given, { prefix, name })
+  if (typeof given === 'string') return registryClient(given, { prefix, name })
   if ('directory' in given) {
     const { directory } = given
     const openStore = async () => LocalStore.open(await openEngine(directory), machineEnv)
     return new EmbeddedRegistry(machineEnv, { openStore })
   }
-  return 'commit' in given ? given : distantRegistry(given, { prefix, name })
+  return 'commit' in given ? given : registryClient(given, { prefix, name })
 }

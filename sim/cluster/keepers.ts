@@ -1,9 +1,9 @@
 import { skerryError } from '../../src/core/errors.ts'
 import { Keeper } from '../../src/features/cluster/keepers/keeper.ts'
 import type { KeeperMessage, KeeperReply } from '../../src/features/cluster/keepers/messages.ts'
-import { KeptRegistry } from '../../src/features/cluster/keepers/registry.ts'
+import { ReplicatedRegistry } from '../../src/features/cluster/keepers/registry.ts'
 import { RowStore } from '../../src/features/cluster/keepers/row-store.ts'
-import { SeveralRegistry } from '../../src/features/cluster/keepers/several.ts'
+import { KeepersClient } from '../../src/features/cluster/keepers/client.ts'
 import type { RegistryStore } from '../../src/features/cluster/registry/embedded.ts'
 import { ForwardingRegistry } from '../../src/features/cluster/registry/proxy.ts'
 import type { Registry } from '../../src/features/cluster/registry/registry.ts'
@@ -18,7 +18,7 @@ const NO_ANSWER = skerryError('REGISTRY_UNAVAILABLE', 'no answer in time')
 
 interface KeeperProcess {
   readonly host: Host
-  readonly registry: KeptRegistry
+  readonly registry: ReplicatedRegistry
 }
 
 export interface KeepersOptions {
@@ -59,7 +59,7 @@ export class Keepers {
     const disk = this.#disks.get(name) ?? new Map<string, string>()
     this.#disks.set(name, disk)
     const { names, slots, leaseMs, KeeperClass } = this.#options
-    const registry = new KeptRegistry(
+    const registry = new ReplicatedRegistry(
       {
         ...{ env: host.env, id: name, slots, leaseMs },
         peers: names.filter((other) => other !== name),
@@ -80,14 +80,14 @@ export class Keepers {
   clientFor(host: Host): Registry {
     const { names } = this.#options
     const makes = names.map((name) => () => new KeeperClient(this, host, name))
-    return new SeveralRegistry(host.env, makes)
+    return new KeepersClient(host.env, makes)
   }
 
   exchange<T>(
     from: Host,
     to: string,
     timeoutMs: number,
-    ask: (keeper: KeptRegistry) => Promise<T>,
+    ask: (keeper: ReplicatedRegistry) => Promise<T>,
   ): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       from.after(timeoutMs, () => reject(NO_ANSWER))
@@ -160,7 +160,7 @@ class KeeperClient extends ForwardingRegistry {
     this.#unsubscribe()
   }
 
-  protected forward<T>(ask: (registry: KeptRegistry) => Promise<T>): Promise<T> {
+  protected forward<T>(ask: (registry: ReplicatedRegistry) => Promise<T>): Promise<T> {
     return this.#keepers.exchange(this.#host, this.#keeper, CALL_TIMEOUT_MS, ask)
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Keepers } from '../../sim/cluster/keepers.ts'
 import { World } from '../../sim/cluster/world.ts'
-import type { KeptRegistry } from '../../src/features/cluster/keepers/registry.ts'
+import type { ReplicatedRegistry } from '../../src/features/cluster/keepers/registry.ts'
 
 const NAMES = ['k1', 'k2', 'k3']
 
@@ -11,7 +11,7 @@ async function elected() {
   const keepers = new Keepers(world, { names: NAMES, slots: 4, leaseMs: 1_000 })
   const pass = (ms: number) => world.run(world.now + ms)
   /** Resolves to undefined if the keeper refuses. */
-  const ask = async <T>(name: string, call: (registry: KeptRegistry) => Promise<T>) => {
+  const ask = async <T>(name: string, call: (registry: ReplicatedRegistry) => Promise<T>) => {
     const answer = keepers.exchange(keepers.host(name), name, 100, call).catch(() => undefined)
     await pass(200)
     return answer
@@ -30,7 +30,7 @@ async function elected() {
 
 test('a snapshot that arrives late takes no change from a keeper', async () => {
   const { ask } = await elected()
-  const snapshot = (index: number) => (registry: KeptRegistry) =>
+  const snapshot = (index: number) => (registry: ReplicatedRegistry) =>
     registry.receive({
       type: 'replace',
       term: 9,

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { Ballot } from '../../src/features/cluster/keepers/ballot.ts'
-import { KeptRegistry } from '../../src/features/cluster/keepers/registry.ts'
+import { ReplicatedRegistry } from '../../src/features/cluster/keepers/registry.ts'
 import { RowStore } from '../../src/features/cluster/keepers/row-store.ts'
 import { newMember } from '../../src/features/cluster/member.ts'
 import { EmbeddedRegistry, supersedeEpochs } from '../../src/features/cluster/registry/embedded.ts'
@@ -155,10 +155,10 @@ test('an election is won with the shortest silence of its voters, and lost witho
 /** Three keepers of a new registry, just after their first election. A lease lasts 8 s. */
 async function keepers() {
   const env = new VirtualEnv()
-  const all = new Map<string, KeptRegistry>()
+  const all = new Map<string, ReplicatedRegistry>()
   const failed = vi.fn()
   for (const id of ['a', 'b', 'c']) {
-    const registry = new KeptRegistry({
+    const registry = new ReplicatedRegistry({
       ...{ env, id, peers: ['a', 'b', 'c'].filter((peer) => peer !== id), failed },
       ...{ slots: 4, leaseMs: 8000 },
       rows: new RowStore(await LocalStore.open(new MemoryEngine(), env)),

@@ -11,7 +11,7 @@ import {
   NOBODY,
   parseSlots,
   parseTable,
-  readKeptTable,
+  readStoredTable,
   rebalance,
 } from '../../src/features/cluster/ring/table.ts'
 import type { Share } from '../../src/features/cluster/ring/table.ts'
@@ -118,7 +118,7 @@ test.each([
   ['half of it', '[["a","0-'],
 ])('a table that is none is refused, in no more time than its slots take: %s', (_what, text) => {
   expect(() => parseTable(text, 16)).toThrow()
-  const { owners, faults } = readKeptTable(text, 16)
+  const { owners, faults } = readStoredTable(text, 16)
   expect(owners).toEqual(new Array(16).fill(NOBODY))
   expect(faults).toMatchObject([{ code: 'SKERRY_REGISTRY_TABLE_INVALID' }])
 })

@@ -2,9 +2,9 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Keeper } from '../../src/features/cluster/keepers/keeper.ts'
 import type { KeeperMessage } from '../../src/features/cluster/keepers/messages.ts'
 import { RowStore } from '../../src/features/cluster/keepers/row-store.ts'
-import { SeveralRegistry } from '../../src/features/cluster/keepers/several.ts'
+import { KeepersClient } from '../../src/features/cluster/keepers/client.ts'
 import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
-import { RenewedRegistry } from '../../src/features/cluster/registry/renewed.ts'
+import { ReopeningRegistry } from '../../src/features/cluster/registry/reopening.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -341,7 +341,7 @@ describe('a connection to a registry', () => {
 
   test('that is renewed closes the one before, and forwards notices until it is closed', async () => {
     const { connect, open } = connector(new VirtualEnv(), () => true)
-    const [registry, heard] = [new RenewedRegistry(connect), vi.fn()]
+    const [registry, heard] = [new ReopeningRegistry(connect), vi.fn()]
     registry.subscribe(heard)
     await registry.open(1).then(() => registry.open(1))
     await registry.publish({ type: 'changed' })
@@ -355,7 +355,7 @@ describe('a connection to a registry', () => {
     const env = new VirtualEnv()
     const kept = new EmbeddedRegistry(env)
     await kept.open(1)
-    const registry = new SeveralRegistry(env, [() => kept])
+    const registry = new KeepersClient(env, [() => kept])
     await expect(registry.open(2)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_MISMATCH' })
     await registry.open(1)
     vi.spyOn(kept, 'sessions').mockRejectedValueOnce(new Error('away'))
@@ -371,7 +371,7 @@ describe('a connection to a registry', () => {
     const env = new VirtualEnv()
     let leader = 'none'
     const [a, b] = ['a', 'b'].map((id) => connector(env, () => leader === id))
-    const [registry, heard] = [new SeveralRegistry(env, [a!.connect, b!.connect]), vi.fn()]
+    const [registry, heard] = [new KeepersClient(env, [a!.connect, b!.connect]), vi.fn()]
     onTestFinished(() => registry.close())
     registry.subscribe(heard)
     await Promise.all([

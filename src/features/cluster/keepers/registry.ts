@@ -7,7 +7,7 @@ import { Keeper } from './keeper.ts'
 import type { KeeperMessage, KeeperReply } from './messages.ts'
 import type { RowStore } from './row-store.ts'
 
-export interface KeptRegistryParts {
+export interface ReplicatedRegistryParts {
   readonly env: Env
   readonly id: string
   readonly peers: readonly string[]
@@ -22,14 +22,14 @@ export interface KeptRegistryParts {
  * One node of the cluster's Raft-replicated registry. Only the Raft leader serves calls. It replies once a majority has
  * stored the change and confirmed its leadership.
  */
-export class KeptRegistry extends ForwardingRegistry {
-  readonly #parts: KeptRegistryParts
+export class ReplicatedRegistry extends ForwardingRegistry {
+  readonly #parts: ReplicatedRegistryParts
   readonly #keeper: Keeper
   #cancelRecoveryEnd: CancelTimer = () => {}
   #leaderTerm: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
 
   /** @param KeeperClass lets tests substitute a faulty Raft implementation */
-  constructor(parts: KeptRegistryParts, KeeperClass = Keeper) {
+  constructor(parts: ReplicatedRegistryParts, KeeperClass = Keeper) {
     super()
     this.#parts = parts
     const { env, id, peers, rows } = parts

@@ -18,7 +18,7 @@ import type {
   SessionAnswer,
   Snapshot,
 } from '../registry/registry.ts'
-import { formatTable, readKeptTable } from '../ring/table.ts'
+import { formatTable, readStoredTable } from '../ring/table.ts'
 import { messageOf, skerryError, skerryErrorFrom, SkerryError } from '../../../core/errors.ts'
 import { connect, isRefusal, mastersOf, newClient, subscribe } from '../../redis/connection.ts'
 import type { ChainableCommander, Client, RedisOptions } from '../../redis/connection.ts'
@@ -112,7 +112,7 @@ export class RedisRegistry implements Registry {
         faults.push(error as SkerryError)
       }
     }
-    const kept = readKeptTable(table, this.#slots)
+    const kept = readStoredTable(table, this.#slots)
     const about = { run: `${run} ${life}`, version: Number(version) }
     faults.push(...kept.faults, ...this.#settingFaults)
     return { ...about, members, owners: kept.owners, faults }

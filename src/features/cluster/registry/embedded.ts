@@ -17,7 +17,7 @@ import type {
   Right,
   Snapshot,
 } from './registry.ts'
-import { formatTable, readKeptTable } from '../ring/table.ts'
+import { formatTable, readStoredTable } from '../ring/table.ts'
 
 /** Store path of the table that assigns hash slots to cluster members. */
 export const TABLE = 'cluster/table'
@@ -266,7 +266,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     const table = JSON.parse(text) as TableRecord
     this.#reservedEpoch = table.epoch
     this.#isRewound = table.isRewound === true
-    const kept = readKeptTable(table.owners, table.slots)
+    const kept = readStoredTable(table.owners, table.slots)
     this.#faults.push(...kept.faults)
     return {
       version: table.version,

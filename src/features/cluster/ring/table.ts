@@ -210,7 +210,7 @@ export function parseTable(text: string | null, slots: number): string[] {
   return owners
 }
 
-export interface KeptTable {
+export interface StoredTable {
   readonly owners: string[]
   readonly faults: readonly Error[]
 }
@@ -219,7 +219,7 @@ export interface KeptTable {
  * Parses the stored table that assigns hash slots to nodes. If it is damaged, returns the error and leaves all slots
  * unassigned, so that the cluster keeps running.
  */
-export function readKeptTable(text: string | null, slots: number): KeptTable {
+export function readStoredTable(text: string | null, slots: number): StoredTable {
   try {
     return { owners: parseTable(text, slots), faults: [] }
   } catch (error) {

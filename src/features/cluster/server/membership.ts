@@ -6,7 +6,7 @@ import type { Reach } from '../http-exchange.ts'
 import type { KeeperMessage, KeeperReply } from '../keepers/messages.ts'
 import { type Member, probeUrl } from '../member.ts'
 import type { Registry } from '../registry/registry.ts'
-import { RenewedRegistry } from '../registry/renewed.ts'
+import { ReopeningRegistry } from '../registry/reopening.ts'
 import type { ClusterStatus } from '../status.ts'
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import type { CancelTimer, Env } from '../../../core/env.ts'
@@ -18,8 +18,8 @@ import type { Logger } from '../../../server/log.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import type { PeerTls } from '../../../server/access/tls.ts'
 import { addressOf, type ResolvedServerCluster } from './options.ts'
-import { type Keeping, startKeeping } from './keeping.ts'
-import { distantRegistry, keepersIn, ownRegistry } from './registries.ts'
+import { type LocalKeeper, startLocalKeeper } from './local-keeper.ts'
+import { registryClient, keepersIn, ownRegistry } from './registries.ts'
 
 export interface MembershipParts {
   readonly env: Env
@@ -58,7 +58,7 @@ const HEARTBEAT_PATH = '/readyz'
 export class Membership {
   readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
   readonly #embedded: EmbeddedRegistry | undefined
-  #keeping: Keeping | undefined
+  #keeper: LocalKeeper | undefined
   readonly #parts: MembershipParts
   readonly #cluster: Cluster
   readonly #joined = new Pledge<Cluster>()
@@ -76,7 +76,7 @@ export class Membership {
     const { options, env, directory } = parts
     if (options.registry === undefined) this.#embedded = ownRegistry(env, directory)
     // Validates the options now, before the first attempt.
-    else void distantRegistry(options.registry, options.cluster).close()
+    else void registryClient(options.registry, options.cluster).close()
     this.#cluster = this.#newCluster()
     this.#cluster.on('error', ({ error }) => this.#noteError(error))
   }
@@ -111,7 +111,7 @@ export class Membership {
    */
   registryFor(name: string): Registry {
     const { registry } = this.#parts.options
-    const own = this.#embedded ?? this.#keeping?.registry
+    const own = this.#embedded ?? this.#keeper?.registry
     if (!own) throw skerryError('REGISTRY_ELSEWHERE', describeRegistry(registry))
     if (name !== this.name) throw skerryError('CLUSTER_MISMATCH', 'the name', this.name, name)
     if (this.#embedded?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
@@ -120,17 +120,17 @@ export class Membership {
 
   async receive(name: string, message: KeeperMessage): Promise<KeeperReply> {
     this.registryFor(name)
-    if (this.#keeping) return this.#keeping.registry.receive(message)
+    if (this.#keeper) return this.#keeper.registry.receive(message)
     throw skerryError('REGISTRY_ELSEWHERE', 'this node keeps one by itself')
   }
 
   /** Streams a backup of the registry; undefined if this node does not store the registry. */
   backup(): AsyncIterable<Uint8Array> | undefined {
-    return this.#embedded?.backup() ?? this.#keeping?.store.backup()
+    return this.#embedded?.backup() ?? this.#keeper?.store.backup()
   }
 
   get damage(): DamageHealth | undefined {
-    return this.#embedded?.damage ?? this.#keeping?.store.disk?.damage
+    return this.#embedded?.damage ?? this.#keeper?.store.disk?.damage
   }
 
   get #id(): string {
@@ -184,14 +184,14 @@ export class Membership {
     this.#joined.reject(skerryError('CLUSTER_CLOSED'))
     await this.#cluster.destroy()
     await this.#attempt
-    await this.#keeping?.close()
+    await this.#keeper?.close()
   }
 
   async #tryToJoin(): Promise<void> {
     const { env } = this.#parts
     this.#attempts++
     try {
-      this.#keeping ??= await this.#startKeeper()
+      this.#keeper ??= await this.#startKeeper()
       if (!this.#isConnected) await this.#cluster.connect()
       this.#isConnected = true
       await this.#join(this.#cluster)
@@ -211,7 +211,7 @@ export class Membership {
    * Starts this node's copy of a Raft-replicated registry, if its own address is among the
    * registry's addresses.
    */
-  async #startKeeper(): Promise<Keeping | undefined> {
+  async #startKeeper(): Promise<LocalKeeper | undefined> {
     const { registry, cluster: options } = this.#parts.options
     if (typeof registry !== 'string') return undefined
     const keepers = keepersIn(registry)
@@ -224,7 +224,7 @@ export class Membership {
     })
     if (own === undefined) return undefined
     const failed = (error: unknown): void => this.#noteError(error)
-    return startKeeping({ ...this.#parts, options, failed }, own, keepers)
+    return startLocalKeeper({ ...this.#parts, options, failed }, own, keepers)
   }
 
   #onJoined(): void {
@@ -247,7 +247,7 @@ export class Membership {
       env,
       registry:
         this.#embedded ??
-        new RenewedRegistry(() => distantRegistry(registry!, cluster, { headers, tls })),
+        new ReopeningRegistry(() => registryClient(registry!, cluster, { headers, tls })),
       prober: new HttpProber(options.probe, {
         tls,
         reachFor: (url) => (this.#isOwnProbe(url) ? undefined : reach),

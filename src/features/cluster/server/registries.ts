@@ -2,7 +2,7 @@ import { EmbeddedRegistry } from '../registry/embedded.ts'
 import { withoutPassword } from '../../redis/address.ts'
 import { RedisRegistry } from '../redis/registry.ts'
 import type { RedisOptions } from '../../redis/connection.ts'
-import { SeveralRegistry } from '../keepers/several.ts'
+import { KeepersClient } from '../keepers/client.ts'
 import type { Registry } from '../registry/registry.ts'
 import { RemoteRegistry } from '../registry/remote.ts'
 import type { Env } from '../../../core/env.ts'
@@ -23,7 +23,7 @@ export interface ClusterNames {
  * @param credentials sent with each request to another node
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
-export function distantRegistry(
+export function registryClient(
   place: string | RedisOptions,
   { prefix, name }: ClusterNames,
   credentials: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
@@ -36,7 +36,7 @@ export function distantRegistry(
     const connectors = keepers.map(
       (url) => () => new RemoteRegistry({ url, name, timeoutMs, ...credentials }),
     )
-    return new SeveralRegistry(machineEnv, connectors)
+    return new KeepersClient(machineEnv, connectors)
   }
   if (/^https?:/.test(place)) return new RemoteRegistry({ url: place, name, ...credentials })
   return new RedisRegistry({ url: place }, prefix, name)

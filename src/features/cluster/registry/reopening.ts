@@ -6,7 +6,7 @@ import type { Registry } from './registry.ts'
  * Wraps a registry client so that `open` can be retried. Each attempt creates a new client, since a failed client
  * stays closed.
  */
-export class RenewedRegistry extends ForwardingRegistry {
+export class ReopeningRegistry extends ForwardingRegistry {
   readonly #createClient: () => Registry
   #client: Registry | undefined
   #isClosed = false

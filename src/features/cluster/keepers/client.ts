@@ -17,7 +17,7 @@ interface LeaderConnection {
 }
 
 /** Client of a Raft-replicated registry. Sends each call to the current leader. */
-export class SeveralRegistry extends ForwardingRegistry {
+export class KeepersClient extends ForwardingRegistry {
   readonly #env: Env
   readonly #connectors: readonly (() => Registry)[]
   #leader: LeaderConnection | undefined

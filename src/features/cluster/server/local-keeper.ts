@@ -6,7 +6,7 @@ import { LocalStore } from '../../../store/local.ts'
 import { openEngine } from '../../../store/sqlite.ts'
 import { Agents } from '../http-exchange.ts'
 import { type KeeperMessage, type KeeperReply, readKeeperReply } from '../keepers/messages.ts'
-import { KeptRegistry } from '../keepers/registry.ts'
+import { ReplicatedRegistry } from '../keepers/registry.ts'
 import { RowStore } from '../keepers/row-store.ts'
 import type { ResolvedClusterOptions } from '../options.ts'
 import { postToRegistry, type RemoteOptions } from '../registry/remote.ts'
@@ -16,7 +16,7 @@ const TIMEOUT_MS = 800
 const SNAPSHOT_TIMEOUT_MS = 30_000
 const REPLY_BYTES_MAX = 65_536
 
-interface KeepingOptions {
+interface LocalKeeperOptions {
   readonly env: Env
   readonly options: ResolvedClusterOptions
   readonly directory: string | undefined
@@ -26,8 +26,8 @@ interface KeepingOptions {
 }
 
 /** This node's Raft replica of the cluster registry, and the store in which the replica is saved. */
-export interface Keeping {
-  readonly registry: KeptRegistry
+export interface LocalKeeper {
+  readonly registry: ReplicatedRegistry
   readonly store: LocalStore
   close(): Promise<void>
 }
@@ -38,11 +38,11 @@ export interface Keeping {
  * @param all the addresses of all registry nodes
  * @throws SKERRY_OPTION_INVALID without a data directory: a node that forgets its vote could help elect two leaders
  */
-export async function startKeeping(
-  { env, options, directory, headers, tls, failed }: KeepingOptions,
+export async function startLocalKeeper(
+  { env, options, directory, headers, tls, failed }: LocalKeeperOptions,
   own: string,
   all: readonly string[],
-): Promise<Keeping> {
+): Promise<LocalKeeper> {
   if (directory === undefined) {
     const why = 'nodes that keep the registry together need a data directory'
     throw skerryError('OPTION_INVALID', 'registry', all.join(), why)
@@ -50,7 +50,7 @@ export async function startKeeping(
   const store = await LocalStore.open(await openEngine(directory), env)
   const agents = new Agents()
   const { name, slots, leaseMs } = options
-  const registry = new KeptRegistry({
+  const registry = new ReplicatedRegistry({
     ...{ env, id: own, peers: all.filter((url) => url !== own), slots, leaseMs, failed },
     rows: new RowStore(store),
     ask: (url, message) => askKeeper({ url, name, headers, tls }, message, agents),
