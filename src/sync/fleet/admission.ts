@@ -80,8 +80,7 @@ export class Admission {
   /** Accepts a peer's new connection and closes its old one. Throws if the old connection must be kept instead. */
   async admit(link: Link, hello: Hello, onAdmitted: () => void): Promise<void> {
     for (;;) {
-      // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
-      // back to it.
+      // Let the old link's merges finish, or the new link's repair would not see those entries.
       await this.#merging.get(hello.nodeId)
       const old = this.#context.admitted.get(hello.nodeId)
       if (old === undefined) {

@@ -135,7 +135,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (outgoing === undefined) return () => false
     const { known, seqAtStart } = outgoing
     const { unrepaired } = this
-    // The stream of an unrepaired key skips the changes from before the link.
+    // Changes from before this link are not streamed if their key needs a repair.
     return (path, seq) =>
       known(path, seq) && (seq > seqAtStart || !this.#arrival!.lacks(path, seq, unrepaired))
   }
@@ -364,7 +364,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     const key = this.#keyOf(raised)
     if (this.#incoming === undefined) throw skerryError('LINK_PROTOCOL', 'horizon before stream')
     this.handover.raise(raised)
-    // Wait for a running repair, whose older entries must not be withheld.
+    // During a repair, adopt the horizon at its end. Earlier, it would withhold the old entries still to come.
     if (!this.repairs.open.has(key) || this.#adoptingHorizon.has(key)) await this.#adoptHorizon(key)
   }
 

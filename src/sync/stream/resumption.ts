@@ -40,8 +40,7 @@ export interface Resumption {
 /** Decides whether replication to a peer can resume from a checkpoint, and whether it may have missed deletes. */
 export function judgeResumption(facts: ResumptionFacts): Resumption {
   const staleness = judgeStaleness(facts)
-  // A peer in an unseen epoch may have lost its own writes, which are never streamed back. A stale peer lacks
-  // deletes.
+  // A peer in a new epoch may have lost its own writes. Only a repair brings those back to it.
   const isWhole = staleness === undefined && facts.mergedOf === 'present'
   return { staleness, resumes: isWhole && facts.named !== undefined && facts.isRemembered }
 }

@@ -48,7 +48,7 @@ export class Precedence {
     const origin = wholeOrigin(entry)
     // A change of single members must not resurrect another node's entry.
     if (entry.members !== undefined && origin !== nodeId) return 'withheld'
-    // A known third node sends its writes itself, so this one is either deleted or on its way.
+    // A known third node delivers its own writes here. If one is missing, it was deleted or will still arrive.
     return origin === nodeId || !this.#isKnown(origin) ? 'merged' : 'withheld'
   }
 }

@@ -56,7 +56,7 @@ export class Registrars {
     }
     const isRecording = (await readNote(store, RECORDING_MARKER)) !== undefined
     const unrecorded = registered.filter((path) => !this.#rights.has(path))
-    // A node that leads no key restricts nobody. It restores records lost in a crash, since it may lead later.
+    // A node that leads no key grants all rights anyway, so it can safely restore records lost in a crash.
     if (isRecording && (this.#options.keys.length > 0 || unrecorded.length === 0)) return
     const notes = unrecorded.map((path) => ({ name: NOTES + path, value: pack([null]) }))
     for (const path of unrecorded) this.#rights.set(path, undefined)
