@@ -1,0 +1,208 @@
+import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { pathHash } from '../../src/store/digest.ts'
+import { allOf } from '../../src/store/engine.ts'
+import { inspectIndexes } from '../../src/store/sqlite/check.ts'
+import { connect } from '../../src/store/sqlite/driver.ts'
+import { MUST_REOPEN } from '../../src/store/sqlite/failure.ts'
+import { MEBIBYTE } from '../../src/store/sqlite/reserve.ts'
+import { Session } from '../../src/store/sqlite/session.ts'
+import { WriterThread } from '../../src/store/sqlite/writer.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { version } from '../../tools/testing/store/scene.ts'
+import { edit } from '../faults/files.ts'
+import { directory } from '../server/directory.ts'
+import { opened, pathsIn } from './sqlite-faults.ts'
+
+const nextTurn = () => new Promise(setImmediate)
+const { hash } = new VirtualEnv()
+const code = (name: string) => expect.objectContaining({ code: `SKERRY_${name}` }) as Error
+const step = (path: string, seq = 1, data = '1') => {
+  return { path, held: { entry: version(path, 1, data), seq, from: '' }, old: undefined }
+}
+const steps = (length: number, data = '1') =>
+  Array.from({ length }, (_, n) => step(`a/${n}`, n + 1, data))
+const removal = ({ path, held }: ReturnType<typeof step>) => ({ path, old: held })
+
+async function scene(reserve = false) {
+  const dir = await directory()
+  const sizeOf = async (name: string) => (await stat(join(dir, name))).size
+  return { dir, sizeOf, ...(await opened(dir, reserve)) }
+}
+
+async function sessionIn(dir: string): Promise<Session> {
+  const session = await Session.open(dir)
+  onTestFinished(() => session.close())
+  return session
+}
+
+async function chunkSizes(chunks: AsyncIterable<readonly unknown[]>): Promise<number[]> {
+  const sizes: number[] = []
+  for await (const { length } of chunks) sizes.push(length)
+  return sizes
+}
+
+test('a chunk ends at 1,000 records or 256 KiB, and a limit counts over all chunks', async () => {
+  const { engine } = await scene()
+  const large = ['b/1', 'b/2', 'b/3'].map((path) => step(path, 2000, '1'.repeat(128 * 1024)))
+  const value = new Uint8Array(128 * 1024)
+  await engine.write([...steps(1002), ...large, ...['x', 'y', 'z'].map((key) => ({ key, value }))])
+  expect([
+    await chunkSizes(engine.walk({ by: 'path', pattern: 'a/*', limit: 1001 })),
+    await chunkSizes(engine.walk({ by: 'path', pattern: 'a/*', limit: 0 })),
+    await chunkSizes(engine.walk({ by: 'path', pattern: 'b/*' })),
+    await chunkSizes(engine.scan({ from: '', to: '~' })),
+  ]).toEqual([[1000, 1], [], [2, 1], [2, 1]])
+  const between = await allOf(engine.scan({ from: 'x\0', to: 'y\0' }))
+  expect(between.map(([key]) => key)).toEqual(['y'])
+})
+
+test('a walk of one path finds it, unless it starts behind it', async () => {
+  const { engine } = await scene()
+  await engine.write(steps(12))
+  const found = (after?: string) => chunkSizes(engine.walk({ by: 'path', pattern: 'a/1', after }))
+  expect(await Promise.all([undefined, 'a/0', 'a/1'].map(found))).toEqual([[1], [1], []])
+})
+
+test('readers do not see a committed write before it is announced', async () => {
+  const { dir, engine } = await scene()
+  const outside = connect(join(dir, 'data.sqlite'), true)
+  onTestFinished(() => outside.close())
+  const call = vi.spyOn(WriterThread.prototype, 'call')
+  const seen: unknown[] = []
+  const look = () =>
+    seen.push([outside.number('SELECT count(*) FROM versions'), engine.held('a')?.seq])
+  call.mockImplementationOnce(function (this: WriterThread, ...given) {
+    call.mockRestore()
+    return this.call(...(given as Parameters<typeof this.call<'commit'>>)).finally(look)
+  })
+  await engine.write([step('a')], look)
+  expect(seen).toEqual([
+    [1, undefined],
+    [1, 1],
+  ])
+})
+
+test.each([0, 299])(
+  'a write whose step %d fails is undone whole, and the engine recovers',
+  async (at) => {
+    const { dir, engine } = await scene()
+    const outside = connect(join(dir, 'data.sqlite'))
+    outside.database.exec(`CREATE TRIGGER data.refusing BEFORE INSERT ON versions
+    WHEN new.path = 'a/${at}' BEGIN SELECT RAISE(ABORT, 'refused'); END`)
+    outside.close()
+    const [troubles, shown] = [vi.fn(), vi.fn()]
+    engine.watchTrouble!(troubles)
+    await expect(engine.write(steps(300), shown)).rejects.toThrow(code('WRITE_FAILED'))
+    await engine.write([step('b')])
+    expect([await pathsIn(engine), shown.mock.calls]).toEqual([['b'], []])
+    expect(troubles.mock.calls).toEqual([[{ kind: 'failed', why: 'refused' }], [undefined]])
+  },
+)
+
+test('an engine whose writer thread has ended reopens its database, and says so meanwhile', async () => {
+  const { engine, losses } = await scene()
+  await engine.write([step('a')])
+  const call = vi.spyOn(WriterThread.prototype, 'call')
+  call.mockImplementationOnce(async function (this: WriterThread, ...given) {
+    call.mockRestore()
+    await this.close()
+    return this.call(...(given as Parameters<typeof this.call<'commit'>>))
+  })
+  const failed = engine.write([step('b', 2)]).catch((error: unknown) => error)
+  while (engine.reopening === undefined) await nextTurn()
+  await expect(engine.write([step('c', 2)])).rejects.toThrow(code('STORE_FAILED'))
+  await engine.reopening
+  expect([engine.held('a')?.seq, await failed]).toEqual([1, code('WRITE_FAILED')])
+  await engine.write([step('d', 2)])
+  expect([await pathsIn(engine), engine.reopening, losses]).toEqual([['a', 'd'], undefined, []])
+})
+
+test('a writer thread that can not start fails its calls', async () => {
+  const writer = new WriterThread(await directory())
+  const failure = { errcode: MUST_REOPEN, message: expect.stringContaining('ENOENT') as string }
+  await expect(writer.call('rollback')).rejects.toMatchObject(failure)
+  await writer.close()
+  await expect(writer.call('rollback')).rejects.toMatchObject(failure)
+})
+
+test('a closed engine has finished its write, and refuses reads, writes and open walks', async () => {
+  const { dir, engine } = await scene()
+  await engine.write(steps(1001))
+  const walk = engine.walk({ by: 'path', pattern: '**' })
+  await Promise.all([engine.write([step('last', 1002)]), engine.close()])
+  for (const use of [() => allOf(walk), () => engine.write([])]) {
+    await expect(use()).rejects.toThrow(code('STORE_CLOSED'))
+  }
+  for (const read of [() => engine.get('a'), () => engine.held('a')]) {
+    expect(read).toThrow(code('STORE_CLOSED'))
+  }
+  expect((await opened(dir)).engine.held('last')?.seq).toBe(1002)
+})
+
+test('a compaction gives back the room of removed records and of the log', async () => {
+  const { engine, sizeOf } = await scene()
+  const written = steps(3, '1'.repeat(MEBIBYTE))
+  await engine.write(written)
+  await engine.write(written.map(removal))
+  await engine.compact!({ from: '', to: '~' })
+  expect(await sizeOf('data.sqlite')).toBeLessThan(MEBIBYTE / 10)
+  expect(await sizeOf('data.sqlite-wal')).toBe(0)
+})
+
+test('the reserve is 4 MiB more than the log, which is checkpointed beyond 16 MiB', async () => {
+  const { engine, sizeOf } = await scene(true)
+  const sizes = async () => {
+    // This waits for the maintenance after the last write.
+    await engine.write([])
+    const bytes = await Promise.all(['data.reserve', 'data.sqlite'].map(sizeOf))
+    return bytes.map((each) => Math.floor(each / MEBIBYTE))
+  }
+  expect(await sizeOf('data.reserve')).toBe(4 * MEBIBYTE)
+  await engine.write([step('a', 1, '1'.repeat(15 * MEBIBYTE))])
+  expect(await sizes()).toEqual([20, 0])
+  await engine.write([step('b', 2, '1'.repeat(MEBIBYTE))])
+  expect(await sizes()).toEqual([21, 16])
+})
+
+test('the index by hash has each row once for walks that overlap, and sheds removed rows', async () => {
+  const session = await sessionIn(await directory())
+  const written = steps(1200)
+  const walk = (from = '0', to = 'g') =>
+    session.hashes.rows(session.snapshots.current, { by: 'hash', hash, from, to })
+  const pathsOf = (rows: ReturnType<typeof walk>) => [...rows].flatMap((row) => row?.[0] ?? [])
+  await session.write(written)
+  const paused = walk()
+  expect(paused.next().value).toBeUndefined()
+  expect([pathsOf(walk()).length, pathsOf(paused).length]).toEqual([1200, 1200])
+  const own = pathHash('a/7', hash)
+  const ranges = [walk(own, `${own}\x7f`), walk(own, own), walk(`${own}\x7f`, `${own}\x7f\x7f`)]
+  expect(ranges.map(pathsOf)).toEqual([['a/7'], [], []])
+  await session.write(written.slice(0, 600).map(removal))
+  expect([pathsOf(walk()).length, session.hashes.size]).toEqual([600, 1200])
+  await session.write([removal(written[600]!)])
+  expect([pathsOf(walk()).length, session.hashes.size]).toEqual([599, 599])
+})
+
+test('the inspection finds a row that any index hides, and passes a whole database', async () => {
+  // A text stands first in its table, and then in the indexes in the order of the schema.
+  const places = [['needle/', 1], ['needle/', 2], ['thread', 1], undefined] as const
+  const outcomes = places.map(async (place) => {
+    const { dir, engine } = await scene()
+    await engine.write([step('needle/x'), { key: 'thread', value: Uint8Array.of(1) }])
+    await engine.close()
+    await edit(join(dir, 'data.sqlite'), (bytes) => {
+      if (place === undefined) return bytes
+      let at = -1
+      for (let n = 0; n <= place[1]; n++) at = bytes.indexOf(place[0], at + 1)
+      return bytes.fill('z', at, at + 1)
+    })
+    const inspected = inspectIndexes((await sessionIn(dir)).writer, new AbortController().signal)
+    return inspected.then(String, (error: Error) => error.message)
+  })
+  expect(await Promise.all(outcomes)).toEqual([
+    ...Array<string>(3).fill('an index is damaged'),
+    'undefined',
+  ])
+})
