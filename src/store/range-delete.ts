@@ -28,7 +28,7 @@ export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDel
   )
 }
 
-/** Returns the unfinished range delete that hides this record's entry. Undefined if no entry is visible anyway. */
+/** Returns the unfinished delete of a glob that hides this record's entry, if any. A tombstone needs no hiding. */
 export function deletedBy(
   held: Held | undefined,
   deletes: readonly RangeDelete[],

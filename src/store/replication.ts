@@ -158,7 +158,7 @@ export interface OrderedPage {
 /** Maximum number of overwritten future-dated versions that a store keeps on record. The oldest are dropped. */
 export const MAX_OVERRULED = 1000
 
-/** The part of a store that replication needs: epochs, digests, checkpoints and tombstone collection. */
+/** The methods of a store that replication uses: merging, comparing data, tracking peers, and purging tombstones. */
 export interface ReplicationStore {
   /** The ids that this store's change feed had earlier, newest first. Omits ids replaced because of data loss. */
   readonly formerly: readonly string[]

@@ -6,7 +6,7 @@ const RUNS_KEPT = 50
 
 /** The number of previous change-feed ids (epochs) to remember. Feed positions from those epochs stay valid. */
 const FORMER_KEPT = 10
-/** The number of process starts to remember for each earlier epoch of the change feed. */
+/** The number of process starts to remember for each earlier id (epoch) of the change feed. */
 const FORMER_RUNS_KEPT = 10
 
 /** One period of uptime of the store, from opening to closing. */
@@ -18,7 +18,9 @@ interface Run {
 
 export interface FormerEpoch {
   readonly epoch: string
-  /** The epoch's last periods of uptime, and its final sequence number. Absent in data of older releases. */
+  /**
+   * The last process starts and the final sequence number under this earlier change feed id. Older releases omit it.
+   */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
@@ -76,7 +78,9 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/** True if a change feed position was issued in the store's current epoch, by a process run still on record. */
+/**
+ * True if a position has the change feed's current id (epoch), and comes from a process start that is still on record.
+ */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

@@ -44,7 +44,7 @@ export class PeerLedger {
     return this.#acknowledged.get(acknowledgementKey(peer, key))
   }
 
-  /** True if any peer, in any epoch, has acknowledged the path's change with sequence number `seq`. */
+  /** True if any peer has ever acknowledged the path's change with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean {
     if (seq <= this.#floor) return true
     for (const { key, ever } of this.#acknowledged.values()) {
@@ -108,13 +108,13 @@ export class PeerLedger {
     }
   }
 
-  /** Copies `ack`, and sets the field `ever` to the highest sequence number acknowledged by the peer so far. */
+  /** Returns the acknowledgement with `ever` raised to the highest sequence number that this peer has acknowledged. */
   #withHighestEver(ack: Acknowledgement): Acknowledgement {
     const before = this.#acknowledged.get(acknowledgementKey(ack.peer, ack.key))
     return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
   }
 
-  /** Lists the storage keys of the replication checkpoints that become invalid when this store gets a new epoch. */
+  /** Lists the storage keys of the positions in peers' change feeds that must be dropped after local data loss. */
   checkpointKeys(): string[] {
     return [...this.#checkpoints.keys()].filter(endsWithEpoch)
   }

@@ -24,7 +24,9 @@ const OVERHEAD = 200
  */
 const COPY_RECORDS = 512
 
-/** Reads committed records: by path through a cache, and in ranges. Hides the entries of pending range deletes. */
+/**
+ * Reads committed records, singly through a cache or in ranges. Hides entries that an unfinished glob delete covers.
+ */
 export class Reader implements OrderedReads, CreationIndex {
   readonly #engine: ClosableEngine
   readonly #hash: Hash
@@ -43,7 +45,7 @@ export class Reader implements OrderedReads, CreationIndex {
     this.#cache = new ClockCache(characters)
   }
 
-  /** Reads the stored record at a path, even if an unfinished range delete covers the path. */
+  /** Reads the stored record at a path, even if an unfinished delete of a glob has already hidden it from readers. */
   get(path: string): Held | undefined {
     this.#engine.assertOpen()
     const cached = this.#cache.get(path)
@@ -57,7 +59,7 @@ export class Reader implements OrderedReads, CreationIndex {
     return this.isDeleted(path) ? undefined : visible(this.get(path))
   }
 
-  /** True if a pending range delete covers the path, whose tombstone is not written yet. */
+  /** True if the entry was deleted as part of a glob, but its own tombstone is not written yet. */
   isDeleted(path: string): boolean {
     const { pending } = this.#ranges
     return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined

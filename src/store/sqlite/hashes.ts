@@ -16,9 +16,7 @@ export class HashIndex {
   #lastId = 0
   size = 0;
 
-  /**
-   * Yields the rows in a range of path hashes, in hash order. An undefined item asks the caller to let other tasks run.
-   */
+  /** Yields the rows in a range of path hashes, in hash order. Yields undefined when the caller should pause. */
   *rows(connection: Connection, { hash, from, to }: HashOrder): Generator<Row | undefined, void> {
     const added = connection.rows(
       'SELECT id, path FROM versions WHERE id > ? ORDER BY id',

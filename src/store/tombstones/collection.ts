@@ -25,10 +25,10 @@ export interface CollectionParts {
 }
 
 /**
- * Garbage-collects tombstones, and atomically records how far it got (the GC horizon). A peer that has not replicated
- * up to the horizon may have missed a delete.
+ * Purges tombstones, and records in the same commit how far it got. That record later reveals which peers may have
+ * missed a delete.
  *
- * The rule is causal stability, as in reconcile-rs: drop a tombstone once every member has acknowledged it.
+ * The rule is causal stability, as in reconcile-rs: drop a tombstone once every peer has acknowledged it.
  */
 export class Collection {
   readonly #parts: CollectionParts

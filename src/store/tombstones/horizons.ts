@@ -22,7 +22,7 @@ export class Horizons {
     return horizons
   }
 
-  /** All garbage-collection horizons. The array is reused until a horizon rises. */
+  /** Lists how far tombstones are purged, for each path or glob. Returns the same array until something changes. */
   list(): readonly Horizon[] {
     return (this.#list ??= [...this.#horizons.values()])
   }
@@ -36,13 +36,15 @@ export class Horizons {
     return newest
   }
 
-  /** True if the horizon of a path or glob is unknown so far, or would rise by this timestamp or sequence number. */
+  /**
+   * True if tombstones of this path or glob are not yet recorded as purged up to this timestamp and sequence number.
+   */
   isRaisedBy({ key, stamp, seq }: Horizon): boolean {
     const known = this.#horizons.get(key)
     return known === undefined || stamp > known.stamp || seq > known.seq
   }
 
-  /** Adds horizons to a commit. None falls below its stored value, or below an earlier value in the same commit. */
+  /** Records in a commit how far tombstones are purged. The recorded values only rise, even within one commit. */
   raise(group: HorizonGroup, to: readonly Horizon[]): void {
     for (const horizon of to.filter((each) => this.isRaisedBy(each))) {
       const key = horizonKey(horizon.key)
@@ -54,7 +56,7 @@ export class Horizons {
     }
   }
 
-  /** Updates the in-memory garbage-collection horizons after their commit. */
+  /** Notes in memory how far tombstones are purged, once that is committed. Lower values are ignored. */
   set(horizons: readonly Horizon[]): void {
     for (const horizon of horizons) {
       this.#horizons.set(horizon.key, highest(horizon, this.#horizons.get(horizon.key)))

@@ -278,8 +278,8 @@ export class Committer {
   }
 
   /**
-   * Reloads this server's cached metadata after Redis rejected a commit as stale. Returns the write requests to retry.
-   * @param what the metadata to reload: `epoch` for the change feed's epoch, `gc` for the state of tombstone GC
+   * Reloads cached metadata after Redis rejected a commit as stale. Returns the requests to retry.
+   * @param what `epoch` to reload the change feed's id, `gc` to reload the metadata on purged tombstones
    */
   async #reload(requests: readonly Request[], what: 'epoch' | 'gc'): Promise<readonly Request[]> {
     try {

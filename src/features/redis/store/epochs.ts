@@ -92,7 +92,7 @@ export class Epochs {
     return this.#identity.acknowledgedTo
   }
 
-  /** The earlier epochs of the change feed that ended without data loss, newest first. */
+  /** The change feed's earlier ids, newest first. Omits those that were replaced because of data loss. */
   get formerly(): readonly string[] {
     return this.#identity.formerly.map(({ epoch }) => epoch)
   }
@@ -123,15 +123,14 @@ export class Epochs {
   }
 
   /**
-   * True if the store's metadata in Redis agrees with this server's. False after a Redis restart, data loss or new
-   * epoch.
+   * True if Redis is in the state that this server expects. False after a restart, data loss or a new change feed id.
    */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
   }
 
-  /** Adopts the change feed's epoch from Redis. Starts a new epoch first if Redis may have lost writes. */
+  /** Adopts the change feed's id (epoch) from Redis. Assigns a new id first if Redis may have lost writes. */
   syncEpoch(): Promise<void> {
     this.#syncing ??= this.#syncEpoch().finally(() => (this.#syncing = undefined))
     return this.#syncing
@@ -217,7 +216,7 @@ export class Epochs {
   }
 }
 
-/** Returns the last sequence number of `epoch` that no rollback has undone. Later numbers may have been reused. */
+/** Returns the last sequence number that has survived all rollbacks since the change feed had the id `epoch`. */
 function lastSurvivingSeq(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
   return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))

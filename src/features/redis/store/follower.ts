@@ -41,8 +41,8 @@ export interface FollowerHost {
   missed(): void
   /** Called when pub/sub announces a commit of this server. That may happen before Redis's reply, or instead of it. */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
-  /** Called when Redis signals a new lease holder, or a new epoch of the change feed. */
-  headChanged(what: 'epoch' | 'lease'): void
+  /** Called when the lease or the change feed's id may have changed in Redis, so that the server should check them. */
+  headChanged(): void
   /** Called with a message forwarded between servers: a request to the lease holder, or its reply. */
   relayed(text: string): Promise<void>
   /** Called when a background read fails. The next heartbeat retries the read. */
@@ -166,7 +166,7 @@ export class Follower {
       return void this.#host.relayed(text).catch((error: unknown) => this.#host.failed(error))
     }
     const [what, ...parts] = line.split(' ')
-    if (what === 'epoch' || what === 'lease') return this.#host.headChanged(what)
+    if (what === 'epoch' || what === 'lease') return this.#host.headChanged()
     const [fromSeq, fromReleased, seq, released] = parts.slice(0, 4).map(Number)
     const [server, commit, epoch] = parts.slice(4)
     const from = { seq: fromSeq!, released: fromReleased! }
@@ -174,7 +174,7 @@ export class Follower {
     if (server === this.#host.server)
       return this.#host.ownCommitNotice(Number(commit), { from, to })
     // The message belongs to a newer epoch, or comes from a deposed master.
-    if (epoch !== this.#host.epoch()) return this.#host.headChanged('epoch')
+    if (epoch !== this.#host.epoch()) return this.#host.headChanged()
     const payload = message.subarray(end + 1)
     try {
       this.take({
@@ -247,7 +247,7 @@ export class Follower {
         // Redis may have lost data. Keeps the changes in memory until the new epoch is known: they
         // may be the only copy.
         if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
-          if (this.#position === from) this.#host.headChanged('epoch')
+          if (this.#position === from) this.#host.headChanged()
           break
         }
         seq = page.changes.at(-1)?.seq ?? page.seq

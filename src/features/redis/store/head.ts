@@ -42,8 +42,7 @@ export interface Head extends Point {
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
   /**
-   * The revision number of the metadata on purged tombstones and withheld versions. Servers use it to check their
-   * caches.
+   * A counter that rises whenever the metadata on purged tombstones changes. Servers use it to validate their caches.
    */
   readonly gcRevision: number
   /** False if Redis has restarted or failed over since the last check, and so may have lost writes. */
@@ -97,7 +96,7 @@ function parseRuns(text: string): Identity['runs'] {
     })
 }
 
-/** Serialises the change feed's earlier epochs as text, to be stored in Redis. */
+/** Serialises the change feed's earlier ids (epochs) as text, to be stored in Redis. */
 export function formerText(formerly: Identity['formerly']): string {
   return formerly
     .map(({ epoch, ending }) => {

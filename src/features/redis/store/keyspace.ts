@@ -39,7 +39,7 @@ export interface KeyPage extends Point {
 export interface ChangePage extends Point {
   readonly changes: readonly Held[]
   readonly last: boolean
-  /** The epoch of the change feed. Sequence numbers are comparable only within one epoch. */
+  /** The id of the change feed. Sequence numbers are comparable only under the same id. */
   readonly epoch: string
 }
 

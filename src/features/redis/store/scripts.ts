@@ -88,8 +88,8 @@ end
 `
 
 /**
- * Lua function that appends `id:firstSeq` to a space-separated list, and keeps the last 50 items. Such lists record the
- * store's leadership terms and epochs.
+ * Lua function that appends `id:firstSeq` to a space-separated list, and keeps the last 50 items. Such lists record
+ * when the lease changed hands, or the change feed got a new id.
  */
 const RUNS = `
 local function addRun(runs, id, firstSeq)
