@@ -156,7 +156,7 @@ export interface Commit {
    * True if this carries a batch of the changes of a very large commit. That commit was announced earlier, with `bulk`.
    */
   readonly late?: true
-  /** Set if the store has lost data and can't tell which entries changed. Listeners must reload cached entries. */
+  /** Set if the store can't tell which entries changed, as after data loss. Listeners must reload cached entries. */
   readonly rewound?: true
 }
 

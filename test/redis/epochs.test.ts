@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { RedisHealth } from '../../src/features/redis/store/health.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { merge, seen, set, version } from '../../tools/testing/store/scene.ts'
-import { BASE, code, HOUR_MS, sharedRedis, soon } from './scene.ts'
+import { BASE, code, holdNotices, HOUR_MS, sharedRedis, soon } from './scene.ts'
 
 const { open, admin } = sharedRedis()
 
@@ -126,4 +126,28 @@ test('Redis counts as full for a while after it refused a write, and its free me
   ])
   health.noteMemory({ isFull: false, usedBytes: 3, maxBytes: 0 })
   expect(health.space).toBeUndefined()
+})
+
+test('a server that slept through two epochs writes again what the first of them lost', async () => {
+  const sleeper = await open()
+  await set(sleeper.store, 'a', '1')
+  const setBack = await snapshot()
+  await set(sleeper.store, 'b', '1')
+  holdNotices(sleeper.server)
+  const beat = vi.spyOn(sleeper.server.lease, 'beatNow').mockResolvedValue()
+  await setBack()
+  for (const path of ['c', 'd']) {
+    await admin().hset(`${BASE}head`, 'replid', 'before', 'process', 'other')
+    await set((await open()).store, path, '1')
+  }
+  beat.mockRestore()
+  await sleeper.server.lease.beatNow()
+  expect(seen(await sleeper.store.list('*'))).toEqual({ a: '1', b: '1', c: '1', d: '1' })
+})
+
+test('a renewal that another server has overtaken adopts the epoch of that one', async () => {
+  const { store } = await open()
+  await admin().hset(`${BASE}head`, 'epoch', 'theirs')
+  await store.renewEpoch()
+  expect(store.epoch).toBe('theirs')
 })

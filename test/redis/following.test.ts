@@ -230,3 +230,55 @@ test('a purged path leaves no key behind', async () => {
   await store.collect({ ...COLLECT_ALL, keys: [] })
   expect((await admin().keys('*')).sort()).toEqual([`${BASE}head`, `${BASE}released`])
 })
+
+test.each([
+  ['a delete whose tombstone is purged', true, 1, 0],
+  ['only the purge of a tombstone that it knew', false, 0, 0],
+  ['as many purges as Redis logs', false, 0, 9999],
+  ['more purges than Redis logs', true, 0, 10_000],
+])(
+  'a server that has missed %s has its listeners reload: %s',
+  async (_, reloads, deletes, purges) => {
+    const [one, other] = [await open(), await open()]
+    await merge(one.store, version('a', -1, '1'), version('known', -1, null))
+    await soon(() => other.store.seq).toBe(2)
+    holdNotices(other.server)
+    if (deletes > 0) await set(one.store, 'a', null)
+    await one.store.collect(COLLECT_ALL)
+    await admin().hincrby(`${BASE}head`, 'released', purges)
+    await other.server.follower.catchUp()
+    expect(other.commits.slice(1)).toEqual(
+      reloads ? [{ changes: [], seq: 2 + deletes, rewound: true }] : [],
+    )
+  },
+)
+
+test('Redis logs the last 10,000 purges', async () => {
+  const { store, keyspace } = await open()
+  const logs: string[][] = []
+  for (const [path, skipped] of Object.entries({ a: 9998, b: 0, c: 0 })) {
+    await merge(store, version(path, 1, null))
+    await store.collect(COLLECT_ALL)
+    await admin().hincrby(`${BASE}head`, 'released', skipped)
+    logs.push(await keyspace.releasedAfter(0))
+  }
+  expect(logs).toEqual([['a'], ['a', 'b'], ['b', 'c']])
+  expect(await keyspace.releasedAfter(10_000)).toEqual(['c'])
+})
+
+test('an index that is completed for an earlier release gets no key of an entry that is deleted meanwhile', async () => {
+  const { store, keyspace } = await open()
+  await store.write([put('a/1', '1'), put('a/2', '1')])
+  await admin().zremrangebylex(`${BASE}index`, '[i', '(j')
+  await admin().hdel(`${BASE}head`, 'indexedTo')
+  await set(store, 'a/3', '1')
+  const changes = keyspace.changes.bind(keyspace)
+  vi.spyOn(keyspace, 'changes').mockImplementationOnce(async (...given) => {
+    const page = await changes(...given)
+    await set(store, 'a/1', null)
+    return page
+  })
+  const paths: string[] = []
+  for await (const { path } of store.creations.entries('a/*', {})) paths.push(path)
+  expect([paths, await admin().zlexcount(`${BASE}index`, '[i', '(j')]).toEqual([['a/2', 'a/3'], 2])
+})

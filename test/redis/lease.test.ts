@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
 import { Lease } from '../../src/features/redis/store/lease.ts'
 import { dataAt, merge, said, set, version } from '../../tools/testing/store/scene.ts'
 import { BASE, HOUR_MS, sharedRedis, soon } from './scene.ts'
@@ -164,4 +165,22 @@ test('the holder reveals a hidden version of another server, though its first lo
   expect([one.env.timers, other.env.timers]).toEqual([1, 0])
   one.env.advance(HOUR_MS)
   await soon(() => dataAt(one.store, 'a')).toBe('1')
+})
+
+test('a relayed request reaches the holder once, gets its answer, and leaves no timer', async () => {
+  const [one, other] = [await open(), await open()]
+  const refusal = skerryError('STORE_BUSY')
+  const handler = vi.fn().mockResolvedValueOnce(undefined).mockRejectedValueOnce(refusal)
+  one.store.relay.handler = handler
+  await other.store.relay.ask({ forget: 'a' })
+  const { code, status, message } = refusal
+  await expect(other.store.relay.ask({ forget: 'b' })).rejects.toMatchObject({
+    code,
+    status,
+    message,
+  })
+  expect([handler.mock.calls, other.env.timers]).toEqual([
+    [[{ forget: 'a' }], [{ forget: 'b' }]],
+    0,
+  ])
 })

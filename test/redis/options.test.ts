@@ -3,6 +3,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { severalNodesIn } from '../../src/features/redis/address.ts'
 import { connect, newClient, type RedisOptions } from '../../src/features/redis/connection.ts'
 import { resolveRedisOptions } from '../../src/features/redis/store/options.ts'
+import { RedisStore } from '../../src/features/redis/store/store.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { runningNode } from '../server/running.ts'
 import { HeldLink } from '../store/held-link.ts'
@@ -87,4 +89,25 @@ test('the options of a node name its store on Redis, and may accept a Redis that
   onTestFinished(() => admin.disconnect())
   await connect(admin)
   expect(await admin.hget('skerry:{shop}:head', 'nodeId')).toBe(node.id)
+})
+
+test.for([
+  ['of another node', 'OPTION_INVALID', ['HSET', 'skerry:{default}:head', 'nodeId', 'other']],
+  ['without a format', 'CODEC_INVALID', ['HDEL', 'skerry:{default}:head', 'format']],
+  [
+    'without a right to subscribe',
+    'REDIS_UNAVAILABLE',
+    ['ACL', 'SETUSER', 'default', '-subscribe'],
+  ],
+] as const)('a store %s is refused, and its connections are closed', async (row, context) => {
+  const [, name, [command, ...given]] = row
+  const { url } = await started(context)
+  const open = () => RedisStore.open(resolveRedisOptions(url, {}), machineEnv, { nodeId: 'here' })
+  await (await open()).close()
+  const admin = newClient({ url })
+  onTestFinished(() => admin.disconnect())
+  await connect(admin)
+  await admin.call(command, ...given)
+  await expect(open()).rejects.toMatchObject({ code: `SKERRY_${name}` })
+  await expect.poll(() => admin.info('clients')).toMatch(/^connected_clients:1\r/m)
 })

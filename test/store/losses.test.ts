@@ -1,13 +1,14 @@
 import { expect, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { Damage } from '../../src/store/disk/damage.ts'
-import type { DamageListener, Loss, LossListener } from '../../src/store/engine.ts'
+import type { DamageListener, Loss, LossListener, TroubleListener } from '../../src/store/engine.ts'
 import { CLOCK_KEY, FORMAT_KEY, heldKey, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { merge, set, version } from '../../tools/testing/store/scene.ts'
 import { passTime } from '../rules/time.ts'
+import { GatedEngine } from './gate.ts'
 
 const lossOf = (isOfAnyAge = false) => ({ why: 'cut', isOfAnyAge, settle: vi.fn(async () => {}) })
 
@@ -134,4 +135,21 @@ test('a decision is told whether its path is damaged', async () => {
   const decide = vi.fn<(held: unknown, isDamaged?: boolean) => undefined>()
   await store.write(['broken', 'whole', 'missing'].map((path) => ({ path, decide })))
   expect(decide.mock.calls.map(([, isDamaged]) => isDamaged)).toEqual([true, false, false])
+})
+
+test('a disk that fails refuses the writes that wait, but not the one under way', async () => {
+  let report!: TroubleListener
+  const watchTrouble = (listener: TroubleListener) => void (report = listener)
+  const engine = Object.assign(new GatedEngine(new MemoryEngine()), { watchTrouble })
+  const store = await LocalStore.open(engine, new VirtualEnv())
+  const arrived = engine.hold()
+  const first = set(store, 'a', '1')
+  await arrived
+  const waiting = set(store, 'b', '1')
+  report({ kind: 'failed', why: 'EIO' })
+  await expect(waiting).rejects.toMatchObject({ code: 'SKERRY_STORE_FAILED' })
+  report(undefined)
+  engine.letGo()
+  await Promise.all([first, store.close()])
+  expect([engine.held('a')?.seq, engine.held('b')]).toEqual([1, undefined])
 })

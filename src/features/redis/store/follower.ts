@@ -7,6 +7,7 @@ import type { Point } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { RELAYED } from './relay.ts'
+import { RELEASED_KEPT } from './scripts.ts'
 import { type Step, unpackSteps } from './steps.ts'
 
 /** Time that an out-of-order commit notification waits for its predecessor. */
@@ -142,7 +143,7 @@ export class Follower {
     this.#host.missed()
   }
 
-  /** Notifies listeners that data was lost and cached entries must be reloaded. */
+  /** Tells listeners to reload their cached entries, because Redis has lost data or changes can't be read any more. */
   publishRewind(): void {
     this.#feed.publish({ changes: [], seq: this.seq, rewound: true })
   }
@@ -253,22 +254,28 @@ export class Follower {
         seq = page.changes.at(-1)?.seq ?? page.seq
         if (!page.last) continue
         const to = { seq: page.seq, released: page.released }
-        if (to.released > from.released) {
-          for (const held of await this.#released(from)) records.set(held.entry.path, held)
-        }
+        const isComplete = await this.#addReleased(records, from, to)
         if (!this.#closed && this.#position === from && !isSame(from, to)) {
           this.#publishRead([...records.values()], to)
+          if (!isComplete) this.publishRewind()
         }
         break
       }
     }
   }
 
-  /** Reads the future-dated versions that have become visible since the given position in the change feed. */
-  async #released({ released }: Point): Promise<Held[]> {
-    const paths = await this.#keyspace.releasedAfter(released)
-    const records = await this.#keyspace.heldMany(paths)
-    return records.filter((held) => held !== undefined && held.visibleEntry === undefined) as Held[]
+  /**
+   * Adds the future-dated versions that became visible between two feed positions to `records`.
+   * @returns false if some missed changes can't be read any more, such as a delete whose tombstone is purged
+   */
+  async #addReleased(records: Map<string, Held>, from: Point, to: Point): Promise<boolean> {
+    if (to.released <= from.released) return true
+    const found = await this.#keyspace.heldMany(await this.#keyspace.releasedAfter(from.released))
+    for (const held of found) {
+      if (held !== undefined && held.visibleEntry === undefined) records.set(held.entry.path, held)
+    }
+    const mayLackDelete = to.seq > from.seq && found.includes(undefined)
+    return !mayLackDelete && to.released - from.released <= RELEASED_KEPT
   }
 
   #publishRead(records: readonly Held[], to: Point): void {

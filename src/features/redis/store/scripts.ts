@@ -10,7 +10,7 @@ export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'release
  * The number of tombstone purges and revealed future-dated versions that Redis logs. These are not in the change feed,
  * so a server reads this log after missing a pub/sub message.
  */
-const RELEASED_KEPT = 10_000
+export const RELEASED_KEPT = 10_000
 
 /**
  * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they are passed as 19
