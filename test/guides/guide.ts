@@ -10,6 +10,11 @@ import { read, root } from '../repo/sources.ts'
 /** The longest wait for the output of a command. */
 const PATIENCE_MS = 60_000
 
+/** The guides that start several nodes, workers or browsers. They take longest, so they have a test file of their own. */
+export const FLEET_GUIDES = ['device-fleet', 'event-log', 'two-shops', 'two-tills', 'workers'].map(
+  (name) => `docs/guides/${name}.md`,
+)
+
 /** A file that the reader saves: its name stands in the paragraph before it. */
 export const FILE = /\bas `([\w.-]+)`(?:(?!\n\n).)*\n\n```\w+\n(.*?)^```$/gms
 
