@@ -10,6 +10,7 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { openEventNode } from '../../src/features/events/server/node.ts'
 import { resolveServerEvents } from '../../src/features/events/server/options.ts'
 import { silent } from '../../src/server/log.ts'
+import { scratchDir } from '../cli/command.ts'
 import { failure, runningNode } from '../server/running.ts'
 
 const QUICK = { slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 2_000 }
@@ -33,10 +34,19 @@ class Fleet {
   readonly servers = new Map<string, Server>()
   readonly #options = new Map<string, ServerOptions>()
 
-  /** Nodes named by their zone and a number, such as `x1`; each on a disk of its own. */
-  static async start(...ids: readonly string[]): Promise<Fleet> {
+  /** Nodes named by their zone and a number, such as `x1`; all in memory. */
+  static start(...ids: readonly string[]): Promise<Fleet> {
+    return Fleet.#start(ids, () => ({}))
+  }
+
+  /** The same with a disk for each node, which takes twice as long to start. */
+  static onDisks(...ids: readonly string[]): Promise<Fleet> {
+    return Fleet.#start(ids, () => ({ memory: false, data: scratchDir() }))
+  }
+
+  static async #start(ids: readonly string[], storage: () => ServerOptions): Promise<Fleet> {
     const fleet = new Fleet()
-    for (const id of ids) await fleet.#add(id)
+    for (const id of ids) await fleet.#add(id, storage())
     await fleet.meets()
     return fleet
   }
@@ -81,13 +91,11 @@ class Fleet {
     return (await this.#fetch(id, path, init)).text()
   }
 
-  async #add(id: string): Promise<void> {
-    const directory = mkdtempSync(join(tmpdir(), 'skerry-events-'))
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
+  async #add(id: string, storage: ServerOptions): Promise<void> {
     const [first] = this.servers.values()
     const registry = first && { registry: first.url }
     const cluster = { ...QUICK, ...registry, zone: id.slice(0, 1) }
-    const options = { id, memory: false, data: directory, cluster, events: EVENTS }
+    const options = { id, ...storage, cluster, events: EVENTS }
     this.#options.set(id, options)
     this.servers.set(id, await runningNode(options))
   }
@@ -110,7 +118,7 @@ test('an event posted at one node lands in every zone, and is read at any other'
 })
 
 test('a node dies: its copies are kept for it, and handed back when it returns', async () => {
-  const fleet = await Fleet.start('x1', 'y1', 'z1')
+  const fleet = await Fleet.onDisks('x1', 'y1', 'z1')
   await fleet.stop('z1')
   const puts: Put[] = []
   for (let n = 0; n < 20; n++) puts.push(await fleet.put('x1', { n }))

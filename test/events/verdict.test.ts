@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { createCoordinator } from '../../src/events.ts'
 import {
@@ -15,6 +15,11 @@ import type { Outcome } from '../../src/features/events/peers/attempt.ts'
 import { Write, type PutResult, type WriteHost } from '../../src/features/events/put/write.ts'
 import { skerryError, SkerryError } from '../../src/core/errors.ts'
 import { uncaught } from '../surviving.ts'
+
+// Many thousands of puts are refused here, and the stack traces of their errors would take half of the time.
+const { stackTraceLimit } = Error
+beforeAll(() => void (Error.stackTraceLimit = 0))
+afterAll(() => void (Error.stackTraceLimit = stackTraceLimit))
 
 /** How a node answers: `late` after it was given up, `twice` and `torn` more often than it should. */
 const BEHAVIOURS = ['ok', 'failing', 'silent', 'late', 'twice', 'torn'] as const

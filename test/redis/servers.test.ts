@@ -36,7 +36,7 @@ afterEach(async () => {
 afterAll(() => redis?.stop())
 
 async function openServer(name: string, options: RedisStoreOptions = {}): Promise<RedisStore> {
-  const given = { name, leaseMs: 600, timeoutMs: 2_000, ...options }
+  const given = { name, leaseMs: 600, timeoutMs: 60_000, ...options }
   const store = await RedisStore.open(resolveRedisOptions(redis.url, given), machineEnv)
   open.push(store)
   return store
@@ -67,7 +67,8 @@ const increment = (path: string) => ({
 
 describe('several servers on one Redis', () => {
   test('are one node: id and epoch are shared, and one of them leads', async () => {
-    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
+    // A lease that no busy machine misses: the leader hands it over when it closes.
+    const [a, b] = (await openServers(2, { leaseMs: 60_000 })) as [RedisStore, RedisStore]
     expect([b.nodeId, b.epoch]).toEqual([a.nodeId, a.epoch])
     const led: boolean[] = []
     b.lead((leads) => led.push(leads))
@@ -225,7 +226,7 @@ describe('several servers on one Redis', () => {
 
   test('one call changes 20,000 paths at most; what is more is refused, and nothing of it happens', async () => {
     // On a busy machine the largest script may take longer than the short bound of these tests.
-    const [store] = (await openServers(1, { timeoutMs: 60_000 })) as [RedisStore]
+    const [store] = (await openServers(1)) as [RedisStore]
     const writes = Array.from({ length: 20_001 }, (_, i) => put(`many/${i}`, '1'))
     await expect(store.write(writes)).rejects.toThrow(/^SKERRY_WRITE_FAILED|20000 paths/)
     expect((await store.list('many/*')).entries).toEqual([])

@@ -125,9 +125,16 @@ function moduleNameOf(node: TypeScript.Node): TypeScript.Node | undefined {
   return called ? node.arguments[0] : undefined
 }
 
+/** A keyword of imports, up to the end of the next quoted text, which may be the name of a module. */
+const UP_TO_A_NAME = /(?:\bimport\b[^'"`]*|\bfrom\s*)['"`][^'"`\n]*/g
+
+/** Parses a file as far as it may have imports. Most files have them at their top, so this saves most of the work. */
 function parsed(path: string): TypeScript.SourceFile {
   const ts = compiler()
-  return ts.createSourceFile(path, read(path), {
+  const text = read(path)
+  const last = [...text.matchAll(UP_TO_A_NAME)].at(-1)
+  const end = last === undefined ? 0 : last.index + last[0].length + "')".length
+  return ts.createSourceFile(path, text.slice(0, end), {
     languageVersion: ts.ScriptTarget.ESNext,
     jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
   })
