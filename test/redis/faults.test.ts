@@ -45,7 +45,7 @@ async function openServer(
   url = redis.url,
   nodeId?: string,
 ): Promise<RedisStore> {
-  const given = { name: 'faults', leaseMs: 600, timeoutMs: 2000, ...options }
+  const given = { name: 'faults', leaseMs: 600, timeoutMs: 15_000, ...options }
   const node = nodeId === undefined ? {} : { nodeId }
   const store = await RedisStore.open(resolveRedisOptions(url, given), machineEnv, node)
   cleanUp.push(() => store.close())
@@ -351,7 +351,7 @@ test(
   'a Redis that stands still: all writes are refused by their code, and nothing acknowledged is lost',
   { timeout: LIMIT_MS },
   async () => {
-    const stores = [await openServer(), await openServer()]
+    const stores = [await openServer({ timeoutMs: 2000 }), await openServer({ timeoutMs: 2000 })]
     const [a, b] = stores as [RedisStore, RedisStore]
     await writeRange(a, 0, 20)
     const { epoch } = a
