@@ -19,27 +19,39 @@ export const COSTLY = [
   'test/sim/{broken,broken-fleets,verdicts}.test.ts',
   'test/cluster/{worlds,keepers}.test.ts',
   'test/reporter.test.ts',
+  'test/cli/sim.test.ts',
   // Full sizes.
-  'test/budget/{bulk,fuzz,turns,ways}.test.ts',
+  'test/budget/{bulk,commits,fuzz,requests,sockets,turns,ways}.test.ts',
   'test/cluster/ring/balance.test.ts',
+  'test/server/crowd.test.ts',
   'test/sim/mesh.test.ts',
   'test/sync/bytes.test.ts',
+  // Simulations of long stories, whose rules have quick tests too.
+  'test/sim/{releases,season}.test.ts',
+  'test/offline/tills.test.ts',
   // Rare events in the life of a fleet.
   'test/operator/move.test.ts',
-  'test/cluster/together.test.ts',
-  'test/faults/{disk,io-errors}.test.ts',
+  'test/cli/fleet.test.ts',
+  'test/members/mixed-fleet.test.ts',
+  'test/cluster/{together,redis-kinds}.test.ts',
+  'test/events/nodes.test.ts',
+  'test/faults/{disk,io-errors,older,runbook}.test.ts',
   'test/operation/troubles.test.ts',
-  'test/redis/store-kinds.test.ts',
+  'test/redis/{faults,store-kinds}.test.ts',
   'test/store/{conversion,sqlite-faults}.test.ts',
-  // Go peers.
+  // Go peers, and the defects of earlier libraries.
+  'test/browser/ooo-client.test.ts',
+  'test/cluster/pantheon.test.ts',
   'test/interop/pivot.test.ts',
+  'test/pivot/{defects,operation,replacement}.test.ts',
   'test/sim/pivot-defects.test.ts',
   // Showcases that start many processes.
   'test/starters/till.test.ts',
-  'test/cli/{bench,demo-endings}.test.ts',
+  'test/cli/{addresses,bench,demo-endings}.test.ts',
   'test/cluster/example.test.ts',
-  'test/dashboard/tasks.test.ts',
+  'test/dashboard/{fleet,tasks}.test.ts',
   'test/events/six-nodes.test.ts',
+  'test/guides/fleets.test.ts',
 ]
 
 export const GLOBAL_SETUP = ['./test/outside-calls.ts', './test/released/builds.ts']

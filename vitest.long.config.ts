@@ -12,6 +12,7 @@ export default defineConfig({
     include: [
       'test/sim/{topologies,upheavals,clocks,deletes,views,commits}.test.ts',
       'test/cluster/simulation.test.ts',
+      'test/members/laws.test.ts',
       'sim/events/{scenario,ageing}.test.ts',
       ...CHAOS,
       ...COSTLY,
@@ -27,6 +28,7 @@ export default defineConfig({
       EVENTS_SEEDS: env['EVENTS_SEEDS'] ?? '60',
       SIM_RUNS: env['SIM_RUNS'] ?? '80',
       SIM_SEED: env['SIM_SEED'] ?? '1000',
+      MERGE_RUNS: env['MERGE_RUNS'] ?? '60',
       KEEPER_RUNS: env['KEEPER_RUNS'] ?? '60',
     },
   },

@@ -13,7 +13,7 @@ import { PATH, type Shop, shop, Till } from './shop.ts'
 
 // Random histories of four stores and a client that wanders between them. Time stands still, so that stamps collide.
 
-const RUNS = Number(process.env['MERGE_RUNS'] ?? 60)
+const RUNS = Number(process.env['MERGE_RUNS'] ?? 20)
 const NODES = ['n0', 'n1', 'n2', 'n3']
 const FIRST = '{ "a": 1, "left": 40, "b": "x" }'
 const { hash } = new VirtualEnv()
