@@ -206,7 +206,8 @@ describe('an older log brought back', () => {
       for (const store of [fresh, knowing]) {
         await expect.poll(async () => seen(await store.list('**')), POLL).toEqual(all)
       }
-      await expect.poll(() => knowing.epoch, POLL).toBe(fresh.epoch)
+      // Either of them may be the last to learn of the newest epoch.
+      await expect.poll(() => knowing.epoch === fresh.epoch, POLL).toBe(true)
     },
   )
 })
