@@ -6,6 +6,7 @@ import { exportEvents } from '../../src/events.ts'
 import type { Cluster } from '../../src/features/cluster/cluster.ts'
 import { keyAt, wallMs } from '../../src/features/events/log/key.ts'
 import { type EventMember, followMembers } from '../../src/features/events/members.ts'
+import { EventDamage } from '../../src/features/events/server/damage.ts'
 import { KnownMembers } from '../../src/features/events/server/known-members.ts'
 import { eventMetrics } from '../../src/features/events/server/metrics.ts'
 import { openEventNode } from '../../src/features/events/server/node.ts'
@@ -121,6 +122,27 @@ describe('the events of a node', () => {
     await expect(eventNode({}, directory)).rejects.toThrow(/hints/)
     await expect(eventNode({}, directory)).rejects.toThrow(/hints/)
   })
+})
+
+test('damaged hints are dropped once the node has joined and a repair has ended', async () => {
+  const [env, watchDamage] = [new VirtualEnv(), vi.fn<(found: (key: string) => void) => void>()]
+  const hints = Object.assign(new MemoryEngine(), { watchDamage })
+  await hints.write([{ key: 'hint', value: Uint8Array.of(1) }])
+  const repair = vi.fn().mockRejectedValueOnce(new Error('away')).mockResolvedValue(undefined)
+  const damage = new EventDamage({ env, log: new MemoryEngine(), hints, repair })
+  const [found] = watchDamage.mock.calls[0]!
+  const state = () => [repair.mock.calls.length, damage.found[1]![1].count, !!hints.get('hint')]
+  found('hint')
+  await passTime(env, 100)
+  expect(state()).toEqual([0, 1, true])
+  damage.joined()
+  await passTime(env, 0)
+  expect(state()).toEqual([1, 1, true])
+  await passTime(env, 5000)
+  expect(state()).toEqual([2, 0, false])
+  found('another')
+  damage.close()
+  expect(env.timers).toBe(0)
 })
 
 test('each metric of events has the value of its figure', async () => {
