@@ -51,6 +51,9 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
       )
       void app.register(pivotRoutes({ pivot, gate, nodeId: node.id, offersLink: nativeLink }))
       void app.register((routes) => pivotOperatorRoutes(routes, pivot))
+      // Leaders check a follower's health at `GET /`. The dashboard answers there, unless that feature is deleted.
+      if (!app.hasRoute({ method: 'GET', url: '/' }))
+        app.get('/', { config: { access: 'nothing' } }, () => '')
     },
     async start({ url }) {
       if (!isWildcard(host)) listensAt = hostAndPort(host, Number(url.split(':').at(-1)))
