@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { ifFeature } from '../repo/features.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir, serve } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -151,8 +152,7 @@ test('a flag that would have no effect is refused', async () => {
     'history a --clear --since 1h',
     'history a --restore 1 --by ada',
     'history a --before 2 --origin shop',
-    'applied a --error broken --in-use',
-    'rollout a --app',
+    ...ifFeature('rollouts', ['applied a --error broken --in-use', 'rollout a --app']),
   ]) {
     const { code, stderr } = await run([...line.split(' '), '--url', url])
     expect([code, stderr], line).toEqual([2, expect.stringContaining('does not go with')])

@@ -205,40 +205,44 @@ describe('callers x ways in', () => {
     expect(seen).toEqual(SOCKETS)
   })
 
-  test('every message of a live socket does its work for who is written down', async () => {
-    const { url } = await start()
-    const seen = Object.fromEntries(OPERATIONS.map((op) => [op, [] as string[]]))
-    for (const name of Object.keys(CALLERS)) {
-      const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`, {
-        headers: headersOf(name),
-      })
-      const answers = new Map<number, string>()
-      socket.on('message', (data: Buffer) => {
-        const [id, ...text] = data.toString().split('\n')
-        answers.set(Number(id), `${answers.get(Number(id)) ?? ''}${text.join('')}`)
-      })
-      await once(socket, 'open')
-      for (const [at, op] of OPERATIONS.entries()) {
-        const stamp = `${BigInt(Date.now()) * 1_000_000n}`
-        const write = `[{"kind":"set","path":"users/a","data":1,"stamp":${stamp}}]`
-        const batch = '[{"op":"set","path":"users/a","data":1}]'
-        const data = op === 'deliver' ? write : op === 'batch' ? batch : '{}'
-        const path = op === 'push' || op === 'list' ? 'users/*' : 'users/a'
-        const client = 'c'.repeat(32)
-        socket.send(
-          `{"id":${at + 1},"op":"${op}","path":"${path}","client":"${client}","data":${data}}`,
-        )
+  test(
+    'every message of a live socket does its work for who is written down',
+    { tags: ['rollouts'] },
+    async () => {
+      const { url } = await start()
+      const seen = Object.fromEntries(OPERATIONS.map((op) => [op, [] as string[]]))
+      for (const name of Object.keys(CALLERS)) {
+        const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`, {
+          headers: headersOf(name),
+        })
+        const answers = new Map<number, string>()
+        socket.on('message', (data: Buffer) => {
+          const [id, ...text] = data.toString().split('\n')
+          answers.set(Number(id), `${answers.get(Number(id)) ?? ''}${text.join('')}`)
+        })
+        await once(socket, 'open')
+        for (const [at, op] of OPERATIONS.entries()) {
+          const stamp = `${BigInt(Date.now()) * 1_000_000n}`
+          const write = `[{"kind":"set","path":"users/a","data":1,"stamp":${stamp}}]`
+          const batch = '[{"op":"set","path":"users/a","data":1}]'
+          const data = op === 'deliver' ? write : op === 'batch' ? batch : '{}'
+          const path = op === 'push' || op === 'list' ? 'users/*' : 'users/a'
+          const client = 'c'.repeat(32)
+          socket.send(
+            `{"id":${at + 1},"op":"${op}","path":"${path}","client":"${client}","data":${data}}`,
+          )
+        }
+        // Nothing answers an unwatch.
+        await expect.poll(() => answers.size).toBe(OPERATIONS.length)
+        for (const [at, op] of OPERATIONS.entries()) {
+          if (!/FORBIDDEN|UNAUTHENTICATED/.test(answers.get(at + 1) ?? '')) seen[op]!.push(name)
+        }
+        socket.terminate()
       }
-      // Nothing answers an unwatch.
-      await expect.poll(() => answers.size).toBe(OPERATIONS.length)
-      for (const [at, op] of OPERATIONS.entries()) {
-        if (!/FORBIDDEN|UNAUTHENTICATED/.test(answers.get(at + 1) ?? '')) seen[op]!.push(name)
-      }
-      socket.terminate()
-    }
-    const found = Object.entries(seen).map(([op, names]) => [op, names.join(' ')])
-    expect(Object.fromEntries(found)).toEqual(MESSAGES)
-  })
+      const found = Object.entries(seen).map(([op, names]) => [op, names.join(' ')])
+      expect(Object.fromEntries(found)).toEqual(MESSAGES)
+    },
+  )
 
   test('messages of links that concern the whole cluster are taken from who may share everything', () => {
     const whole = Object.entries(FORMATS).filter(([, { rights }]) => rights === 'all')
