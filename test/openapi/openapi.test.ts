@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../src/index.ts'
 import { openapiPath } from '../../src/features/openapi/server/document.ts'
+import { ifFeature } from '../repo/features.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -308,13 +309,15 @@ const BAD: readonly [name: string, head: string, status: number, code: string][]
     400,
     'UPGRADE_INVALID',
   ],
-  ['a page that is none', 'GET /?api=x HTTP/1.1', 400, 'REQUEST_INVALID'],
   [
     'a condition that is none',
     'POST /a HTTP/1.1\r\ncontent-length: 0\r\nif-match: x',
     400,
     'JSON_INVALID',
   ],
+  ...ifFeature('dashboard', [
+    ['a page that is none', 'GET /?api=x HTTP/1.1', 400, 'REQUEST_INVALID'],
+  ]),
 ]
 
 test.each(BAD)(
