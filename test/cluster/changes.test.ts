@@ -18,6 +18,22 @@ test('the options have the defaults of the manual, also where they are given as 
   })
 })
 
+test('a cluster that has not started knows no leader and no member', () => {
+  expect(createCluster({ id: 'a' }).status()).toEqual({
+    ...{ id: 'a', leader: '', term: 0, version: 0, recovering: false, members: [] },
+  })
+})
+
+test('a snapshot that a restart of the registry has overtaken is read again', async () => {
+  const { cluster, registry } = await started({ monitor: false })
+  const overtaken = { ...(await registry.read()), run: 'another', version: 9 }
+  vi.spyOn(registry, 'changesAfter').mockResolvedValue(undefined)
+  vi.spyOn(registry, 'read').mockResolvedValueOnce(overtaken)
+  const members = [newMember(at('a'), 1)]
+  await registry.commit({ base: 0, members, left: [], moves: [], owners: [] })
+  expect(await cluster.getNodeKeys('a')).toEqual([])
+})
+
 test('a second start is refused and harms nothing, and a failed one closes the registry', async () => {
   const { cluster, registry } = await started()
   await expect(cluster.start()).rejects.toMatchObject(CLOSED)
@@ -44,8 +60,9 @@ test('the status names the leader, its term, the version and the members in orde
     ...{ id: 'own', leader: 'own', term: 1, version: 2, recovering: false },
     members: ['a', 'b'].map((id) => ({ id, slots: 2 })),
   })
+  await cluster.join({ ...at('b'), address: '::1' })
   await cluster.pingNode('b')
-  expect(prober.probe).toHaveBeenLastCalledWith('http://b:1/', 77)
+  expect(prober.probe).toHaveBeenLastCalledWith('http://[::1]:1/', 77)
 })
 
 test('a process that missed a notice still finds the members that another one added', async () => {

@@ -4,6 +4,7 @@ import { newMember } from '../../src/features/cluster/member.ts'
 import type { ClusterOptions } from '../../src/features/cluster/options.ts'
 import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
 import { VirtualEnv } from '../../src/testing.ts'
+import { passTime } from '../rules/time.ts'
 import { at, started, working } from './virtual.ts'
 
 // All times are simulated. A lease lasts 1,000 ms.
@@ -56,6 +57,16 @@ describe('a monitor', () => {
     second.prober.probe.mockResolvedValue(MISSED)
     await pass(2000)
     expect(status()).toBe('dead')
+  })
+
+  test('reports a second opinion that it cannot deliver', async () => {
+    const { cluster, env, registry } = await checking()
+    const { errors } = await started({ id: 'second' }, env, registry)
+    const { incarnation } = cluster.members()[0]!
+    const asked = registry.publish({ type: 'ask', id: 'a', incarnation })
+    vi.spyOn(registry, 'publish').mockRejectedValue(new Error('away'))
+    await asked.then(() => passTime(env, 0))
+    expect(errors).toEqual(['away'])
   })
 
   test('gives at most 64 second opinions at a time', async () => {

@@ -75,6 +75,17 @@ test('a registry from a backup takes no change, but a newer view, which it keeps
   expect(await (await again()).read()).toMatchObject(view)
 })
 
+test('a refused checkpoint does not reach the disk', async () => {
+  const { again } = await stopped(false)
+  const registry = await again()
+  const save = () => registry.saveCheckpoint('s', { slot: 0, epoch: 1 }, { key: 'k', text: '1' })
+  expect(await save()).toBe('unknown')
+  await registry.openSession('s', 'a')
+  expect(await save()).toBe('moved')
+  await registry.close()
+  expect(await (await again()).checkpoint('k')).toBeUndefined()
+})
+
 test('a restore from a backup puts the epochs a year ahead', async () => {
   const { engine, again } = await stopped(false)
   const leastMs = Date.now() + 365 * 86_400_000

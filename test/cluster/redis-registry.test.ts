@@ -118,6 +118,13 @@ describe('Redis only', () => {
     expect(await restore(7)).toEqual([b])
   })
 
+  test('one refused command fails its whole batch', async () => {
+    const registry = newRegistry()
+    await registry.open(2)
+    await client.set('skerry:test:keys:1', 'no set')
+    await expect(registry.keysIn([0, 1])).rejects.toThrow(/WRONGTYPE/)
+  })
+
   test('a log with a gap or an unreadable record gives no changes', async () => {
     const registry = newRegistry()
     await registry.open(2)

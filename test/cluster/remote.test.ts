@@ -177,3 +177,18 @@ test('the errors about damaged records reach another process', async () => {
   const answer = JSON.stringify(await perform(registry, ['read']))
   expect(readResult('read', JSON.parse(answer) as unknown[])).toEqual(snapshot)
 })
+
+test.each([
+  ['{"message":"busy"}', 'busy'],
+  ['null', 'HTTP 502'],
+  ['[]', 'HTTP 502'],
+])('the refusal %s of a proxy makes the registry unavailable', async (body, why) => {
+  const server = createServer((_, response) => response.writeHead(502).end(body))
+  endings.push(async () => server.close().closeAllConnections())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  await expect(remote(url).head()).rejects.toMatchObject({
+    code: 'SKERRY_REGISTRY_UNAVAILABLE',
+    message: expect.stringContaining(`${url}: ${why}`) as string,
+  })
+})

@@ -60,6 +60,23 @@ describe('a worker', () => {
     expect(publish.mock.calls).toEqual([[{ type: 'changed' }]])
   })
 
+  test('that loses its lease while it stops opens no new session', async () => {
+    const { registry, worker, pass } = await working({ handoverTimeoutMs: 500 })
+    worker.on('revoked', ({ waitUntil }) => waitUntil(new Promise(vi.fn())))
+    await registry.closeSession((await registry.sessions())[0]!.session)
+    const opened = vi.spyOn(registry, 'openSession')
+    await Promise.all([worker.stop(), pass(500)])
+    expect(opened).not.toHaveBeenCalled()
+  })
+
+  test('reports whatever its listener throws as an error', async () => {
+    const { worker } = await working()
+    const failed = vi.fn()
+    await worker.on('error', failed).on('revoked', vi.fn().mockRejectedValue('no')).stop()
+    const error = new Error('no', { cause: 'no' })
+    expect(failed.mock.calls).toEqual([[{ type: 'error', nodeId: 'a', error }]])
+  })
+
   test('hands slots to another process without waiting for a poll', async () => {
     const { env, registry, worker, pass } = await working({ monitor: false })
     const { cluster } = await started({ monitor: false }, env, registry)

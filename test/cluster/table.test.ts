@@ -152,3 +152,26 @@ test('an unavailable node of a ring stays so when its weight changes', () => {
   ring.add({ id: 'a', weight: 2 })
   expect(ring.getNode('k')).toBeUndefined()
 })
+
+test.each(['slots', 'rendezvous', 'maglev', 'ketama', 'crc32'] as const)(
+  'a node of weight 0 is not even a fallback on the ring %s',
+  (algorithm) => {
+    const ring = createRing({ algorithm, slots: 4 })
+    ring.add({ id: 'idle', weight: 0 })
+    expect(ring.getNode('k')).toBeUndefined()
+    ring.add({ id: 'a' })
+    expect(ring.getNodes('k', 2)).toEqual(['a'])
+  },
+)
+
+test('of two nodes at the same point of a ring, the smaller id owns the keys', () => {
+  const ring = createRing({ algorithm: 'crc32', virtualNodes: 1 })
+  // These two words have the same CRC-32.
+  for (const id of ['plumless', 'buckeroo']) ring.add({ id })
+  expect(ring.getNodes('k', 2)).toEqual(['buckeroo', 'plumless'])
+})
+
+test('half a character is hashed as its replacement, as UTF-8 encoders write it', () => {
+  for (const half of ['\ud800', '\udfff'])
+    expect(slotOf(half, 2 ** 20)).toBe(slotOf('\ufffd', 2 ** 20))
+})

@@ -278,6 +278,20 @@ describe('a keeper', () => {
     expect([await store.read(), keeper.leader]).toMatchObject([{ term: 9, vote: '' }, ''])
   })
 
+  test.each([
+    ['trial', 0],
+    ['election', 2],
+  ])('does not lead if another leader appears during its %s', async (round, rival) => {
+    const { keeper, env, store, ask } = await alone()
+    ask.mockImplementation((async (_: string, message: KeeperMessage) => {
+      const isTrial = message.type === 'elect' && message.isTrial
+      if (isTrial === (round === 'trial')) await keeper.receive(follow(rival))
+      return { term: 0, isGranted: true, position: position(0, 0), silentMs: 0 }
+    }) as never)
+    await passTime(env, 1000, 100)
+    expect([(await store.read()).term, keeper.leader]).toEqual([rival, 'b'])
+  })
+
   test('keeps its term while it reaches nobody, and is silent once closed', async () => {
     const { keeper, env, store, ask } = await alone()
     await passTime(env, 5000, 500)

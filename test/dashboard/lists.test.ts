@@ -35,7 +35,7 @@ async function sourced(filters = {}) {
       new URLSearchParams(query),
       { may: () => true } as never,
     )) as Rows
-  return { env, store, state, journal, ask }
+  return { env, store, state, inspector, journal, ask }
 }
 
 test('a search box is split into words, globs and conditions', () => {
@@ -134,6 +134,7 @@ test('the front page varies by what the caller accepts', async () => {
   const answer = await fetch(url, { headers: { accept: 'application/json' } })
   expect(answer.headers.get('vary')).toMatch(/(^|, )accept(,|$)/i)
   expect(await answer.json()).toEqual({ keys: ['a'] })
+  expect((await state.text.paths())?.slice(0, 9)).toEqual(['a'])
 })
 
 test('deletes are listed up to a limit, and only those that can be restored form a burst', async () => {
@@ -303,4 +304,56 @@ test('the page of the node has its identity and progress, and that of rights the
       principal as never,
     ),
   ).toMatchObject({ name: 'ada', expiresMs: 7 })
+})
+
+test.each(['keys', 'browse'])(
+  'the list %s asks for a token if it has nothing to show without one',
+  async (api) => {
+    const { state, inspector } = await sourced()
+    await state.set('closed', '1')
+    const anonymous = { anonymous: true, may: (_: string, path: string) => path === 'open' }
+    const ask = () =>
+      apiPage({ state, inspector } as never, new URLSearchParams({ api }), anonymous as never)
+    await expect(ask()).rejects.toMatchObject({ code: 'SKERRY_UNAUTHENTICATED' })
+    await state.set('open', '1')
+    expect(await ask()).toMatchObject({ total: 1 })
+  },
+)
+
+test('the last 100,000 deletes are listed, those of one moment by path', async () => {
+  const { store, inspector } = await sourced()
+  const old = Array.from({ length: 99_999 }, (_, n) => ({ path: 'old', stamp: BigInt(n) }))
+  const together = ['b', 'a'].map((path) => ({ path, stamp: 100_000n }))
+  Object.assign(store, { deletions: () => [old, together] })
+  const listed = []
+  for await (const deletion of inspector.deletions(() => true)) listed.push(deletion)
+  expect([listed.length, listed[0], listed[1], listed.at(-1)]).toEqual([
+    100_000,
+    together[1],
+    together[0],
+    old[1],
+  ])
+})
+
+test('a delete under a read filter is no difference to show', async () => {
+  const { store, ask } = await sourced({ filtered: { read: (_: string, entry: object) => entry } })
+  for (const data of ['1', null])
+    await store.write(['filtered', 'plain'].map((path) => ({ path, decide: () => data })))
+  const peer = {
+    status: () => ({ sync: { peers: [{ peer: 'p' }] } }),
+    positions: () => [{ peer: 'p', key: '*', position: 0 }],
+  }
+  expect(await ask('api=differences&node=p', peer)).toMatchObject({
+    differences: [{ path: 'plain', here: { text: null } }],
+  })
+})
+
+test('the cache of paths follows a list that is deleted as a whole', async () => {
+  const { env, store, state } = await sourced()
+  for (const path of ['a/1', 'b/1']) await state.set(path, '1')
+  const watch = vi.fn<LocalStore['watch']>(() => vi.fn())
+  const index = new PathIndex({ visit: store.visit.bind(store), watch }, env)
+  await index.read()
+  watch.mock.lastCall![0]({ deleted: ['a/*'], changes: [] } as never)
+  expect((await index.read())?.slice(0, 9)).toEqual(['b/1'])
 })

@@ -62,3 +62,11 @@ test('many paths lie in many chunks, and any page and prefix of them is found', 
   expect(odd.flat()).toEqual(sorted.filter((path) => path.startsWith('odd/1')))
   expectSame(paths, new Set(sorted.filter((path) => path.startsWith('even/'))))
 })
+
+test('paths that arrive in order fill their chunks, and groups are found across them', () => {
+  const paths = new SortedPaths()
+  const all = Array.from({ length: 2500 }, (_, n) => String(n).padStart(4, '0'))
+  for (const path of all) paths.add(path)
+  expect(paths.chunksOf('').map(({ length }) => length)).toEqual([1024, 1024, 452])
+  expect(paths.firstGroups(Infinity)).toEqual(all)
+})

@@ -172,3 +172,16 @@ test('a peer is pinged after 20 s of silence: 180 times, then every 30 minutes u
   env.advance(1000 * 1_800_000)
   expect(await pings(200)).toBe(180)
 })
+
+test('a trial that passes does not overwrite a change made in the same moment', async () => {
+  const { office, rollouts, report } = await fleet()
+  await rollouts.beginTrial('s', '"tried"', ['shop'])
+  const write = office.store.write.bind(office.store)
+  vi.spyOn(office.store, 'write').mockImplementationOnce(async (...given) => {
+    await write([{ path: 's', decide: () => '"newer"' }])
+    return write(...given)
+  })
+  await report('s@shop')
+  expect((await office.store.read('s'))?.data).toBe('"newer"')
+  expect((await rollouts.of('s')).trial?.state).not.toBe('passed')
+})
