@@ -57,3 +57,9 @@ test('a patch that does not fit changes nothing', () => {
     expect(copy.held).toBe(before)
   }
 })
+
+test('a patch may replace a watched entry as a whole, with its exact times', () => {
+  const copy = new Copy('box/a', { version: '1', value: null })
+  const value = JSON.parse(entry('a', 1)) as unknown
+  expect(patch(copy, { op: 'replace', path: '', value })).toMatchObject({ created: 7n, data: 1 })
+})

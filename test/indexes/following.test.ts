@@ -231,3 +231,43 @@ test('writes with unique values keep their order among other writes', async () =
   const [first, second] = await Promise.all([values.set('a/1', { n: 1 }), values.set('b', 1)])
   expect(first.created).toBeLessThan(second.created)
 })
+
+test('an index that is not yet built offers no rows after a range delete', async () => {
+  const { store, indexes, announce } = await indexed(INDEX)
+  vi.spyOn(store, 'visit').mockReturnValue(new Promise(() => undefined))
+  await announce({ rewound: true })
+  await announce({ deleted: ['a/*'] })
+  expect(indexes.status()).toMatchObject([{ state: 'building' }])
+})
+
+test('a push that the store decides again under another path keeps its unique value', async () => {
+  const { store, values, pass } = await indexed({ unique: { 'a/*': ['n'] } })
+  await pass()
+  const write = store.write.bind(store)
+  vi.spyOn(store, 'write').mockImplementationOnce((writes) => {
+    const { path, decide } = writes[0]!
+    if (typeof path === 'function') path(1n)
+    decide(undefined)
+    return write(writes)
+  })
+  expect(await outcomeOf(() => values.push('a/*', { n: 1 }))).toBe('ok')
+})
+
+test('on a shared store, a unique write is answered once it is indexed, or the store is away', async () => {
+  const { store, values, pass } = await indexed({ unique: { 'a/*': ['n'] } })
+  await pass()
+  vi.spyOn(store, 'read').mockResolvedValue(undefined)
+  Object.defineProperties(store, { readNow: { value: undefined }, keepsOrder: { value: false } })
+  const list = vi.spyOn(store, 'list')
+  for (const n of [1, 2]) {
+    list.mockResolvedValueOnce({ seq: 0, entries: [] })
+    if (n === 1) list.mockRejectedValueOnce(new Error('away'))
+    else list.mockResolvedValueOnce({ seq: 99, entries: [] })
+    const answered = vi.fn()
+    void values.set(`a/${n}`, { n }).then(answered)
+    await pass()
+    expect(answered).toHaveBeenCalledTimes(2 - n)
+    await pass(1000)
+    expect(answered).toHaveBeenCalledOnce()
+  }
+})

@@ -1,6 +1,7 @@
-import { readdirSync, statSync, writeFileSync } from 'node:fs'
+import { promises, readdirSync, type StatsFs, statSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Indexes } from '../../src/features/indexes/indexes.ts'
 import { Rows } from '../../src/features/indexes/rows.ts'
 import { IndexFiles } from '../../src/features/indexes/server/files.ts'
@@ -9,6 +10,7 @@ import {
   type SnapshotFiles,
   type SnapshotOptions,
 } from '../../src/features/indexes/snapshots.ts'
+import { createServer } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { scene } from '../state/scene.ts'
 
@@ -43,7 +45,7 @@ async function saving() {
     vi.spyOn(store, 'visit').mockReturnValueOnce(new Promise(() => undefined))
     return (await open(members)).status()[0]
   }
-  return { ...made, write, failed, restored, indexes: await open() }
+  return { ...made, files, write, failed, restored, indexes: await open() }
 }
 
 test('an index is saved after 1,000 changes, and at most once a second', async () => {
@@ -201,4 +203,71 @@ test('no snapshot is saved while more than 10,000 versions are deferred', async 
     [],
     [[new Error('over 10000 versions are deferred')]],
   ])
+})
+
+test('a snapshot that is read while the store loses writes is dropped', async () => {
+  const { store, env, files, fill, indexes, announce, pass } = await saving()
+  await fill(1000).then(() => indexes.save())
+  let end!: () => void
+  const waited = new Promise<void>((resolve) => (end = resolve))
+  async function* read(name: string) {
+    await waited
+    yield* files.read(name)
+  }
+  const snapshots = { store, files: { ...files, read }, failed: vi.fn() }
+  const late = new Indexes({ store, env, index: { 'a/*': ['n'] }, snapshots })
+  const visit = vi.spyOn(store, 'visit').mockResolvedValue(store.seq)
+  await announce({ rewound: true })
+  visit.mockClear()
+  end()
+  await pass()
+  expect([late.status(), visit.mock.calls]).toMatchObject([[{ state: 'ready', entries: 0 }], []])
+})
+
+test('an index that is emptied while its snapshot is prepared is not saved', async () => {
+  const { store, fill, write, announce } = await saving()
+  vi.spyOn(store, 'visit').mockReturnValue(new Promise(() => undefined))
+  vi.spyOn(store, 'aside').mockImplementation(async () => {
+    await Promise.resolve()
+    void announce({ rewound: true })
+    return []
+  })
+  await fill(1000)
+  expect(write).not.toHaveBeenCalled()
+})
+
+test('no snapshot is written to a disk with less than 64 MiB free', async () => {
+  const dir = scratchDir()
+  const statfs = vi.spyOn(promises, 'statfs')
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    statfs.mockRestore()
+    syncBuiltinESMExports()
+  })
+  const write = (name: string, bavail: number) => {
+    statfs.mockResolvedValue({ bavail, bsize: 1024 * 1024 } as StatsFs)
+    return new IndexFiles(dir).write(name, [Uint8Array.of(1)])
+  }
+  await write('a1', 64)
+  await expect(write('b2', 63)).rejects.toThrow('nearly full')
+  expect(readdirSync(dir)).toEqual(['index-a1'])
+})
+
+test('a node warns of a damaged snapshot', async () => {
+  const [data, warn] = [scratchDir(), vi.fn()]
+  const options = { data, index: { 'a/*': ['n'] }, logger: { warn, info: vi.fn(), error: vi.fn() } }
+  const first = await createServer(options)
+  await first.state.batch(
+    Array.from({ length: 1000 }, (_, n) => ({ op: 'set', path: `a/${n}`, data: n })),
+  )
+  await first.close()
+  const name = readdirSync(data).find((each) => each.startsWith('index-'))!
+  writeFileSync(join(data, name), 'no snapshot')
+  const second = await createServer(options)
+  onTestFinished(() => second.close())
+  await second.state.count('a/*')
+  expect(warn).toHaveBeenCalledWith(
+    { err: new Error(`the file ${name} is damaged`) },
+    expect.stringContaining('snapshot'),
+  )
 })

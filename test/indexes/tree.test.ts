@@ -74,3 +74,7 @@ test.each([
   const steps = fc.noBias(fc.array(anyStep, { minLength: 8, maxLength: 8 }))
   fc.assert(fc.property(steps, play), { numRuns: 3, endOnFailure: true })
 })
+
+test('a small bigint is encoded as its number, and -0 as 0', () => {
+  expect([recordOf(5n).words, recordOf(-0).words]).toEqual([recordOf(5).words, recordOf(0).words])
+})

@@ -123,3 +123,30 @@ test('receipts are those of the client, for the entries that it adds to', async 
     a: { n: `2 ${writes[0]!.stamp}:0.5 ${writes[1]!.stamp}:-2` },
   })
 })
+
+test.each([
+  ['kind', 'LIVE_MESSAGE_INVALID'],
+  ['path', 'LIVE_MESSAGE_INVALID'],
+  ['stamp', 'JSON_INVALID'],
+])('a write without its %s is refused', async (name, outcome) => {
+  const json = JSON.stringify([{ ...sent(1), [name]: undefined }])
+  expect(await outcomeOf(() => readDelivery(json))).toBe(outcome)
+})
+
+test('an unforeseen error fails the whole delivery, so that the client keeps its writes', async () => {
+  const { state, store, write } = await delivering()
+  const error = new Error('away')
+  vi.spyOn(store, 'visit').mockRejectedValue(error)
+  for (const item of [write('delete', 'a/*'), [write('delete', 'a/*')]]) {
+    await expect(state.deliver(CLIENT, [item])).rejects.toBe(error)
+  }
+})
+
+test('a late write that a filter refuses is overruled, and kept in no history', async () => {
+  const write = (_: string, data: unknown) => (data === 1 ? data : expect.unreachable())
+  const { state, values } = await scene({ versions: 9, filters: { a: { write } } })
+  const { created } = await values.set('a', 1)
+  const late = { kind: 'set', path: 'a', data: '2', stamp: created - 1n } as const
+  expect(await state.deliver(CLIENT, [late])).toEqual(['overruled'])
+  expect((await values.history('a')).versions).toHaveLength(1)
+})

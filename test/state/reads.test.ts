@@ -224,3 +224,30 @@ test('a version names its times, its author and the last change of each member',
   await values.delete('a')
   expect((await values.history('a')).versions[0]).toMatchObject({ deleted: true, data: null })
 })
+
+test('a read is answered at once, unless the store is remote, and filtered either way', async () => {
+  const { state, store, fill } = await scene({ filters: { 'a/*': { read: () => ({ data: 7 }) } } })
+  await fill(1)
+  expect(state.read('a/0')).toMatchObject({ data: '7' })
+  expect(await state.listInPieces('a/*', { limit: 1 })).toMatchObject([{ data: '7' }])
+  vi.spyOn(store, 'read').mockResolvedValue(store.readNow('a/0'))
+  Object.defineProperty(store, 'readNow', { value: undefined })
+  await expect(state.read('a/0')).resolves.toMatchObject({ data: '7' })
+})
+
+test('reads wait while the disk is opened anew', async () => {
+  const { state, store, fill, pass } = await scene()
+  await fill(1)
+  let end!: () => void
+  const reopening = vi.spyOn(store.disk, 'reopening', 'get')
+  reopening.mockReturnValue(new Promise((resolve) => (end = resolve)))
+  const answered = vi.fn()
+  const reads = [state.get('a/0'), state.list('a/*', { limit: 1 })].map((read) =>
+    read.then(answered),
+  )
+  await pass()
+  expect(answered).not.toHaveBeenCalled()
+  reopening.mockRestore()
+  end()
+  await Promise.all(reads)
+})

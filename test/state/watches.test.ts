@@ -1,5 +1,6 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
+import { ListContents } from '../../src/state/live/contents.ts'
 import type { Filters } from '../../src/state/rules/filters.ts'
 import { code, scene } from './scene.ts'
 
@@ -130,3 +131,18 @@ describe('a watch', () => {
     expect(again).toMatchObject({ live: true, value: [] })
   })
 })
+
+test.each([1, 2_000_000])(
+  'a watch of %d characters fails if its snapshot cannot be built',
+  async (length) => {
+    const { values, pass } = await scene()
+    await values.set('a/1', 'x'.repeat(length))
+    const json = vi.spyOn(ListContents.prototype, 'json').mockImplementation(() => {
+      throw new RangeError('Invalid string length')
+    })
+    onTestFinished(() => json.mockRestore())
+    const watch = values.watch('a/*')
+    await pass()
+    expect(watch.failure).toMatchObject(code('WATCH_FAILED'))
+  },
+)

@@ -1,7 +1,11 @@
 import { expect, test, vi } from 'vitest'
 import type { State } from '../../src/state/state.ts'
 import { readDelivery } from '../../src/state/writes/client-write.ts'
-import { commitAsked, type CommitOptions } from '../../src/state/writes/commitment.ts'
+import {
+  commitAsked,
+  type CommitOptions,
+  LoneCommitter,
+} from '../../src/state/writes/commitment.ts'
 import { operationsEdit } from '../../src/state/writes/members.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
 import { code, outcomeOf, scene } from './scene.ts'
@@ -312,4 +316,27 @@ test('a batch whose patches make an entry too heavy is refused', async () => {
   for (const path of 'abc') await state.set(path, '{}')
   const grow = (path: string) => ({ op: 'patch', path, data: `{"t":${text(90)}}` }) as const
   expect(await outcomeOf(() => state.batch([...'abc'].map(grow)))).toBe('BATCH_TOO_HEAVY')
+})
+
+test('a long patch of an entry that is deleted before its commit finds nothing', async () => {
+  const { state, store } = await scene()
+  await state.set('a', '{}')
+  const write = store.write.bind(store)
+  vi.spyOn(store, 'write').mockImplementationOnce(async (writes) => {
+    await write([{ path: 'a', decide: () => null }])
+    return write(writes)
+  })
+  const patch = { op: 'patch', path: 'a', data: `{"t":${text(40_000)}}` } as const
+  expect(await outcomeOf(() => state.batch([patch]))).toBe('NOT_FOUND')
+})
+
+test('a merging patch makes an object of data that is none', async () => {
+  const { values } = await scene({ merge: ['a'] })
+  await values.set('a', 7)
+  expect((await values.patch('a', { n: 1 })).data).toEqual({ n: 1 })
+})
+
+test('a lone node with a disk reaches every commit level by itself', async () => {
+  const place = await new LoneCommitter({ nodeId: 'own', durable: true }).reserve()
+  expect(await place.wait(new Map())).toEqual({ reached: true, committed: ['own'], missing: [] })
 })

@@ -45,7 +45,6 @@ export function dataPatch(pointer: string, before: string, after: string): strin
 }
 
 function valuePatch(pointer: string, before: string, after: string, depth: number): string[] {
-  if (before === after) return []
   const whole = () => [operation('replace', pointer, after)]
   const areObjects = depth > 0 && /^\s*\{/.test(before) && /^\s*\{/.test(after)
   const [old, changed] = (areObjects && differenceOf(before, after)) || []
