@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { type Env, NS_PER_MS } from '../../src/core/env.ts'
-import { machineEnv } from '../../src/server/machine/env.ts'
+import { guarded, machineEnv } from '../../src/server/machine/env.ts'
 import { SteadyClock } from '../../src/server/machine/steady.ts'
+import { VirtualEnv } from '../../src/testing.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { runningNode } from './running.ts'
 
@@ -74,4 +75,22 @@ test('a jump counts from the next measurement on, or if none comes; sleep is non
   expect(off()).toBe(0n)
   env.advance(30_001)
   expect(off()).toBe(hour)
+})
+
+test.each([
+  [60_000, 0],
+  [-60_000, 0],
+  [60_001, 60_001],
+  [-60_001, -60_001],
+])('of a step of %i ms, %i are hidden for up to 30 s after a measurement', (stepMs, hiddenMs) => {
+  const env = new VirtualEnv()
+  const clock = new SteadyClock(
+    guarded(env, () => undefined),
+    60_000,
+  )
+  env.advance(5000)
+  clock.measured()
+  env.advance(30_000)
+  env.stepClock(stepMs)
+  expect(env.now() - clock.env.now()).toBe(BigInt(hiddenMs) * NS_PER_MS)
 })

@@ -1,4 +1,4 @@
-import { EventEmitter } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import { InFlight } from '../../src/server/health/inflight.ts'
 import { linkUrl, originForm, outsideUrl, serverUrl } from '../../src/server/http/address.ts'
@@ -104,4 +104,30 @@ test('each large read and list reserves its size, and gives all back', async () 
 
 test('idle connections outlast the minute of a proxy', async () => {
   expect((await runningNode()).app.server.keepAliveTimeout).toBeGreaterThan(60_000)
+})
+
+test('a list is sent with its length up to 4 MiB, and streamed beyond', async () => {
+  const { app, state } = await runningNode()
+  const lengths: boolean[] = []
+  for (const path of ['a/1', 'a/2']) {
+    await state.set(path, 'x'.repeat(2 * 1024 * 1024))
+    lengths.push('content-length' in (await app.inject('/a/*')).headers)
+  }
+  expect(lengths).toEqual([true, false])
+})
+
+test('a list is not read for a caller that has left while it waited', async () => {
+  const { app, url, state } = await runningNode()
+  const { lists } = app.capacity
+  const releases = await Promise.all([1, 2, 3, 4].map(() => lists.take('127.0.0.1', 1)))
+  const [read, leaving] = [vi.spyOn(state.text, 'pageInPieces'), new AbortController()]
+  const asked = once(app.server, 'request') as Promise<[unknown, EventEmitter]>
+  const refused = expect(fetch(`${url}/a/*`, { signal: leaving.signal })).rejects.toThrow()
+  const closed = once((await asked)[1], 'close')
+  await expect.poll(() => lists.waiting, { interval: 2 }).toBe(1)
+  leaving.abort()
+  await Promise.all([refused, closed])
+  for (const release of releases) release()
+  await turnEnd()
+  expect([read.mock.calls, lists.held]).toEqual([[], 0])
 })

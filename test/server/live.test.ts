@@ -1,12 +1,15 @@
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
+import { PassThrough, Readable } from 'node:stream'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { separated } from '../../src/core/joined.ts'
 import type { Server } from '../../src/index.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 import { RefusedWrites } from '../../src/server/sockets/refused.ts'
+import { SocketTargets } from '../../src/server/sockets/targets.ts'
 import type { EndReason } from '../../src/state/live/subscription.ts'
 import { VirtualEnv } from '../../src/testing.ts'
+import { Caller } from '../rules/caller.ts'
 import { Client, refusal } from './client.ts'
 import { containing, logbook } from './logbook.ts'
 import { runningNode } from './running.ts'
@@ -187,4 +190,79 @@ test('the status names twenty clients with refused writes, counts all, and drops
   ])
   for (const report of ['null', '{"count":1.5}'])
     expect(() => refused.note({}, '', report)).toThrow('a count')
+})
+
+test('a socket builds one list at a time, and none once it has closed', async () => {
+  const node = await runningNode()
+  const ends: (() => void)[] = []
+  const page = { entries: [], source: 'scan' } as never
+  vi.spyOn(node.state.text, 'pageInPieces').mockImplementation(
+    () => new Promise((resolve) => ends.push(() => resolve(page))),
+  )
+  const { send, answer, socket } = await live(node)
+  send(...[1, 2, 3].map((id) => ({ id, op: 'list', path: 'a/*' })), { id: 4, op: 'ping' })
+  await answer(4)
+  expect(ends).toHaveLength(1)
+  ends[0]!()
+  await answer(1)
+  socket.terminate()
+  await expect.poll(() => node.status().sockets, SOON).toBe(0)
+  ends[1]!()
+  await turnEnd()
+  expect([ends.length, node.app.capacity.lists.held]).toEqual([2, 0])
+})
+
+test('a list that is read in pieces comes whole, unless it outgrows a message', async () => {
+  const node = await runningNode()
+  const entry = await node.state.text.set('a/1', '1')
+  vi.spyOn(node.state.text, 'pageInPieces').mockImplementation(async () => {
+    return { entries: Readable.from([[entry], [], [entry]]), source: 'scan' } as never
+  })
+  const { send, answer } = await live(node)
+  send({ id: 1, op: 'list', path: 'a/*' })
+  expect(await answer(1)).toMatchObject({ result: [{ data: 1 }, { data: 1 }] })
+  Object.assign(node.app.capacity, { maxMessageCharacters: 100 })
+  send({ id: 2, op: 'list', path: 'a/*' })
+  expect(await answer(2)).toMatchObject({ error: { code: 'SKERRY_WATCH_TOO_LARGE' } })
+})
+
+test('a delete of a glob and a batch take their place among the writes of their socket', async () => {
+  const node = await runningNode()
+  const { send, answer } = await live(node)
+  send({ id: 1, op: 'set', path: 'a/1', data: LARGE })
+  send({ id: 2, op: 'delete', path: 'a/*' })
+  send({ id: 3, op: 'set', path: 'a/2', data: LARGE })
+  send({ id: 4, op: 'batch', data: [{ op: 'delete', path: 'a/2', ifMatch: '*' }] })
+  expect([await answer(2), await answer(4)]).toEqual([{ result: 1 }, { result: ['a/2'] }])
+})
+
+test('upgrades that are still being checked count towards the limit of sockets', async () => {
+  const node = await runningNode({ maxSockets: 1 })
+  const streams = [new PassThrough(), new PassThrough()]
+  for (const stream of streams)
+    node.app.server.emit('upgrade', { url: '/a//b', headers: {}, socket: {} }, stream, Buffer.of())
+  const answers = await Promise.all(streams.map((stream) => once(stream, 'data').then(String)))
+  expect(answers).toEqual([containing('PATH_INVALID'), containing('SOCKETS_FULL')])
+})
+
+test('the clock skips its ticks while the subscriber is behind', () => {
+  const env = new VirtualEnv()
+  const socket = Object.assign(new EventEmitter(), { OPEN: 1, readyState: 1, send: vi.fn() })
+  new SocketTargets({ env } as never).subscribeToClock(socket as never)
+  for (const state of [
+    { bufferedAmount: 4096 },
+    { bufferedAmount: 4097 },
+    { bufferedAmount: 0, readyState: 2 },
+  ]) {
+    Object.assign(socket, state)
+    env.advance(1000)
+  }
+  expect([socket.send.mock.calls.length, socket.listenerCount('pong')]).toEqual([2, 1])
+})
+
+test.each(['a', '_skerry/live'])('a socket on /%s is pinged', async (path) => {
+  const env = new VirtualEnv()
+  const { socket } = await new Caller(await runningNode({}, env), '').open(`/${path}`)
+  env.advance(30_000)
+  await once(socket, 'ping')
 })

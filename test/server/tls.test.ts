@@ -1,10 +1,12 @@
 import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { Agent, request } from 'node:https'
-import type { TLSSocket } from 'node:tls'
+import { rootCertificates, type TLSSocket } from 'node:tls'
 import { generate } from 'selfsigned'
-import { beforeAll, expect, onTestFinished, test } from 'vitest'
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
+import { Certificates } from '../../src/server/access/tls.ts'
+import { silent } from '../../src/server/log.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
@@ -166,4 +168,27 @@ test('plain HTTP on the port of HTTPS harms nothing', async () => {
   const { url } = await runningNode({ tls: await files(first) })
   await expect(fetch(url.replace('https', 'http'))).rejects.toThrow()
   expect((await ask(url, { ca: first.cert })).status).toBe(200)
+})
+
+test('a node with an authority of its own still trusts the usual ones, and tells of a certificate that breaks', async () => {
+  const [env, tls, extra] = [new ManualEnv(), await files(first), await files(second)]
+  vi.stubEnv('NODE_EXTRA_CA_CERTS', extra.cert)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const certificates = await Certificates.open({ ...tls, ca: tls.cert }, env, silent)
+  certificates.close()
+  const own = { cert: first.cert, key: first.private, minVersion: 'TLSv1.2' }
+  expect(certificates.clientOptions).toEqual({
+    ...own,
+    ca: [...rootCertificates, second.cert, first.cert],
+  })
+  vi.stubEnv('NODE_EXTRA_CA_CERTS', `${extra.cert}.missing`)
+  expect(certificates.clientOptions.ca).toEqual([...rootCertificates, first.cert])
+  expect(certificates.serverOptions).toMatchObject({ requestCert: false })
+
+  const node = await runningNode({ tls: { ...tls, ca: extra.cert } }, env)
+  await rm(extra.cert)
+  const errors = () => (env.advance(1000), node.status().accessErrors)
+  await expect
+    .poll(errors, { interval: 5 })
+    .toEqual([expect.stringMatching(/^certificate: .*ENOENT/)])
 })

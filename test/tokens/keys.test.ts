@@ -10,8 +10,11 @@ import { RemoteKeys } from '../../src/features/tokens/server/jwks.ts'
 import { Jwt } from '../../src/features/tokens/server/jwt.ts'
 import type { JwtOptions } from '../../src/index.ts'
 import { VirtualEnv } from '../../src/testing.ts'
+import { Caller, tokenFileOf } from '../rules/caller.ts'
+import { Client } from '../server/client.ts'
 import { directory } from '../server/directory.ts'
 import { containing, logbook } from '../server/logbook.ts'
+import { runningNode } from '../server/running.ts'
 
 const NOW_SECONDS = Number(new VirtualEnv().now() / 1_000_000_000n)
 const { privateKey, publicKey } = await generateKeyPair('ES256')
@@ -141,4 +144,49 @@ test('a caller with a token that does not hold is anonymous, and learns why when
   // Browsers allow neither / nor = in a subprotocol.
   const headers = { 'sec-websocket-protocol': 'chat, bearer, ada%2f0123456789abcdef%3D%3D' }
   expect(all.principalOf({ headers })).toMatchObject({ name: 'ada' })
+})
+
+test('a socket outlasts a renewal that cannot be checked, and ends with one that is refused', async () => {
+  const jwt = { jwks: (await keyServer()).url, ...ISSUER }
+  const node = await runningNode({
+    jwt,
+    tokenFile: await tokenFileOf({ ada: [{ verbs: ['write'] }] }),
+  })
+  const principalOf = vi.spyOn(Jwt.prototype, 'principalOf')
+  onTestFinished(() => principalOf.mockRestore())
+  const caller = new Caller(node, 'ada')
+  const { socket } = await caller.open('/_skerry/live')
+  socket.send(`bearer ${await signed()}`)
+  await expect
+    .poll(() => principalOf.mock.settledResults, { interval: 2 })
+    .toMatchObject([{ type: 'rejected' }])
+  expect(await caller.tell('set', 'a', '1', socket)).toContain('"result"')
+  socket.send('bearer unknown')
+  expect((await once(socket, 'close'))[0]).toBe(1008)
+})
+
+test('a socket that closes leaves no timer for the end of its token', async () => {
+  const { env, jwks } = await withKeyFile()
+  const setTimer = vi.spyOn(env, 'setTimer')
+  const node = await runningNode({ jwt: { jwks, ...ISSUER } }, env)
+  const headers = { authorization: `Bearer ${await signed({ skerry: [{ verbs: ['read'] }] })}` }
+  await Client.open(node.url, 'a', headers)
+  expect(setTimer).toHaveBeenCalledWith(3_660_000, expect.any(Function))
+  await node.close()
+  await expect.poll(() => env.timers, { interval: 2 }).toBe(0)
+})
+
+test('a peer may send only where its token may both write and delete', async () => {
+  const rights = [
+    { verbs: ['admin'], paths: ['link'] },
+    { verbs: ['read', 'write'], paths: ['a', 'b'] },
+    { verbs: ['read', 'delete'], paths: ['b', 'c'] },
+  ]
+  const [keys, peerTokenFile] = [['a', 'b', 'c'], `${await directory()}/token`]
+  const office = await runningNode({ keys, tokenFile: await tokenFileOf({ shop: rights }) })
+  await writeFile(peerTokenFile, 'shop-0123456789abcdef')
+  const shop = await runningNode({ keys, peerTokenFile, leader: office.url })
+  await expect
+    .poll(() => shop.status().sync.links, { interval: 5 })
+    .toMatchObject([{ keys, pulled: ['a', 'c'] }])
 })
