@@ -1,5 +1,7 @@
 import { renameSync, rmSync, symlinkSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { resolveOptions } from '../../src/assembly/options.ts'
+import { appFeature } from '../../src/features/app/server/feature.ts'
 import { contentTypeOf, listFiles } from '../../src/features/app/server/files.ts'
 import { AppFolder, assertOutside } from '../../src/features/app/server/folder.ts'
 import { releaseOf } from '../../src/features/app/server/release.ts'
@@ -110,4 +112,10 @@ test('no secret of the node may lie in the folder, also not by a symbolic link o
   symlinkSync(`${app}/secret`, link)
   for (const secret of [link, `${app}/..secret`])
     await expect(assertOutside(app, secret)).rejects.toThrow('everybody')
+})
+
+test('the private key of the certificate may not lie in the folder either', async () => {
+  const app = folderWith(FILES)
+  const options = resolveOptions({ app, tls: { cert: 'cert.pem', key: `${app}/key.pem` } })
+  await expect(appFeature({ options } as never)).rejects.toThrow('everybody')
 })

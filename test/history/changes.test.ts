@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
-import type { Server } from '../../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import { type Server, skerryError } from '../../src/index.ts'
+import { EVERYONE } from '../../src/server/access/access.ts'
 import { ran } from '../cli/scripted.ts'
 import { Caller, tokenFileOf } from '../rules/caller.ts'
 import { failure, runningNode } from '../server/running.ts'
@@ -134,4 +135,28 @@ test.each([
   const { asked } = await ran(`history --since ${since}`, { changes: [] })
   const sinceMs = Number(BigInt(asked[0]!.split('since=')[1]!) / 1_000_000n)
   expect([sinceMs >= earliest, sinceMs <= Math.max(0, Date.now() - ms)]).toEqual([true, true])
+})
+
+test('changes fail if the history of a path cannot be read, and leave nothing out silently', async () => {
+  const node = await runningNode()
+  await node.state.set('a', 1)
+  vi.spyOn(node.state.text, 'history').mockRejectedValue(skerryError('STORE_BUSY'))
+  expect(await changes(node)).toMatchObject({ code: 'SKERRY_STORE_BUSY' })
+})
+
+test('an entry that merges by members is a change of each who wrote one of them', async () => {
+  const node = await runningNode({ id: 'shop', merge: ['a'] })
+  await node.state.set('a', { n: 0, m: 0 })
+  for (const [name, data] of [
+    ['ada', '{"n":1}'],
+    ['bob', '{"m":1}'],
+  ] as const) {
+    const by = { ...EVERYONE, name, authenticated: true }
+    await node.state.text.perform({ op: 'patch', form: 'merge', path: 'a', data, by })
+  }
+  const { changes: found } = await changes(node, 'by=ada')
+  expect(found).toMatchObject([{ path: 'a', data: { n: 1, m: 1 } }])
+  expect(found[0]!.members).toContainEqual(
+    expect.objectContaining({ name: 'n', by: 'ada', updated: expect.any(Number) as number }),
+  )
 })

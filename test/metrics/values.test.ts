@@ -1,10 +1,11 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { Registry } from 'prom-client'
+import { Gauge, Registry } from 'prom-client'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { APP_PATH } from '../../src/core/rollout.ts'
 import { worstOf } from '../../src/features/metrics/server/fleet.ts'
 import { RequestFigures } from '../../src/features/metrics/server/requests.ts'
-import { Caller } from '../rules/caller.ts'
+import { Caller, tokenFileOf } from '../rules/caller.ts'
 import { runningNode } from '../server/running.ts'
 
 /** The series of a registry, without their prefix `skerry_`. */
@@ -165,3 +166,22 @@ test('changes count one by one, refusals on sockets count too, and the process i
     ),
   )
 })
+
+test(
+  'paths that the caller may not read get a number each, the same in all metrics',
+  { tags: ['tokens'] },
+  async () => {
+    const rights = [{ verbs: ['monitor'] }, { verbs: ['read'], paths: ['own'] }]
+    const node = await runningNode({ tokenFile: await tokenFileOf({ ada: rights }) })
+    const gauge = new Gauge({
+      name: 'skerry_x',
+      help: 'X.',
+      labelNames: ['path', 'n'],
+      registers: [node.metrics],
+    })
+    for (const [n, path] of ['a', 'own', 'b"', 'a', APP_PATH].entries()) gauge.set({ path, n }, 1)
+    const text = await new Caller(node, 'ada').ask('GET', '/metrics')
+    const shown = Array.from(text.matchAll(/^skerry_x\{path="(.*)",/gm), ([, path]) => path)
+    expect(shown).toEqual(['(hidden 1)', 'own', '(hidden 2)', '(hidden 1)', APP_PATH])
+  },
+)

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
 import type { FastifyReply } from 'fastify'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Capacity } from '../../src/server/access/capacity.ts'
@@ -239,4 +239,23 @@ test('where the store keeps no order, each write to a path waits for the one bef
   await end('3')
   void order.run('a', work('4'), true)
   expect(started.slice(3)).toEqual(['3', '4'])
+})
+
+test('a large entry that was collected while it waited for room is read again', async () => {
+  vi.stubGlobal(
+    'WeakRef',
+    class {
+      deref() {}
+    },
+  )
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const versions = ['1', '2'].map((digit) => ({ path: 'a', data: digit.repeat(MIB) }) as Entry)
+  const [, second] = versions
+  const reading = new Capacity().entry(
+    'c',
+    () => versions.shift(),
+    () => Promise.resolve(),
+  )
+  vi.unstubAllGlobals()
+  expect(await reading).toBe(second)
 })

@@ -76,7 +76,8 @@ test('numbers are added by a batch and by a patch, whatever the case of its type
   await app.inject({ method: 'POST', url: '/_skerry/batch', payload })
   const headers = { 'content-type': 'Application/Add+JSON ; charset=utf-8' }
   await app.inject({ method: 'PATCH', url: '/a', payload: '{"n":4}', headers })
-  expect((await state.get('a'))?.data).toEqual({ n: 7 })
+  await app.inject({ method: 'PATCH', url: '/a', payload: Buffer.from('{"untyped":null}') })
+  expect((await state.get('a'))?.data).toEqual({ n: 7, untyped: null })
 })
 
 test('answers are compressed from 16 KiB on, by Brotli if the caller has no preference', async () => {

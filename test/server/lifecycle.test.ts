@@ -8,6 +8,8 @@ import { TimeBudget } from '../../src/server/http/budget.ts'
 import { faultsTo } from '../../src/server/log.ts'
 import { guarded, machineEnv } from '../../src/server/machine/env.ts'
 import { ClusterSecrets } from '../../src/server/trust/secrets.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
 import { Client } from './client.ts'
@@ -174,4 +176,29 @@ test('a node whose store is out of reach is not ready, and a listener that throw
     .toMatchObject([['warn', containing('listener'), { path: 'a' }]])
   Object.defineProperty(node.store, 'available', { value: false })
   expect((await node.app.inject('/readyz')).json()).toMatchObject({ code: 'SKERRY_NOT_READY' })
+})
+
+test('a failed disk makes a node unready without telling why, and a failed count of the lag is logged', async () => {
+  const [engine, { logger, lines }, err] = [new MemoryEngine(), logbook(), new Error('EIO')]
+  const node = await runningNode({
+    logger,
+    memory: false,
+    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+  })
+  vi.spyOn(node.store, 'aside').mockRejectedValue(err)
+  expect((await node.app.inject('/_skerry/status')).statusCode).toBe(200)
+  await expect
+    .poll(() => lines, { interval: 2 })
+    .toEqual([['warn', containing('not counted'), { err }]])
+  Object.assign(engine, { trouble: { kind: 'failed', why: '/private/file' } })
+  const { body } = await node.app.inject('/readyz')
+  expect([body.includes('SKERRY_STORE_FAILED'), body.includes('private')]).toEqual([true, false])
+})
+
+test('a data directory whose store does not open is unlocked again', async () => {
+  const data = await directory()
+  const open = vi.spyOn(LocalStore, 'open').mockRejectedValueOnce(new Error('unreadable'))
+  onTestFinished(() => open.mockRestore())
+  await expect(createServer({ data })).rejects.toThrow('unreadable')
+  await (await createServer({ data })).close()
 })

@@ -266,3 +266,14 @@ test.each(['a', '_skerry/live'])('a socket on /%s is pinged', async (path) => {
   env.advance(30_000)
   await once(socket, 'ping')
 })
+
+test('a delete waits for its commit level as other writes do', async () => {
+  const node = await runningNode()
+  await node.state.set('a', 1)
+  const { send, answer } = await live(node)
+  send({ id: 1, op: 'delete', path: 'a', commit: 'ONE', timeoutMs: 1 })
+  expect([await answer(1), await node.state.get('a')]).toMatchObject([
+    { error: { code: 'SKERRY_COMMIT_UNREACHED' } },
+    null,
+  ])
+})

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Overruled } from '../../src/features/status/server/overruled.ts'
 import { Unshared } from '../../src/features/status/server/unshared.ts'
+import { createServer } from '../../src/index.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 import { ran } from '../cli/scripted.ts'
 import { containing, logbook } from '../server/logbook.ts'
@@ -136,4 +137,17 @@ test('skerry status names the hour of what began today, and the day of what bega
   onTestFinished(() => void vi.useRealTimers())
   expect(await since(new Date(2030, 11, 3, 13, 52).getTime())).toMatch(/since 13:52\.$/)
   expect(await since(new Date(2030, 11, 2, 13, 52).getTime())).toMatch(/since 2 Dec\.$/)
+})
+
+test('a node logs that it could not count its unshared entries', async () => {
+  const [{ logger, lines }, err] = [logbook(), new Error('EIO')]
+  const node = await createServer({ memory: true, port: 0, keys: ['a/*'], logger })
+  onTestFinished(() => node.close())
+  const visit = node.store.visit.bind(node.store)
+  vi.spyOn(node.store, 'visit').mockImplementation((pattern, ...rest) =>
+    pattern === '**' ? Promise.reject(err) : visit(pattern, ...rest),
+  )
+  await node.listen()
+  await turnEnd()
+  expect(lines).toContainEqual(['warn', containing('outside of the shared keys'), { err }])
 })

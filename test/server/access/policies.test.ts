@@ -15,6 +15,9 @@ import {
 } from '../../../src/server/access/secret-file.ts'
 import { assertMayTest } from '../../../src/server/rest/batch.ts'
 import { calledAddress, namesIn, OwnNames } from '../../../src/server/trust/names.ts'
+import { machineEnv } from '../../../src/server/machine/env.ts'
+import { peerHeaders } from '../../../src/server/trust/credentials.ts'
+import { readSecrets } from '../../../src/sync/trust/secrets.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { refusal } from '../client.ts'
 import { directory } from '../directory.ts'
@@ -156,4 +159,22 @@ test('signatures name an address by host and port, and a node knows its own', ()
     true,
     false,
   ])
+})
+
+test('a signed write of data is refused with another body, whether that has a length or comes in chunks', async () => {
+  const [secretFile, text] = [`${await directory()}/secret`, 's'.repeat(32)]
+  await writeFile(secretFile, text)
+  const { url } = await runningNode({ secretFile })
+  const secrets = { current: () => readSecrets(text) } as never
+  const sign = peerHeaders(machineEnv, { tokenFile: undefined, secrets })
+  const statuses: number[] = []
+  for (const sent of ['1', '2']) {
+    for (const body of [sent, new Blob([sent]).stream()]) {
+      const headers = sign({ url, method: 'POST', path: '/a', body: '1' })
+      statuses.push(
+        (await fetch(`${url}/a`, { method: 'POST', headers, body, duplex: 'half' })).status,
+      )
+    }
+  }
+  expect(statuses).toEqual([200, 200, 401, 401])
 })
