@@ -215,3 +215,46 @@ describe('the cached metadata of tombstone collection', () => {
     expect(await loaded).toBe(outcome)
   })
 })
+
+test('a write gets over a cached tombstone that was purged without its server noticing', async () => {
+  const [one, other] = [await open(), await open()]
+  await merge(one.store, version('a', -1, null))
+  await soon(() => other.store.seq).toBe(1)
+  holdNotices(other.server)
+  await one.store.collect({ ...COLLECT_ALL, keys: [] })
+  expect(await set(other.store, 'a', '1')).toMatchObject({ changed: true, seq: 2 })
+})
+
+test('a write decides by the newest record, whether that was fetched or is cached', async () => {
+  const [one, other] = [await open(), await open()]
+  await set(other.store, 'a', '1')
+  holdNotices(other.server)
+  await set(one.store, 'a', '2')
+  other.env.advance(1)
+  const decided: unknown[] = []
+  const decide = (held?: Entry) => (decided.push(held?.data), `${Number(held?.data) + 1}`)
+  let second: Promise<unknown> | undefined
+  const spy = aroundCommits(other.keyspace, (send) => {
+    spy.mockRestore()
+    // This request fetches its record before the commit in flight changes it.
+    second = other.store.write([{ path: 'a', decide }])
+    return other.store.read('a').then(send)
+  })
+  await other.store.write([{ path: 'a', decide }])
+  await second
+  expect(decided).toEqual(['2', '3'])
+})
+
+test('a reload of the metadata does not undo an own commit that has overtaken it', async () => {
+  const { store, server, keyspace } = await open()
+  const head = keyspace.head.bind(keyspace)
+  vi.spyOn(keyspace, 'head')
+    .mockImplementationOnce(head)
+    .mockImplementationOnce(async () => {
+      const read = await head()
+      await store.raiseHorizons([{ key: '**', stamp: 5n }])
+      return read
+    })
+  await server.gcMetadata.load()
+  expect(store.horizons()).toMatchObject([{ stamp: 5n }])
+})

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { checkDurability } from '../../src/features/redis/store/durability.ts'
 import { RedisHealth } from '../../src/features/redis/store/health.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { merge, seen, set, version } from '../../tools/testing/store/scene.ts'
@@ -150,4 +151,45 @@ test('a renewal that another server has overtaken adopts the epoch of that one',
   await admin().hset(`${BASE}head`, 'epoch', 'theirs')
   await store.renewEpoch()
   expect(store.epoch).toBe('theirs')
+})
+
+test('a former epoch of an earlier release, which has no end, is kept by a renewal', async () => {
+  await (await open()).store.close()
+  await admin().hset(`${BASE}head`, 'formerly', 'old')
+  const { store, server } = await open()
+  const { epoch } = store
+  await server.renewEpoch(0n)
+  expect([store.formerly, store.knows({ epoch: 'old', run: '?', seq: 9 })]).toEqual([
+    [epoch, 'old'],
+    true,
+  ])
+})
+
+test('a server that wins the lease just before a failover starts a new epoch', async () => {
+  const [one, other] = [await open(), await open()]
+  const { epoch } = other.store
+  const head = other.keyspace.head.bind(other.keyspace)
+  await other.server.lease.beatNow()
+  vi.spyOn(other.keyspace, 'head').mockImplementationOnce(async () => {
+    await admin().hset(`${BASE}head`, 'replid', 'before', 'process', 'other')
+    return head()
+  })
+  const epochs: string[] = []
+  other.store.lead((leads) => leads && epochs.push(other.store.epoch))
+  await one.store.close()
+  await soon(() => epochs.length).toBe(1)
+  expect(epochs[0]).not.toBe(epoch)
+})
+
+test('a store is unavailable once the heartbeat that a notice asks for has failed', async () => {
+  const { store, keyspace } = await open()
+  vi.spyOn(keyspace, 'beat').mockRejectedValue(new Error('LOADING'))
+  await admin().publish(`${BASE}news`, 'lease\n')
+  await soon(() => store.available).toBe(false)
+})
+
+test('a Redis that does not answer is not taken for one that is not durable', async () => {
+  const { keyspace } = await open()
+  keyspace.close()
+  await expect(checkDurability(keyspace.client, 'relaxed')).rejects.toThrow(/closed|writeable/)
 })

@@ -282,3 +282,30 @@ test('an index that is completed for an earlier release gets no key of an entry 
   for await (const { path } of store.creations.entries('a/*', {})) paths.push(path)
   expect([paths, await admin().zlexcount(`${BASE}index`, '[i', '(j')]).toEqual([['a/2', 'a/3'], 2])
 })
+
+test('beyond 1,000 waiting notices all are dropped, but own commits among them take effect', async () => {
+  const { server } = await open()
+  const afterwards = vi.fn()
+  const early = (seq: number) => {
+    const [from, to] = [seq, seq + 1].map((each) => ({ seq: each, released: 0 }))
+    server.follower.take({ from: from!, to: to!, steps: [], afterwards })
+  }
+  for (let seq = 1; seq <= 1000; seq++) early(seq)
+  expect(afterwards).not.toHaveBeenCalled()
+  for (const seq of [1001, 1002]) early(seq)
+  expect(afterwards).toHaveBeenCalledTimes(1001)
+})
+
+test('a relayed message that is no JSON harms nothing', async () => {
+  const [one, other] = [await open(), await open()]
+  await admin().publish(`${BASE}news`, 'lease relayed\nnoise')
+  await set(one.store, 'a', '1')
+  await soon(() => told(other.commits)).toEqual(['a'])
+})
+
+test('a digest is handed out after ten builds, though changes are missed during each', async () => {
+  const { store, server, keyspace } = await open()
+  const pages = pageByPage(keyspace, () => server.digests.reset())
+  await store.digest('*')
+  expect(pages).toHaveBeenCalledTimes(10)
+})

@@ -1,9 +1,11 @@
 import { expect, test, vi } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
+import { rangeDeleteOp } from '../../src/store/range-delete.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { dataAt, merge, put, version } from '../../tools/testing/store/scene.ts'
 import { passTime } from '../rules/time.ts'
+import { kept, open as openWithHistory } from './archive.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -74,4 +76,33 @@ test('the list of overruled versions is cut to the newest 1,000 as it grows, and
     ['1', 1001],
     ['2', 1000],
   ])
+})
+
+test('a version that becomes visible outlives an earlier range delete, under a new number', async () => {
+  const [env, engine] = [new VirtualEnv(), new MemoryEngine()]
+  const before = await LocalStore.open(engine, env)
+  await merge(before, version('a', HOUR_MS, '1'))
+  await before.close()
+  // The release at a start comes before the range delete is resumed.
+  await engine.write([rangeDeleteOp({ pattern: '*', stamp: env.now(), seq: 1 })])
+  env.advance(HOUR_MS)
+  const store = await LocalStore.open(engine, env)
+  expect([await dataAt(store, 'a'), store.seq]).toEqual(['1', 2])
+})
+
+test('a hidden version pushes a tombstone into the history, but not a visible entry', async () => {
+  const store = await openWithHistory({ '*': 9 })
+  await merge(store, version('gone', 1, null), version('there', 1, '1'))
+  await merge(store, version('gone', HOUR_MS, '2'), version('there', HOUR_MS, '2'))
+  expect([await kept(store, 'gone'), await kept(store, 'there')]).toEqual([['null superseded'], []])
+})
+
+test('a write stays above a purged tombstone, also after an older version was hidden and shown', async () => {
+  const { env, store } = await scene()
+  const purged = version('a', 2 * HOUR_MS, '1').created
+  await store.raiseHorizons([{ key: '*', stamp: purged }])
+  await merge(store, version('a', HOUR_MS, '1'))
+  await passTime(env, HOUR_MS)
+  const [written] = await store.write([put('a', '2')])
+  expect(written!.entry!.updated).toBe(purged + 1n)
 })

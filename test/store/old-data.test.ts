@@ -13,7 +13,7 @@ import { heldKey } from '../../src/store/layout.ts'
 import { salvage } from '../../src/store/sqlite/salvage.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { version } from '../../tools/testing/store/scene.ts'
-import { edit, flipAt } from '../faults/files.ts'
+import { distinctText, edit, flipAt } from '../faults/files.ts'
 import { laterDirectory } from '../released/directory.ts'
 import { directory } from '../server/directory.ts'
 import { opened, pathsIn } from './sqlite-faults.ts'
@@ -157,4 +157,26 @@ test('a salvage syncs its copy, and the directory after each rename', async () =
     '. data.damaged,data.salvaged',
     '. data.damaged,data.sqlite',
   ])
+})
+
+test('records before and behind a damaged block are each converted once', async () => {
+  const items = Array.from({ length: 1500 }, (_, n) =>
+    summed([`events/${1000 + n}`, pack(distinctText(n))]),
+  )
+  const dir = await levelWith(...items)
+  // Opening moves the log into a table.
+  const level = new ClassicLevel(dir)
+  await level.open()
+  await level.close()
+  const table = (await readdir(dir)).find((name) => name.endsWith('.ldb'))!
+  await edit(join(dir, table), (bytes) => {
+    const from = Math.floor(bytes.length * 0.75)
+    return bytes.fill(255, from, from + 5000)
+  })
+  let copied = 0
+  const engine = await openEngine(dir, { converting: (records) => (copied = records) })
+  onTestFinished(() => engine.close())
+  const keys = (await allOf(engine.scan({ from: '', to: '~' }))).map(([key]) => key)
+  expect([keys[0], keys.at(-1), keys.length]).toEqual(['events/1000', 'events/2499', copied])
+  expect(copied).toBeGreaterThan(1300)
 })

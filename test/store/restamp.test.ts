@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { stampOf } from '../../src/core/entry.ts'
 import { NS_PER_MS } from '../../src/core/env.ts'
+import { CommitQueue } from '../../src/store/commit/queue.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -84,4 +85,31 @@ test('a corrected version keeps its author, and is never created after it was up
     { created: start, updated: now, by: 'ada' },
     { created: now + 2n, updated: now + 2n, by: 'ada' },
   ])
+})
+
+test('a write that shares the commit of the correction is corrected too', async () => {
+  const { env, store } = await scene()
+  env.stepClock(HOUR_MS)
+  await set(store, 'a', '1')
+  env.stepClock(-HOUR_MS)
+  const submit = vi.spyOn(CommitQueue.prototype, 'submit')
+  submit.mockImplementationOnce(function (this: CommitQueue, run) {
+    submit.mockRestore()
+    void set(store, 'b', '1')
+    return this.submit(run)
+  })
+  expect([await store.restamp(), await stampIn(store, 'b')]).toEqual([2, env.now() + 1n])
+})
+
+test('own members keep their stamps once they have come back from a peer', async () => {
+  const [{ env, store }, other] = [await scene(), await scene()]
+  await set(other.store, 'a', '{}')
+  other.env.stepClock(HOUR_MS)
+  const edit = () => new Map([['x', undefined]])
+  const [written] = await other.store.write([{ path: 'a', edit, decide: () => '{"x":1}' }])
+  await merge(store, written!.entry!)
+  env.stepClock(HOUR_MS)
+  await set(store, 'b', '1')
+  env.stepClock(-HOUR_MS)
+  expect([await store.restamp(), await store.newest('a')]).toEqual([1, written!.entry])
 })

@@ -3,11 +3,14 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pathHash } from '../../src/store/digest.ts'
 import { allOf } from '../../src/store/engine.ts'
+import { rangeDeleteOp, unpackRangeDelete } from '../../src/store/range-delete.ts'
 import { inspectIndexes } from '../../src/store/sqlite/check.ts'
 import { connect } from '../../src/store/sqlite/driver.ts'
 import { MUST_REOPEN } from '../../src/store/sqlite/failure.ts'
 import { MEBIBYTE } from '../../src/store/sqlite/reserve.ts'
+import { PAGE_BYTES } from '../../src/store/sqlite/schema.ts'
 import { Session } from '../../src/store/sqlite/session.ts'
+import { Snapshots } from '../../src/store/sqlite/snapshots.ts'
 import { WriterThread } from '../../src/store/sqlite/writer.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { version } from '../../tools/testing/store/scene.ts'
@@ -205,4 +208,57 @@ test('the inspection finds a row that any index hides, and passes a whole databa
     ...Array<string>(3).fill('an index is damaged'),
     'undefined',
   ])
+})
+
+test('a hidden version keeps the mark that it overrules another', async () => {
+  const { engine } = await scene()
+  const entry = { ...version('a', 1, '1'), overrules: true as const }
+  const held = { entry, seq: 1, from: 'p', visibleEntry: null }
+  await engine.write([{ path: 'a', held, old: undefined }])
+  expect(engine.held('a')).toEqual(held)
+})
+
+test.each([
+  ['a/**', undefined, ['b']],
+  ['a/*', { origin: 'client.c', stamp: 5n }, ['a/1', 'a/1/x', 'b']],
+])(
+  'under a range delete of %s by the client %o, the view shows %j',
+  async (pattern, client, paths) => {
+    const { dir, engine } = await scene()
+    const range = { pattern, stamp: 9n, seq: 1, by: 'ada', ...(client && { client }) }
+    const op = rangeDeleteOp(range)
+    await engine.write([...['a/1', 'a/1/x', 'b'].map((path) => step(path)), op])
+    const outside = connect(join(dir, 'data.sqlite'), true)
+    onTestFinished(() => outside.close())
+    const shown = () => [...outside.rows('SELECT path FROM entries ORDER BY path')].flat()
+    expect([shown(), unpackRangeDelete(engine.get(op.key)!)]).toEqual([paths, range])
+    await engine.write([{ key: op.key }])
+    expect(shown()).toHaveLength(3)
+  },
+)
+
+test('a huge row is handed out a turn after it was decoded', async () => {
+  const { engine } = await scene()
+  await engine.write([step('a', 1, '1'.repeat(MEBIBYTE))])
+  const nextOf = vi.spyOn(Snapshots.prototype, 'nextOf')
+  onTestFinished(() => nextOf.mockRestore())
+  expect(await chunkSizes(engine.walk({ by: 'path', pattern: '*' }))).toEqual([1])
+  expect(nextOf.mock.results[0]?.value).toEqual({ done: false, value: [] })
+})
+
+test('a read that meets a damaged page fails, as do reads during the salvage that follows', async () => {
+  const { dir, engine: first } = await scene()
+  await first.write([step('a'), { key: 'needle', value: Uint8Array.of(1) }])
+  await first.close()
+  // This spoils the type of the page with the index of keys.
+  await edit(join(dir, 'data.sqlite'), (bytes) => {
+    const at = bytes.lastIndexOf('needle')
+    return bytes.fill(99, at - (at % PAGE_BYTES), at - (at % PAGE_BYTES) + 1)
+  })
+  const { engine, losses } = await opened(dir)
+  expect(() => engine.get('needle')).toThrow(code('STORE_UNREADABLE'))
+  while (engine.reopening === undefined) await nextTurn()
+  expect(() => engine.held('a')).toThrow(code('STORE_FAILED'))
+  await expect.poll(() => engine.trouble).toBeUndefined()
+  expect([engine.get('needle'), losses.length]).toEqual([Uint8Array.of(1), 1])
 })

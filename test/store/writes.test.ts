@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { MAX_AUTHOR_LENGTH } from '../../src/core/author.ts'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { skerryError } from '../../src/core/errors.ts'
 import { ONE } from '../../src/core/members/amount.ts'
 import { versionIn } from '../../src/core/members/entries.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -242,4 +243,28 @@ test('each request may load a limited amount: evictions are skipped, and only a 
   expect(evicted.map(({ changed }) => changed)).toEqual([true, false])
   await fill()
   expect(await merge(store, ...paths.map((path) => version(path, 9, null)))).toBe(2)
+})
+
+test('a withheld version with members is released as a merged one, not as a write of this node', async () => {
+  const [one, other] = [await scene(), await scene()]
+  const entry = { ...(await other.write(increment)), path: 'b' }
+  await one.store.raiseHorizons([{ key: '*', stamp: stampAt(9) }])
+  await one.store.merge([entry], { peer: 'p', doubted: new Set(['b']) })
+  expect(await one.store.resolveWithheld(['b', 'unknown'], 'release')).toBe(1)
+  expect(await one.store.placed('b')).toMatchObject({ entry, from: '+' })
+})
+
+test('a delivery that loses a tie leaves no history at a path that keeps none', async () => {
+  const { store, deliver } = await scene()
+  await merge(store, version('b', 1, '1', 'z'))
+  expect(await deliver({ path: 'b', stamp: stampAt(1), decide: () => '2' })).toBe('overruled')
+  expect(await store.clearHistory('b')).toBe(0)
+})
+
+test('a Skerry error of the engine reaches the writer with its own code', async () => {
+  const engine = new MemoryEngine()
+  const { store } = await scene(engine)
+  const error = skerryError('STORE_FAILED', 'EIO')
+  vi.spyOn(engine, 'write').mockRejectedValueOnce(error)
+  await expect(set(store, 'a', '1')).rejects.toBe(error)
 })
