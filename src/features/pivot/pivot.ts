@@ -215,7 +215,7 @@ export class Pivot {
    * Answers a follower's poll, `GET /activity/{base}`. Returns the time of the last change under the path `base`.
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
-  async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
+  async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity & { place: string }> {
     const key = polledKey(this.#options.keys, base) ?? notShared(base)
     if (await this.#leader.refuses(key, caller)) throw skerryError('KEY_HELD', key.path)
     const { place } = this.#deltas.get(key)!
@@ -385,10 +385,7 @@ export class Pivot {
     this.#cancelPrune = this.#options.env.setTimer(PRUNE_INTERVAL_MS, () => {
       const pruned = [...this.#removed.values()].map((removed) => removed.prune())
       // If a prune fails, the next one catches up.
-      Promise.allSettled(pruned).then(
-        () => this.#prune(),
-        () => undefined,
-      )
+      void Promise.allSettled(pruned).then(() => this.#prune())
     })
   }
 }

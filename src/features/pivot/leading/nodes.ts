@@ -280,11 +280,7 @@ export class NodePeer {
   }
 
   async #notify(key: PivotKey): Promise<void> {
-    const before = this.#backlogs.get(key) ?? {
-      ...NO_BACKLOG,
-      sinceMs: this.#options.env.monotonicMs(),
-    }
-    this.#inFlight = before
+    this.#inFlight = this.#backlogs.get(key)!
     this.#keysToNotify.delete(key)
     // Changes from now on may miss this fetch, so they start a new backlog.
     this.#backlogs.delete(key)

@@ -74,8 +74,7 @@ function readRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions): 
   app.get(`${PIVOT_ROUTE}/activity/*`, asksOn('read', polled), async (request, reply) => {
     gate.assertShown(request, polled(request))
     const { lastEntry, place } = await pivot.activity(baseOf(request), callerOf(request))
-    const position = place === undefined ? '' : `,"place":${JSON.stringify(place)}`
-    return reply.type(JSON_TYPE).send(`{"lastEntry":${lastEntry}${position}}`)
+    return reply.type(JSON_TYPE).send(`{"lastEntry":${lastEntry},"place":${JSON.stringify(place)}}`)
   })
   app.get(`${PIVOT_ROUTE}/pivot/*`, asksOn('read', read), async (request, reply) => {
     gate.assertShown(request, read(request))
