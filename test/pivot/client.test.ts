@@ -78,3 +78,16 @@ test('a socket that is being opened when the client is closed does not stay', as
   expect(await name).toBeUndefined()
   await closed
 })
+
+test('a server that tells no version is known by a socket to its clock, and the other one ends', async () => {
+  const { sockets, client, url } = await serving()
+  const closed = new Map<string | undefined, Promise<unknown>>()
+  sockets.on('connection', (socket, request) => {
+    closed.set(request.url, once(socket, 'close'))
+    socket.send('1767225600000000000')
+  })
+  const name = await client.processAt!(url)
+  await closed.get('/skerry/process')
+  expect([...closed.keys(), await client.processAt!(url)]).toEqual(['/skerry/process', '/', name])
+  expect(name).toBeDefined()
+})

@@ -298,3 +298,20 @@ test('the pause before a resend doubles for as long as its path is missing', () 
   const steps = [after(0, 'a'), after(249, 'a', 'b'), after(1, 'a'), after(0), after(0, 'a')]
   expect(steps).toEqual(['a 250', 'b 1', 'a 500', ' Infinity', 'a 250'])
 })
+
+test.each(['<html>', '{}'])(
+  'a leader that answers %s is unwell, and deletes nothing',
+  async (body) => {
+    const { pivot, peer, store } = await listing({ a: 10n })
+    peer.answer = () => ok(body)
+    await expect(pivot.pull(undefined)).rejects.toMatchObject({ code: 'SKERRY_PEER_REFUSED' })
+    expect(await store.read('users/a')).toBeDefined()
+  },
+)
+
+test.each(['stops', 'links natively'])('a call that waits ends when the node %s', async (how) => {
+  const { pivot } = await scene(LEADER, {}, BOTH)
+  const pulled = pivot.pull(undefined)
+  await (how === 'stops' ? pivot.stop() : pivot.follow(LEADER, false))
+  expect(await pulled).toBe(true)
+})

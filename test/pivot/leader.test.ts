@@ -307,3 +307,37 @@ test('all polls that were refused within half a second lead to one call', async 
   })
   expect(calls).toEqual([0, 1, 2])
 })
+
+test('a configured node is told of all keys, whoever registers it too', async () => {
+  const { pivot, store } = await scene(undefined, { extraNodes: [NODE] })
+  const by = { name: 'till', may: () => false }
+  await store.write([{ path: 'things/a', by, decide: () => at('127.0.0.2') }])
+  expect(pivot.status.nodes).toMatchObject([{ barredKeys: [] }])
+})
+
+test('a node that can not tell its lastEntry stays healthy', async () => {
+  const { pivot, peer, pass, register } = await leading()
+  await register()
+  peer.answer = (line) => (line.includes('activity') ? { status: 500, body: 'no' } : undefined)
+  await pass(3000)
+  expect([peer.sent('GET /activity').length, pivot.status.nodes[0]?.healthy]).toEqual([1, true])
+})
+
+test('a later version from the future replaces an earlier one, and stays hidden', async () => {
+  const { pivot, env, store } = await scene()
+  for (const hours of [1n, 2n]) {
+    const body = pivotJson(entry('users/a', env.now() + hours * HOUR_NS, `${hours}`))
+    expect(await pivot.post('users/a', body, { originator: '' })).toEqual({ hidden: true })
+  }
+  expect([(await store.newest('users/a'))?.data, await store.read('users/a')]).toEqual([
+    '2',
+    undefined,
+  ])
+})
+
+test('a leader that is stopped while it starts calls nobody, and leaves no timer', async () => {
+  const { pivot, env, peer, timers, write, pass } = await scene()
+  await pivot.stop().then(() => write('things/a', at('127.0.0.2')))
+  await pivot.start().then(() => pass())
+  expect([peer.requests, env.timers]).toEqual([[], timers])
+})

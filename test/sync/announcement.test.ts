@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { LeaderAddresses } from '../../src/sync/leader/addresses.ts'
 import { refusalOf } from '../../src/sync/leader/refusal.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
@@ -93,4 +93,13 @@ test.each([
   expect(refusalOf(to, 'https://old', named, { sealed, tokenHosts: [] }) === undefined).toBe(
     follows,
   )
+})
+
+test('a follower whose stored addresses are damaged dials the configured one', async () => {
+  const dial = vi.fn((_url: string) => new Promise<never>(vi.fn()))
+  const { loop, node, restart } = await alone({ leader: 'office', transport: { dial } })
+  await node.store.saveNotes([{ name: 'leader', value: Uint8Array.of(1) }])
+  dial.mockClear()
+  await restart().then(() => loop.settled())
+  expect(dial.mock.calls).toEqual([['office']])
 })

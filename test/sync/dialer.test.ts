@@ -137,3 +137,11 @@ test.each([true, false])('an attempt that ends after a stop leaves nothing: %s',
   expect([dialer.link, env.timers]).toEqual([undefined, 0])
   expect(channel.close).toHaveBeenCalledTimes(Number(isUp))
 })
+
+test('the failure of an attempt that a later one has replaced does not count', async () => {
+  const { env, dialer } = await dialing()
+  dialer.hurry()
+  dialer.readdress(['b'])
+  await passTime(env, 0)
+  expect([dialer.failures, env.timers]).toEqual([2, 1])
+})

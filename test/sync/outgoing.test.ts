@@ -1,10 +1,10 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { bothWays } from '../../src/sync/protocol/sharing.ts'
 import { Acknowledged } from '../../src/sync/stream/acknowledged.ts'
 import { Lanes } from '../../src/sync/stream/lanes.ts'
 import { ack, alone, entry, many } from './alone.ts'
-import type { HandPeer } from './hand.ts'
+import { HandPeer, hello, streamFrom } from './hand.ts'
 
 const LARGE = JSON.stringify('x'.repeat(1000))
 const users = (count: number) => many(count, (n) => `users/${n}`)
@@ -267,4 +267,35 @@ test.each([
   await write(users(length + 1), data)
   const lanes = new Lanes(node.store, ['users/*'], () => true)
   expect(await lanes.next(0)).toMatchObject({ changes: { length }, upTo: length })
+})
+
+test('a page of a store that exceeds 256 Ki characters goes out in several frames', async () => {
+  const { node, linked, write } = await alone()
+  const peer = await linked()
+  const data = JSON.stringify('x'.repeat(100_000))
+  const changes = users(5).map((path, n) => ({ entry: entry(path, data), seq: n + 1, from: '' }))
+  vi.spyOn(node.store, 'changesAfter').mockResolvedValueOnce({ changes, upTo: 5 })
+  await write(users(5))
+  expect(peer.all('changes').map(({ upTo, entries }) => `${entries.length} to ${upTo}`)).toEqual([
+    '3 to 3',
+    '2 to 5',
+  ])
+})
+
+test('a large version that a peer has lost is sent again in parts', async () => {
+  const { node, peer, write, takeParts } = await streaming()
+  await write(['users/a'], LARGE).then(takeParts)
+  await peer.say(ack(1), { kind: 'changes', since: 0, upTo: 1, entries: [entry('users/a')] })
+  await takeParts()
+  const sent = { entries: [{ data: node.env.hash(LARGE) }] }
+  expect(peer.all('changes')).toMatchObject([sent, sent])
+})
+
+test('changes and an acknowledgement that come before the positions of a peer do no harm', async () => {
+  const { loop, node, write } = await alone()
+  await write(['users/a'])
+  const peer = new HandPeer(loop, node)
+  await peer.say(hello, streamFrom(0, true), ack(1))
+  await peer.say({ kind: 'changes', since: 0, upTo: 1, entries: [entry('users/a', '2')] })
+  expect(node.sync.status()).toMatchObject({ conflicts: 1, links: [{ unacknowledged: 1 }] })
 })

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { decodeFrame } from '../../src/sync/protocol/frame.ts'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { packItems } from '../../src/sync/repair/items.ts'
@@ -243,4 +243,18 @@ describe('a node that drives a repair', () => {
   ])('merges several %s at once, and waits for all', async (_, own, link, most) => {
     expect((await driven([own, 1001], own, link)).busy).toEqual({ now: 0, most })
   })
+})
+
+test.each(['merge', 'read'])('a copy ends its link if a later %s of a page fails', async (step) => {
+  const { loop, node, write, told } = await alone()
+  await write(many(2001, (n) => `users/${n}`))
+  const shop = await loopNode(loop, 'shop', { leader: 'node' })
+  const fail = () => Promise.reject(new Error('EIO'))
+  if (step === 'merge') vi.spyOn(shop.store, 'merge').mockImplementationOnce(fail)
+  else {
+    const after = node.store.pages.after.bind(node.store.pages)
+    vi.spyOn(node.store.pages, 'after').mockImplementationOnce(after).mockImplementationOnce(fail)
+  }
+  await loop.settled()
+  expect(told('unlinked')[0]).toHaveProperty('reason.message', expect.stringContaining('EIO'))
 })

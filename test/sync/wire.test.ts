@@ -1,13 +1,15 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { ClockFilter } from '../../src/sync/clock/clock-filter.ts'
 import { PeerClocks } from '../../src/sync/clocks.ts'
 import type { Link } from '../../src/sync/link/link.ts'
+import { Partials } from '../../src/sync/parts/partials.ts'
+import { PartReceiver } from '../../src/sync/parts/receiver.ts'
 import { PartSender } from '../../src/sync/parts/sender.ts'
 import { SealedChannel } from '../../src/sync/trust/channel.ts'
 import { Opener } from '../../src/sync/trust/seal.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
-import { alone, entry } from './alone.ts'
+import { ack, alone, entry } from './alone.ts'
 import { loopNode } from './loop.ts'
 
 test('both sides count the same bytes of a link, and tell why it ended', async () => {
@@ -123,4 +125,21 @@ test('a jump of the own clock is corrected once the first of several peers is me
   jumpNs = env.now() - time
   measure('a')
   expect(store.time()).toBe(time)
+})
+
+test('a part of a value that is complete already is answered with its whole size', () => {
+  const receiver = new PartReceiver(new Partials(new VirtualEnv().hash))
+  receiver.whole('id', 'text', 9)
+  const part = { kind: 'part', id: 'id', total: 9, at: 2, bytes: Uint8Array.of(1) } as const
+  expect(receiver.take(part).upTo).toBe(9)
+})
+
+test('a node stops, and says so, though it can not save what a peer has acknowledged', async () => {
+  const { node, inStep, write } = await alone()
+  const peer = await inStep()
+  await write(['users/1']).then(() => peer.say(ack(1)))
+  const saves = vi.spyOn(node.store, 'saveAcknowledgements').mockRejectedValue(new Error('EIO'))
+  await node.sync.stop().then(() => peer.say())
+  expect(saves).toHaveBeenCalled()
+  expect(peer.all('bye')).toMatchObject([{ message: 'the link is closed: the node is stopping' }])
 })

@@ -104,9 +104,14 @@ test.each([
 test('a change of members by a returning peer does not bring back the entry of another node', () => {
   const whole = entry('a', '{"n":1}', 'stranger')
   const changed = mergedEntry('a', versionIn(whole), 9n)
+  const own = mergedEntry('a', versionIn({ ...whole, origin: 'peer' }), 9n)
   const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had: false } as const
   const precedence = new Precedence(['a'], () => false)
-  expect([whole, changed].map((one) => precedence.rule(one, peer))).toEqual(['merged', 'withheld'])
+  expect([whole, changed, own].map((one) => precedence.rule(one, peer))).toEqual([
+    'merged',
+    'withheld',
+    'merged',
+  ])
 })
 
 test('a horizon is told once, and a lower one that comes later takes nothing back', async () => {
