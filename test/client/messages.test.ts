@@ -175,6 +175,21 @@ describe('a setting', () => {
     expect([apply.mock.calls, socket().all('unwatch').length]).toEqual([[[1]], 1])
   })
 
+  test('that does not exist is neither applied nor a failure', async () => {
+    const apply = vi.fn()
+    const { failed, reports } = await following({}, apply)
+    expect([apply.mock.calls, failed.mock.calls, reports()]).toEqual([[], [], []])
+  })
+
+  test('is not read again once it was stopped while a change waited', async () => {
+    const { client, socket } = await greeted()
+    const stop = applySetting(client, 'a', vi.fn(), vi.fn())
+    const told = socket().say(2, snapshot(entry('a', 1)))
+    stop()
+    await told
+    expect(socket().all('get')).toEqual([])
+  })
+
   test('that may not be read is a failure', async () => {
     const apply = vi.fn()
     const { failed } = await following({ a: FORBIDDEN }, apply)

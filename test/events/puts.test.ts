@@ -114,6 +114,18 @@ describe('a put', () => {
     await expect(coordinator.put('k', 1)).rejects.toMatchObject(failure('FAILED'))
   })
 
+  test('takes the answer of a replica store that writes synchronously', async () => {
+    const { coordinator, logs, key } = await trio()
+    const write = vi.spyOn(logs.a, 'writeReplica').mockReturnValueOnce(undefined as never)
+    expect(await coordinator.put(key(), 1, 'ONE')).toMatchObject({ replicas: ['a'] })
+    write.mockImplementationOnce(() => {
+      throw new Error('full')
+    })
+    await expect(coordinator.put(key(1), 1, 'ONE')).rejects.toMatchObject({
+      cause: new Error('full'),
+    })
+  })
+
   test('fails for a peer whose transport throws, or rejects without a reason', async () => {
     const { coordinator, transport, key } = await trio()
     transport.put.mockRejectedValueOnce(undefined).mockImplementationOnce(() => {
@@ -245,6 +257,13 @@ describe('a batch', () => {
     expect(transport.put).toHaveBeenCalledTimes(4)
   })
 
+  test('is sent event by event through a transport without batches', async () => {
+    const { coordinator, transport, key } = await trio()
+    Object.assign(transport, { putMany: undefined })
+    await coordinator.putMany(twoEvents(key), 'ALL')
+    expect(transport.put).toHaveBeenCalledTimes(4)
+  })
+
   test.each(['a peer is down', 'peers are too few', 'a listener sends'])(
     'is sent event by event if %s',
     async (why) => {
@@ -297,3 +316,7 @@ test('a write-only coordinator refuses reads, repairs and a retention', async ()
   expect(() => coordinator.consume('c', vi.fn())).toThrow(/^consume needs/)
   await expect(plain({ retention: 'P1D' })).rejects.toThrow(/needs an event log/)
 })
+
+test.each(['', 7])('a coordinator refuses the id %j', (id) =>
+  expect(plain({ id: id as string })).rejects.toThrow("option 'id'"),
+)

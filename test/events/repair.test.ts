@@ -1,6 +1,9 @@
 import { describe, expect, test, vi } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
 import { wallMs } from '../../src/features/events/log/key.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { VirtualEnv } from '../../src/testing.ts'
 import { all, plain, trio } from './trio.ts'
 
 const HOUR_MS = 3_600_000
@@ -157,6 +160,36 @@ describe('hints', () => {
     ])
   })
 
+  test('and the list keep any name of a peer and any key over a restart', async () => {
+    const [engine, peer, key] = [new MemoryEngine(), 'b/ä %0041', 'k/\0']
+    const first = await plain({ replicationFactor: 2, engine }, peer)
+    first.failing.add(peer)
+    await first.coordinator.put(key, 1, 'ONE').then(() => first.coordinator.close())
+    const { coordinator, sent } = await plain({ replicationFactor: 2, engine }, peer)
+    expect(sent).toEqual([peer])
+    expect(coordinator.status()).toMatchObject({ handedOff: 1, hints: 0, underReplicated: 0 })
+  })
+
+  test('that are too old when their peer returns are left to repair', async () => {
+    const { coordinator, env, key } = await trio({ hintWindowMs: 1 })
+    coordinator.setAvailable('c', false)
+    await coordinator.put(key(), 1).then(() => coordinator.settled())
+    env.stepClock(2)
+    coordinator.setAvailable('c', true)
+    await coordinator.settled()
+    expect(coordinator.status()).toMatchObject({ hints: 0, handedOff: 0, repair: { copied: 1 } })
+  })
+
+  test('that can not be loaded fail the start and the puts, and are an error', async () => {
+    const engine = new MemoryEngine()
+    vi.spyOn(engine, 'scan').mockImplementation(() => {
+      throw new Error('unreadable')
+    })
+    const coordinator = new Coordinator({ put: vi.fn() }, { env: new VirtualEnv(), engine })
+    await expect(coordinator.put('k', 1)).rejects.toThrow('unreadable')
+    expect(coordinator.status().errors).toBe(1)
+  })
+
   test('that the disk refuses are an error, and their event is listed all the same', async () => {
     const { coordinator, engine, away, key } = await trio()
     const errors = vi.fn()
@@ -211,6 +244,19 @@ describe('a sweep', () => {
     transport.put.mockRejectedValue(skerryError('EVENTS_EXPIRED', key()))
     expect(await coordinator.repair()).toEqual({ ...NOTHING, events: 1 })
     expect(transport.put).toHaveBeenCalledOnce()
+  })
+
+  test('makes no copy beyond the factor that does not bring the event to another region', async () => {
+    const options = { replicationFactor: 2, replicationStrategy: { otherRegionReplicas: 1 } }
+    const { coordinator, transport, logs, key } = await trio(options)
+    coordinator.addPeer({ id: 'far' }, { region: 'r' })
+    transport.range.mockImplementation(async ({ id }, range) =>
+      logs[id === 'b' ? 'b' : 'c'].rangeReplicas(range),
+    )
+    transport.put.mockRejectedValue(new Error('full'))
+    for (const log of [logs.a, logs.b]) await log.put(key(), 1)
+    expect(await coordinator.repair()).toMatchObject({ missing: 1 })
+    expect(transport.put.mock.calls.map(([{ id }]) => id)).toEqual(['far'])
   })
 
   test('names the nodes that differ', async () => {

@@ -1,5 +1,7 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Client } from '../../src/client.ts'
+import { PATH } from '../../src/core/query/key.ts'
+import { Storage } from '../../src/features/offline/client/storage.ts'
 import { entry, NOW_MS, pass, scriptedClient, snapshot } from '../client/scripted.ts'
 
 const NOW = NOW_MS * 1e6
@@ -84,6 +86,28 @@ describe('the cache', () => {
     await socket().end()
     await client.patch('a/1', { n: 2 })
     expect(query.value).toMatchObject([{ path: 'a/1', pending: true }])
+  })
+
+  test('shows a pending write in the watch of a path that it knows nothing of', async () => {
+    const { client } = await scriptedClient({ offline: true })
+    const watches = [client.watch('a/1'), client.watch('a/2')]
+    await client.set('a/1', 1)
+    expect(watches.map(({ value }) => value)).toMatchObject([{ data: 1 }, undefined])
+  })
+
+  test('sorts a query by path', async () => {
+    const { client } = await scriptedClient({ offline: true })
+    for (const path of ['a/2', 'a/1', 'a/3']) await client.set(path, 1)
+    const list = await client.list('a/*', { orderBy: PATH, order: 'asc' })
+    expect(list.map(({ index }) => index)).toEqual(['1', '2', '3'])
+  })
+
+  test('ends a read at once that has nothing to go by when the first connection fails', async () => {
+    const { client, socket } = await scriptedClient({ offline: true })
+    const reading = read(client, 'a')
+    await pass()
+    await socket().end()
+    expect(await reading).toBe('SKERRY_OFFLINE')
   })
 
   test('fails a watch with bad options, and not the write that it would show', async () => {
@@ -210,5 +234,34 @@ describe('the storage of a user', () => {
     await socket().end()
     expect(await client.set('a', 1)).toMatchObject({ outcome: 'pending' })
     expect(client.sync.state.online).toBe(false)
+  })
+})
+
+describe('a storage that fails', () => {
+  const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
+
+  function fail(step: 'copy' | 'keepCopies' | 'outgoing' | 'erase') {
+    const spy = vi.spyOn(Storage.prototype, step).mockRejectedValue(new Error('gone'))
+    onTestFinished(() => spy.mockRestore())
+  }
+
+  test.each([
+    ['copy', 'watch'],
+    ['keepCopies', 'watch'],
+    ['keepCopies', 'get'],
+  ] as const)('at %s is the last error, and a %s has its value all the same', async (step, op) => {
+    const { client, answer } = await online()
+    fail(step)
+    const asked = client[op]('a')
+    await answer(op, op === 'get' ? { result: entry('a', 1) } : snapshot(entry('a', 1)))
+    await pass(500)
+    expect('value' in asked ? asked.value : await asked).toMatchObject({ data: 1 })
+    expect(client.sync.state.lastError).toMatchObject(FAILED)
+  })
+
+  test.each(['outgoing', 'erase'] as const)('at %s fails the erasing', async (step) => {
+    const { client } = await online()
+    fail(step)
+    await expect(client.erase()).rejects.toMatchObject(FAILED)
   })
 })

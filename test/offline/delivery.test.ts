@@ -190,6 +190,14 @@ test.each(['append', 'rewrite'] as const)(
   },
 )
 
+test('a storage that fails at an automatic retry is the last error', async () => {
+  const { outbox, storage, status, pass } = await outboxOf(() => refusal('FORBIDDEN', 403))
+  await outbox.write(set('a')).catch(String)
+  vi.spyOn(storage, 'requeue').mockRejectedValueOnce('gone')
+  await pass(2000)
+  expect(status.state.lastError?.message).toContain('gone')
+})
+
 describe('stamps', () => {
   const SECOND = 1_000_000_000n
 

@@ -7,9 +7,11 @@ import { diskEngine } from '../../src/features/offline/client/disk.ts'
 import { type Engine, MemoryEngine } from '../../src/features/offline/client/engine.ts'
 import { IndexedEngine } from '../../src/features/offline/client/indexeddb.ts'
 import { copiesOf, readLocally } from '../../src/features/offline/client/local.ts'
+import { lock } from '../../src/features/offline/client/lock.ts'
 import { overlaid } from '../../src/features/offline/client/overlay.ts'
 import { selectByToken } from '../../src/features/offline/client/storage-map.ts'
 import { Storage } from '../../src/features/offline/client/storage.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { scratchDir } from '../cli/command.ts'
 
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
@@ -200,4 +202,35 @@ describe('a read from the cache', () => {
     const found = overlaid('a/*\n{"where":{"n":1}}', [entry('a/1', 2)], [set('a/2', 7n, { n: 1 })])
     expect(pathsIn(found)).toEqual(['a/2', 'a/1'])
   })
+})
+
+test('a lock waits for its holder to let go', async () => {
+  const path = `${scratchDir()}/till.log`
+  const unlock = await lock(path)
+  const paused = vi.spyOn(globalThis, 'setTimeout')
+  onTestFinished(() => paused.mockRestore())
+  const locked = vi.fn((release: () => Promise<void>) => release())
+  const waiting = lock(path).then(locked)
+  while (!paused.mock.calls.some(([, ms]) => ms === 100) && locked.mock.calls.length === 0)
+    await turnEnd()
+  expect(locked).not.toHaveBeenCalled()
+  await unlock()
+  await waiting
+})
+
+test('IndexedDB is asked to sync all but repeatable changes, and to undo one that fails', async () => {
+  const transaction = { abort: vi.fn(), oncomplete: () => {} }
+  const database = { transaction: vi.fn(() => transaction), close: vi.fn(), onversionchange() {} }
+  const engine = new IndexedEngine(database as never)
+  for (const isRepeatable of [undefined, true])
+    await engine.change([], async () => transaction.oncomplete(), isRepeatable)
+  await expect(engine.change([], () => Promise.reject(new Error('bad')))).rejects.toThrow('bad')
+  expect(database.transaction.mock.calls.slice(0, 2)).toEqual(
+    ['strict', 'relaxed'].map((durability) => [[], 'readwrite', { durability }]),
+  )
+  expect(transaction.abort).toHaveBeenCalledOnce()
+  // An open database would block the upgrade by a newer page.
+  database.onversionchange()
+  engine.close()
+  expect(database.close).toHaveBeenCalledTimes(2)
 })

@@ -3,6 +3,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import Fastify from 'fastify'
 import { describe, expect, test, vi } from 'vitest'
 import type { Asked } from '../../src/cli/remote.ts'
 import { skerryError } from '../../src/core/errors.ts'
@@ -10,6 +11,8 @@ import { ImportRequests } from '../../src/features/transfer/cli/import/requests.
 import { allBytes } from '../../src/features/transfer/cli/import/source.ts'
 import { PLACE_HEADER } from '../../src/features/transfer/headers.ts'
 import { ImportOrder } from '../../src/features/transfer/server/import-order.ts'
+import { transferRoutes } from '../../src/features/transfer/server/routes.ts'
+import type { Store } from '../../src/store/store.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 import { scratchDir, SkerryCommand } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -28,10 +31,10 @@ function fileOf(name: string, content: string | Buffer): string {
 
 describe('the routes of export and import', () => {
   async function node(options: Parameters<typeof runningNode>[0] = {}) {
-    const { url, state } = await runningNode(options)
+    const { url, state, store } = await runningNode(options)
     const post = async (body: string, query = '') =>
       (await fetch(`${url}/_skerry/import${query}`, { method: 'POST', body })).text()
-    return { state, post, get: (query = '') => fetch(`${url}/_skerry/export${query}`) }
+    return { state, store, post, get: (query = '') => fetch(`${url}/_skerry/export${query}`) }
   }
 
   test('keep who wrote an entry, put it on one line, and announce the entries of a key', async () => {
@@ -43,6 +46,24 @@ describe('the routes of export and import', () => {
     expect([some.headers.get('x-skerry-total'), await some.text()]).toEqual(['1', written])
     const all = await (await get()).text()
     expect(all.match(/(?<="data":).*/g)!.sort()).toEqual(['1}', '1}', '{  "n":1}}'])
+  })
+
+  test('export a store that can not stream by the hashes of its paths, without deleted ones', async () => {
+    const { state, post, store } = await node()
+    const lines = Array.from({ length: 1002 }, (_, n) => lineOf(`a/${n}`))
+    await post(lines.join('') + lineOf('b'))
+    await state.delete('a/0')
+    const paged = {
+      digest: store.digest.bind(store),
+      hashed: store.hashed.bind(store),
+      read: store.read.bind(store),
+    }
+    const app = Fastify()
+    transferRoutes(app, paged as Store, [])
+    const { body, headers } = await app.inject('/_skerry/export?key=a/*')
+    expect(body.split(/(?<=\n)/).sort()).toEqual(lines.slice(1).sort())
+    expect(Number(headers['x-skerry-total'])).toBeGreaterThanOrEqual(1001)
+    expect(headers['x-skerry-damaged']).toBe('0')
   })
 
   test('take 10,000 lines in a request, and no more', async () => {
