@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
 import { Coordinator } from '../../src/features/events/coordinator.ts'
+import type { ReplicaStore } from '../../src/features/events/peers/storage.ts'
 import { assertBatch } from '../../src/features/events/put/batch.ts'
 import { Deadlines } from '../../src/features/events/put/deadlines.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -87,8 +88,8 @@ describe('a put', () => {
 
   test('waits for a storage that validates asynchronously, also in a batch', async () => {
     const { coordinator, transport, logs, key } = await trio()
-    vi.spyOn(logs.a, 'checkReplica').mockImplementation((_key, text) =>
-      text === '1' ? Promise.resolve() : Promise.reject(new Error('invalid')),
+    vi.spyOn<ReplicaStore, 'checkReplica'>(logs.a, 'checkReplica').mockImplementation(
+      (_key, text) => (text === '1' ? Promise.resolve() : Promise.reject(new Error('invalid'))),
     )
     const events = [1, 2].map((event) => ({ key: key(event), event }))
     expect(await coordinator.putMany(events, 'ALL')).toMatchObject([
