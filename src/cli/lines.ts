@@ -1,30 +1,8 @@
-import { randomUUID } from 'node:crypto'
 import { type Answer, cutOff, MAX_LINE } from './answer.ts'
 import { print } from './output.ts'
 import type { Remote } from './remote.ts'
 import { stopRequest } from './stop.ts'
 import { skerryError } from '../core/errors.ts'
-import { END_HEADER } from '../core/headers.ts'
-
-/**
- * Streams an NDJSON response, without a timeout.
- * @throws SKERRY_NODE_UNREACHABLE if it is truncated, or the node's error
- */
-export async function* answerLines(
-  remote: Remote,
-  method: string,
-  target: string,
-  signal?: AbortSignal,
-): AsyncGenerator<string> {
-  const headers = { [END_HEADER]: randomUUID() }
-  const asked = { unhurried: true, headers, ...(signal !== undefined && { signal }) }
-  const answer = await remote.ask(method, target, asked)
-  if (method === 'GET' && !answer.hasEndMarker) {
-    const advice = 'upgrade it, or compare with another export'
-    process.stderr.write(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
-  }
-  yield* linesOf(answer, remote.url)
-}
 
 /**
  * Streams an endless NDJSON response until the signal aborts.
@@ -61,7 +39,7 @@ export async function follow(open: (signal: AbortSignal) => AsyncIterable<string
 }
 
 /** Yields the non-empty lines of a response as they arrive. */
-async function* linesOf(answer: Answer, url: string): AsyncGenerator<string> {
+export async function* linesOf(answer: Answer, url: string): AsyncGenerator<string> {
   const decoder = new TextDecoder()
   let rest = ''
   for await (const piece of answer.pieces()) {

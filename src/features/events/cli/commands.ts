@@ -7,9 +7,10 @@ import { Progress } from '../../../cli/progress.ts'
 import { fileFailure } from '../../../cli/file.ts'
 import { count, print } from '../../../cli/output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
-import { answerLines, follow, liveLines } from '../../../cli/lines.ts'
+import { follow, liveLines } from '../../../cli/lines.ts'
 import { table } from '../../../cli/table.ts'
 import { stdinText } from '../../../cli/text.ts'
+import { answerLines } from './answer-lines.ts'
 
 interface EventFlags extends RemoteFlags {
   readonly json?: true
