@@ -45,10 +45,7 @@ export class Answer {
     else yield* this.#received()
   }
 
-  /**
-   * Reads the whole body as text.
-   * @throws SKERRY_NODE_UNREACHABLE if it is truncated
-   */
+  /** Reads the whole body as text. Throws SKERRY_NODE_UNREACHABLE if it is truncated. */
   async text(): Promise<string> {
     const pieces: Uint8Array[] = []
     for await (const piece of this.pieces()) pieces.push(piece)

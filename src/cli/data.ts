@@ -141,10 +141,7 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
   if (response.status === 202) throw skerryError('COMMIT_UNREACHED', committed ?? [], missing ?? [])
 }
 
-/**
- * Returns the argument's JSON, or stdin for `-`.
- * @throws SKERRY_JSON_INVALID
- */
+/** Validates a command's JSON argument, and returns it. For `-`, reads the JSON from stdin. */
 async function jsonArgument(argument: string): Promise<string> {
   if (argument === '-') return stdinText()
   try {

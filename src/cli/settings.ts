@@ -50,10 +50,7 @@ export function resolveSettings({ config, ...given }: Flags, env: NodeJS.Process
   return nestOptions(writable, settings, flagOf)
 }
 
-/**
- * Validates the options from one source, such as a config file.
- * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
- */
+/** Validates the options from one source, such as a config file. */
 function checked({ values, label }: Source): Flags {
   let current = ''
   try {

@@ -17,10 +17,7 @@ export interface ClientTls {
   readonly ca?: readonly string[]
 }
 
-/**
- * Adds the flags for TLS client certificates. They fall back to the same environment variables as `skerry serve`, so a
- * command can reuse its node's certificate.
- */
+/** Adds the flags for TLS client certificates. Their environment variables are those of `skerry serve`. */
 export function addTlsFlags(command: Command): Command {
   const cert = new Option('--tls-cert <file>', 'certificate to show to the node, in PEM')
   const key = new Option('--tls-key <file>', 'its private key')

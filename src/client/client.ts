@@ -405,9 +405,7 @@ export class Client {
     else if (shared.held !== undefined) shared.setLive(true)
   }
 
-  /**
-   * Applies a snapshot or patch to a watch. After a patch that is invalid or out of sequence, asks for a new snapshot.
-   */
+  /** Applies a snapshot or patch to a watch. If a patch does not fit, asks the node for a new snapshot. */
   #applyFrame(shared: SharedWatch, members: ReadonlyMap<string, string>): void {
     try {
       shared.take(members)

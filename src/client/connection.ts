@@ -216,7 +216,6 @@ export class Connection {
   /** Pings the server, or reconnects if disconnected. Called when the web page resumes or the network changes. */
   #wake(): void {
     this.#frozen = false
-    if (this.#closed) return
     if (this.#online) {
       this.#ping()
     } else if (globals.navigator?.onLine !== false) {

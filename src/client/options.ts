@@ -2,7 +2,6 @@ import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import { globals, type SocketClass } from './platform.ts'
 
-/** Options of `connect`. */
 export interface ClientOptions {
   /** A token, or a function that supplies one for each connection. Default none. */
   readonly token?: string | (() => string | Promise<string>)
@@ -38,10 +37,7 @@ const NAMES: readonly string[] = [
   'device',
 ] satisfies (keyof ClientOptions)[]
 
-/**
- * Validates a client's options and fills in the defaults.
- * @throws SKERRY_CLIENT_OPTION_INVALID
- */
+/** Validates a client's options, and fills in the defaults. Throws SKERRY_CLIENT_OPTION_INVALID. */
 export function resolveClientOptions(url: string, options: ClientOptions): ResolvedClientOptions {
   for (const name of Object.keys(options)) {
     if (!NAMES.includes(name)) throw clientError('CLIENT_OPTION_INVALID', name, 'it is unknown')

@@ -21,10 +21,7 @@ export class Requests {
   #waiting = new Map<number, Waiting>()
   readonly #nextId: () => number
 
-  /**
-   * Creates an empty set of pending requests.
-   * @param send sends one message to the node; returns false if there is no connection
-   */
+  /** `send` passes one message to the node, and returns false if there is no connection. */
   constructor(send: (text: string) => boolean, nextId: () => number) {
     this.#send = send
     this.#nextId = nextId

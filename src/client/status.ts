@@ -60,10 +60,7 @@ export class SyncStatus {
   readonly #listeners = new Set<(state: SyncState) => void>()
   readonly #decide: Decide
 
-  /**
-   * Creates the tracker of a client's sync state.
-   * @param ready true if no saved offline writes need to be loaded first
-   */
+  /** Starts as `ready` if there are no saved offline writes to load first. */
   constructor(decide: Decide, ready: boolean) {
     this.#decide = decide
     this.#state = Object.freeze({ ...UNCONNECTED, ready })
