@@ -126,7 +126,7 @@ export interface FleetNode {
   readonly more: boolean
   /** The age of the oldest change that the node lacks. */
   readonly behindMs: number
-  /** The node's clock minus the fleet's median clock. */
+  /** The offset of the node's clock from the reference: the median of all clocks, or with two nodes the leader's. */
   readonly clockOffsetMs: number | undefined
   readonly version: string | undefined
   readonly app?: string | undefined

@@ -21,7 +21,7 @@ export interface Verdict {
   readonly headline: string
   /** A sentence with the number of nodes in each state. */
   readonly tally: string
-  /** True if there is no problem and no node is away. */
+  /** True if there is no problem and no node is disconnected. */
   readonly isWell: boolean
 }
 

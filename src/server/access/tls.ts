@@ -17,7 +17,7 @@ export interface TlsOptions {
   readonly cert: string
   /** The certificate's private key. */
   readonly key: string
-  /** The CAs for client certificates. They are also trusted when this node calls others. Default: those of Node. */
+  /** The file of the CAs that sign client certificates. Calls to other nodes trust them too. Default: Node.js's CAs. */
   readonly ca?: string
   /** Requires clients to present a certificate signed by a CA in the option `ca` (mutual TLS). Default false. */
   readonly requestClientCertificate?: boolean

@@ -21,7 +21,7 @@ interface HistoryFlags extends RemoteFlags, ChangesFlags {
 
 const SHOWN_CHARACTERS = 60
 
-/** The flags that can't be combined: each flag with those that it excludes. */
+/** Pairs of a flag and the flags that it can't be combined with. */
 const CONFLICTS = [
   ['clear', ['restore', 'before', 'limit', 'origin', 'by', 'since']],
   ['restore', ['before', 'limit', 'origin', 'by', 'since']],

@@ -98,7 +98,7 @@ export class Routes {
   }
 }
 
-/** `/*` → `/{path}`, `/events/:key` → `/events/{key}`. */
+/** Converts a Fastify URL pattern to OpenAPI's form: `/*` → `/{path}`, `/events/:key` → `/events/{key}`. */
 export function openapiPath(url: string): string {
   return url.replace('*', '{path}').replace(/:(\w+)/g, '{$1}')
 }

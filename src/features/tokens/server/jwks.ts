@@ -4,7 +4,7 @@ import type { CancelTimer, Env } from '../../../core/env.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { Logger } from '../../../server/log.ts'
 
-/** The timeout for fetching the keys. */
+/** The timeout for fetching the JWT signing keys. */
 const TIMEOUT_MS = 5000
 
 /** Interval between fetches of the JWT signing keys. A revoked key stays accepted for about this long. */
@@ -35,7 +35,7 @@ export class RemoteKeys {
     return this.#keys
   }
 
-  /** Fetches the keys now, and again each minute. */
+  /** Fetches the JWT signing keys now, and again each minute. */
   async refresh(): Promise<void> {
     const before = JSON.stringify(this.#keys.jwks())
     try {

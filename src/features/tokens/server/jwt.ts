@@ -49,18 +49,18 @@ export class Jwt {
     void this.#remote.refresh()
   }
 
-  /** The error of the last key fetch, if it failed. The earlier keys stay valid. */
+  /** The error of the last fetch of the JWT signing keys, if it failed. The earlier keys stay valid. */
   get fault(): string | undefined {
     return this.#remote?.fault
   }
 
-  /** Stops refreshing the keys. */
+  /** Stops refreshing the JWT signing keys. */
   close(): void {
     this.#remote?.close()
   }
 
   /**
-   * Reloads the keys from their file, if there is one, and clears the cache of verified tokens.
+   * Reloads the JWT signing keys from their file, if there is one, and clears the cache of verified tokens.
    * @throws Error if the file can't be read or holds no keys
    */
   async load(): Promise<void> {
