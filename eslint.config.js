@@ -128,6 +128,11 @@ const tests = {
         message: "Skip inside the test, with a reason: context.skip('why').",
       },
       {
+        selector:
+          'CallExpression[callee.object.name="vi"][callee.property.name=/^wait(For|Until)$/]:not(:has(Property[key.name="timeout"]))',
+        message: 'It gives up after one second, too soon for a busy machine. Use expect.poll.',
+      },
+      {
         selector: 'ImportExpression[source.value="node:timers/promises"]',
         message: 'A test waits for a condition, never for time to pass.',
       },

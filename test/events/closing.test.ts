@@ -126,7 +126,7 @@ describe('a log', () => {
     for (const n of [0, 1]) await first.put(key(n), n)
     const [log, callback, write] = [await open(), vi.fn(), vi.spyOn(engine, 'write')]
     for (const event of [1, 'another']) log.put(key(1), event, callback)
-    await vi.waitFor(() => expect(callback).toHaveBeenCalledTimes(2), { interval: 1 })
+    await expect.poll(() => callback, { interval: 1 }).toHaveBeenCalledTimes(2)
     expect(callback).toHaveBeenCalledWith()
     expect(callback).toHaveBeenCalledWith(expect.objectContaining({ status: 409 }))
     expect([log.oldest, write.mock.calls]).toEqual([key(), []])

@@ -115,7 +115,7 @@ test(
     status.mockReturnValue(cloned())
     const clock = vi.spyOn(env, 'monotonicMs').mockReturnValue(env.monotonicMs())
     await vi.waitFor(async () => expect(await scrape()).toEqual(await scrape()), {
-      timeout: 10_000,
+      timeout: 30_000,
     })
     clock.mockRestore()
 

@@ -63,7 +63,8 @@ test('a write that is stamped anew is above all that was delivered, or the node 
   const early: [string, bigint] = ['a', NOW + 3600n * SECOND]
   const { outbox, deliveries } = await outboxWith({ delivered }, [early])
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(outbox.writes).toEqual([]))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(outbox.writes).toEqual([])
   const [[written]] = deliveries as [[Delivered]]
   expect(written.path).toBe('a')
   expect(written.stamp).toBeGreaterThan(delivered)
@@ -79,7 +80,8 @@ test('what the node can not take now stays, with all behind it, and goes out aga
   const busy = '{"error":{"code":"SKERRY_WRITE_FAILED","status":503,"message":"the disk is full"}}'
   node.answer = () => [WRITTEN, busy, WRITTEN]
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(outbox.writes.map(({ path }) => path)).toEqual(['b', 'c']))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(outbox.writes.map(({ path }) => path)).toEqual(['b', 'c'])
   expect((await storage.outgoing()).refused).toEqual([])
   node.answer = (paths) => paths.map(() => WRITTEN)
   await vi.advanceTimersByTimeAsync(2000)
@@ -99,7 +101,8 @@ test('of writes from before and after the clock went ahead the early keep their 
     ['d', ahead + 1n],
   ])
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(outbox.writes).toEqual([]))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(outbox.writes).toEqual([])
   expect(deliveries.flat().map(({ path }) => path)).toEqual(['a', 'b', 'c', 'd'])
   const [a, b, c, d] = deliveries.flat().map(({ stamp }) => stamp) as [bigint, ...bigint[]]
   expect([a, b]).toEqual([NOW - 2n * SECOND, NOW + 30n * SECOND])
@@ -115,7 +118,8 @@ test('a long outbox goes out in messages that the node takes, in order', async (
   ])
   const { outbox, deliveries } = await outboxWith({}, writes)
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(outbox.writes).toEqual([]))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(outbox.writes).toEqual([])
   expect(deliveries.map(({ length }) => length)).toEqual([100, 100, 50])
   expect(deliveries.flat().map(({ path }) => path)).toEqual(writes.map(([path]) => path))
 })
@@ -128,7 +132,8 @@ test('a long outbox is read from the storage a few times, not for each delivery'
   const { outbox, storage, deliveries } = await outboxWith({}, writes)
   const read = vi.spyOn(storage, 'outgoing')
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(outbox.writes).toEqual([]))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(outbox.writes).toEqual([])
   expect(deliveries).toHaveLength(50)
   expect(read.mock.calls.length).toBeLessThan(5)
 })
@@ -176,7 +181,8 @@ test('an outbox of more than 16 MiB goes out in messages of 1 MiB, and a kept wr
   ])
   const { outbox, storage, deliveries } = await outboxWith({}, writes)
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(outbox.writes).toEqual([]))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(outbox.writes).toEqual([])
   const paths = writes.map(([path]) => path).filter((path) => path !== 'w/3')
   expect(deliveries.flat().map(({ path }) => path)).toEqual(paths)
   expect(Math.max(...deliveries.map(({ length }) => length))).toBe(2)
@@ -219,7 +225,8 @@ test.each([400, 403, 409, 499])(
     node.answer = () => [failing(code)]
     const error = { code: 'SKERRY_OTHER', status: code }
     await expect(outbox.write([{ op: 'set', path: 'a', data: 1 }])).rejects.toMatchObject(error)
-    await vi.waitFor(() => expect(outbox.writes).toEqual([]))
+    await vi.advanceTimersByTimeAsync(50)
+    expect(outbox.writes).toEqual([])
     const refused = [{ write: { path: 'a' }, error }]
     expect((await storage.outgoing()).refused).toMatchObject(refused)
     expect(status.state).toMatchObject({ pending: 0, refused, lastError: error })
@@ -259,7 +266,8 @@ test('a delivery that is not answered in full goes out again', async () => {
   ])
   node.answer = () => [WRITTEN]
   await outbox.opened(hello)
-  await vi.waitFor(() => expect(status.state.lastError?.code).toBe('SKERRY_ANSWER_INVALID'))
+  await vi.advanceTimersByTimeAsync(50)
+  expect(status.state.lastError?.code).toBe('SKERRY_ANSWER_INVALID')
   expect(outbox.writes).toHaveLength(2)
   node.answer = (paths) => paths.map(() => WRITTEN)
   await vi.advanceTimersByTimeAsync(2000)

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import {
   createServer,
   type restoreBackup,
@@ -114,7 +114,7 @@ test(
     const follower = await createServer({ memory: true, port: 0, leader: leader.url })
     onTestFinished(() => follower.close())
     await follower.listen()
-    await vi.waitUntil(async () => (await follower.state.list('stock/*')).length === listed.length)
+    await expect.poll(async () => (await follower.state.list('stock/*')).length).toBe(listed.length)
   },
 )
 
@@ -127,12 +127,12 @@ test('release 0.1.0 stays in step, and gets all but the paths that it does not t
   await node.state.set('people/mia@example.org', 1)
   await node.state.set('people/1', 1)
   await node.listen()
-  await vi.waitUntil(async () => (await old.state.get('people/1')) !== null)
+  await expect.poll(() => old.state.get('people/1')).not.toBeNull()
   await node.state.set('people/Zoë', 1)
   await node.state.set('people/2', 1)
   await old.state.set('people/3', 1)
-  await vi.waitUntil(async () => (await old.state.get('people/2')) !== null)
-  await vi.waitUntil(async () => (await node.state.get('people/3')) !== null)
+  await expect.poll(() => old.state.get('people/2')).not.toBeNull()
+  await expect.poll(() => node.state.get('people/3')).not.toBeNull()
   const held = await old.state.list('people/*')
   expect(held.map(({ path }) => path).toSorted()).toEqual(['people/1', 'people/2', 'people/3'])
   const status = JSON.parse(await textOf(`${node.url}/_skerry/status`)) as { sync: SyncStatus }
