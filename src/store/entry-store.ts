@@ -52,7 +52,7 @@ export interface Write {
   readonly inferred?: true
   /** True if the write only gives existing data a newer timestamp, to beat a peer's version. It adds no history. */
   readonly restated?: true
-  /** Set for the delete of an entry that matched a glob. The deletes of one glob follow each other. */
+  /** Set if this write deletes one of the entries that matched a glob. All deletes of that glob must be adjacent. */
   readonly expansion?: Expansion | undefined
 }
 
@@ -63,7 +63,7 @@ export interface Expansion {
   readonly seq: number
   /** The number of matching entries. */
   readonly count: number
-  /** The total size of the matching entries. */
+  /** The total size of the matching entries, in characters. */
   readonly characters: number
 }
 

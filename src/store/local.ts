@@ -429,7 +429,9 @@ export class LocalStore implements port.Store {
     if (late) await turns.run(late)
   }
 
-  /** Shows a durable commit to readers and listeners. For a very large commit, returns the unfinished work. */
+  /**
+   * Shows a durable commit to readers and listeners. For a very large commit, returns a generator that sends the rest.
+   */
   #publish(group: Group, bulk: Bulk | undefined): Steps<void> | undefined {
     if (bulk) this.pages.clearCache()
     else this.pages.follow(group)

@@ -21,10 +21,10 @@ import { ceilingOf } from './replaced.ts'
 
 // Makes the entries of writes that change single members.
 
-/** Size threshold for an entry's CRDT metadata. Above it, counters keep fewer past increments to save space. */
+/** Above this size of an entry's merge metadata, its counters keep fewer past increments apart, to save space. */
 const CROWDED_BYTES = 64 * 1024
 
-/** Applies a local write to individual fields of the stored entry; undefined if the write replaces the whole entry. */
+/** Applies a local write to single JSON members of the stored entry; undefined if it replaces the whole entry. */
 export function editedEntry(
   held: Held | undefined,
   write: Write,
@@ -62,13 +62,13 @@ export function deliveredEntry(
     data === undefined ? 'left' : versionOf(path, visible(held), data, hand)
   const edit = held && editOf(delivery, held)
   if (held === undefined || edit === undefined) return whole(decide(visible(held)))
-  // No client may stamp ahead, by a receipt either.
+  // Ignore receipts with a future timestamp, just as writes with one are refused.
   const timely = [...(receipts ?? [])].filter(
     ([name, tally]) => edit.has(name) && !context.clock.isAhead(tally.serial),
   )
   const version = withReceipts(versionIn(held.entry), hand, new Map(timely))
   if (hasChange(version, hand.origin, stamp)) return 'known'
-  // Filters judge the data with the receipts in it, so that a false receipt gets no further than a write.
+  // Filters see the data with the receipts applied, so a forged receipt can't bypass them.
   const before = dataOf(version)!
   const data = decide({ ...held.entry, data: before })
   if (data === undefined || !isObject(data)) return whole(data)
@@ -84,8 +84,8 @@ export function deliveredEntry(
 }
 
 /**
- * Returns the JSON fields that a write changes, for a field-by-field merge. Returns undefined if the write replaces the
- * whole entry, or if the stored entry has a future timestamp.
+ * Returns the JSON members that a write changes. Returns undefined if the write must replace the whole entry, as when
+ * the stored version is future-dated or no object.
  */
 function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
@@ -105,8 +105,8 @@ function successor(held: Held, version: Version, least: bigint, { clock }: Group
 }
 
 /**
- * Corrects an entry's per-field timestamps after a clock error. Shifts those above `floor`, so that the newest becomes
- * `stamp`. Returns undefined if the entry has no per-field timestamps.
+ * Corrects the timestamps of an entry's JSON members after a clock error. Those above `floor` are shifted, so that the
+ * newest becomes `stamp`. Returns undefined if the members have no timestamps of their own.
  */
 export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
   if (entry.members === undefined) return undefined

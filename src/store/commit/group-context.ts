@@ -8,7 +8,7 @@ import type { WithholdingContext } from '../withheld/withholding.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
-  /** Returns this node's writer id for CRDT counters. The node's increments are recorded under that id. */
+  /** Returns the replica id under which this node adds to CRDT counters. */
   tallyScope(): string
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint
@@ -19,6 +19,6 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly maxLoadedCharacters?: number | undefined
   /** True if the path's record is corrupt on disk. */
   isDamaged?(path: string): boolean
-  /** Deletes whose tombstones are not all written yet. */
+  /** Deletes of whole globs whose per-entry tombstones are not all written yet. */
   readonly rangeDeletes?: readonly RangeDelete[]
 }

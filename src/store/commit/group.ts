@@ -37,7 +37,7 @@ export class Group extends Staging {
   readonly #durable = new Map<string, Held | undefined>()
   /** The highest timestamp that the hybrid logical clock had reached when this commit began. */
   readonly mark: bigint
-  /** True if a range delete of this commit may spare entries that match its glob. */
+  /** True if a glob delete in this commit may leave some matching entries, because they are newer than the delete. */
   spares = false
 
   /** @param seq the newest durable sequence number */
@@ -47,7 +47,7 @@ export class Group extends Staging {
     this.mark = context.clock.mark
   }
 
-  /** The record that a changed path had before this commit. */
+  /** Returns the record that a changed path had before this commit. */
   replaced(path: string): Held | undefined {
     return this.#durable.get(path)
   }
@@ -58,8 +58,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Reads a path's newest record, including uncommitted writes. If a pending range delete covers the path, adds the
-   * path's tombstone to this commit and returns the tombstone.
+   * Reads a path's newest record, including the writes of this commit. If an unfinished delete of a glob covers the
+   * path, its tombstone is added to this commit first.
    */
   held(path: string): Held | undefined {
     const staged = this.records.get(path)
@@ -86,14 +86,14 @@ export class Group extends Staging {
   /** Deletes all visible entries that match the glob, by writing a single range tombstone. */
   deleteRange(pattern: string, by?: Writer): RangeDelete {
     const range = { pattern, seq: this.seq, by: authorName(by) }
-    // Earlier writes of this group have no durable record that readers could skip.
+    // A range delete hides only stored records, so delete the earlier writes of this commit one by one.
     for (const path of [...this.records.keys()]) {
       if (matches(pattern, path)) this.write({ path, by, decide: () => null })
     }
     return this.#addRange(range)
   }
 
-  /** Deletes the entries of an expanded glob that have not changed since, by a single range tombstone. */
+  /** Deletes a glob's entries by a single range tombstone. Spares those written since the caller listed the glob. */
   #deleteExpansion({ expansion, by }: Write | Delivery, client?: RangeDelete['client']): void {
     this.spares = true
     this.#addRange({ pattern: expansion!.glob, seq: expansion!.seq, by: authorName(by), client })
@@ -112,7 +112,7 @@ export class Group extends Staging {
     for (const write of writes) {
       if (written.length > 0) yield
       if (isRange(write)) this.#deleteExpansion(write)
-      // The next sweep repeats a skipped eviction.
+      // An eviction may be skipped under load, since the next sweep repeats it.
       if (isRange(write) || (write.inferred && this.#isOverloaded)) {
         written.push(left(undefined))
         continue
@@ -231,7 +231,7 @@ export class Group extends Staging {
     return 'overruled'
   }
 
-  /** Merges entries from a peer by last-writer-wins. Conflicts are resolved per entry or per JSON field. */
+  /** Merges entries from a peer. The last writer wins, per entry or per JSON member. */
   *merge(entries: Iterable<Entry>, source: MergeSource): Steps<Merged> {
     this.by = source.by
     const aside: string[] = []
@@ -270,7 +270,10 @@ export class Group extends Staging {
     return { changed, aside, contests, beaten }
   }
 
-  /** Quarantines or deletes an incoming version if it may revive a deleted entry. Returns false if it is safe. */
+  /**
+   * Keeps a peer's version from resurrecting a deleted entry: hides it until an operator decides, or deletes it again.
+   * Returns false if the version is safe to merge.
+   */
   #withhold(entry: Entry, held: Held | undefined, source: MergeSource): boolean {
     const suspicion = suspicionOf(entry, held?.entry, source, this.#context)
     if (suspicion === 'withheld') return true
@@ -328,7 +331,7 @@ export class Group extends Staging {
     if (this.#context.clock.isAhead(stamp)) return
     this.#context.clock.observe(stamp)
     const { entry, from, replaced } = held
-    // Readers did not see it when a range delete was made: it gets a number that this does not cover.
+    // A range delete must spare a version that was hidden at the time, so the version gets a newer number.
     const seq = coveredBy(held, this.rangeDeletes) ? ++this.seq : held.seq
     const record = { entry, seq, from, ...(replaced && { replaced }) }
     this.#replace(held, record)
@@ -362,9 +365,8 @@ export class Group extends Staging {
   }
 
   /**
-   * Keeps an overwritten local write from winning when a peer sends it back. That could happen if the write's timestamp
-   * is in the future. The fix is to give the current version an even higher timestamp. Returns false if `entry` is not
-   * such a write.
+   * Handles a peer that sends back an overwritten local write with a future timestamp. The current version then gets an
+   * even higher timestamp, so that it still wins. Returns false if `entry` is no such write.
    */
   #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context

@@ -21,7 +21,7 @@ export function mint(
   throw skerryError('WRITE_FAILED', `${MAX_MINTS} paths were minted, and each was taken`)
 }
 
-/** The metadata of a new version: its timestamp, the id of the writing node (`origin`), and its author. */
+/** The metadata of a new version: its timestamp, the id of the node or client that wrote it, and its author. */
 export interface Hand extends AuthorFields {
   readonly stamp: bigint
   readonly origin: string

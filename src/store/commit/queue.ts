@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { type Steps, Turns } from '../../core/turns.ts'
 import type { Group } from './group.ts'
 
-/** The most requests that wait for the disk; more are refused. */
+/** The most write requests that may wait for the disk. Further ones are refused. */
 const MAX_QUEUED = 100_000
 
 /** The maximum number of write requests in one group commit, which share one fsync. */

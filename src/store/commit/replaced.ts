@@ -9,8 +9,8 @@ export interface Knowledge {
 }
 
 /**
- * Summarises the timestamps of the versions that `entry` overwrites. Returns undefined if there is nothing to record.
- * @param horizon the timestamp up to which tombstones are purged. It stands in for `old` if that is undefined.
+ * Summarises the timestamps of the versions that `entry` overwrites; undefined if there is nothing to record.
+ * @param horizon the newest timestamp that a purged tombstone of this path may have had; used if `old` is undefined
  */
 export function replacing(
   { entry, from }: Pick<Held, 'entry' | 'from'>,
@@ -30,7 +30,7 @@ export function replacing(
   return { ...replaced, known: higher(known, stamp) }
 }
 
-/** Returns a lower bound for the path's next timestamp. Needed only if `entry` predates a purged tombstone. */
+/** Notes that a peer's version is older than a purged tombstone of its path. The next local write must exceed both. */
 function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
   return known > stampOf(entry) ? { known } : undefined

@@ -6,7 +6,7 @@ import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Withheld, Writer } from '../store.ts'
 
-/** Size multiplier for entries with per-field merge metadata. They are slow to build, so fewer fit in a commit. */
+/** Entries with merge metadata per JSON member count this many times their size, since they are slow to build. */
 const MERGED_WEIGHT = 16
 
 /** The number of changes at which a group commit is full. */
@@ -14,8 +14,8 @@ const FULL_CHANGES = 5000
 const FULL_CHARACTERS = 2 * 1024 * 1024
 
 /**
- * A group commit takes no more requests once it has read this many characters of stored entries. The limit is high
- * because reading only costs memory; it hardly delays the commit's listeners.
+ * A group commit takes no more requests once it has read this many characters of stored entries. This bounds its
+ * memory.
  */
 const FULL_LOADED = 16 * 1024 * 1024
 

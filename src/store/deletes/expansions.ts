@@ -11,26 +11,26 @@ import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
 
 type Item = Write | Delivery
 
-/** The outcome of an atomic step with range deletes. */
+/** The outcome of a batch whose many single deletes were replaced by range deletes. */
 interface Compressed<Result> {
-  /** The results of the items that the atomic step itself applied. */
+  /** The results of the writes that the batch's own commit applied. */
   readonly results: Map<Item, Result>
-  /** The tombstones of its range deletes, by path. */
+  /** The tombstones that the batch's range deletes wrote afterwards, by path. */
   readonly tombstones: Map<string, Written>
   /** False if the store closed before all tombstones were written. */
   readonly isSettled: boolean
 }
 
 /**
- * Commits the many single deletes of expanded globs as range deletes, so that other writes don't wait for them. The
- * atomic step stores one record for each glob. The tombstones follow in small commits, and the caller waits for those.
+ * Speeds up a batch that deletes many entries by glob, so that other writes don't wait for it. The batch commits one
+ * range tombstone per glob. The per-entry tombstones follow in small commits, and the caller waits for those.
  */
 export class Expansions {
   readonly #env: Env
   readonly #store: Pick<EntryStore, 'seq' | 'time' | 'watch' | 'changesAfter'>
   readonly #submit: Submit
   readonly #ranges: RangeDeletes
-  /** The sequence number of the last change to visible entries that the change feed does not list. */
+  /** The store's sequence number when visible entries last changed without a record in the change feed. */
   #unlistedAt = -1
 
   constructor(env: Env, store: EntryStore, submit: Submit, ranges: RangeDeletes) {
@@ -40,12 +40,15 @@ export class Expansions {
     this.#ranges = ranges
   }
 
-  /** Notes a released future-dated version, or lost data. Earlier expansions can no longer become range deletes. */
+  /**
+   * Notes that visible entries changed outside the change feed, as after data loss. Globs that were listed before now
+   * may be out of date, so their entries are deleted one by one.
+   */
   invalidate(): void {
     this.#unlistedAt = this.#store.seq
   }
 
-  /** True if the expanded globs among the items delete too much for one commit. */
+  /** True if the batch deletes too many entries by glob, or too large ones, for a single commit. */
   areLarge(items: readonly Item[]): boolean {
     let count = 0
     let characters = 0
@@ -72,7 +75,10 @@ export class Expansions {
     return written
   }
 
-  /** @param run applies deliveries to a group commit, and skips duplicates */
+  /**
+   * Applies an offline client's batch, with one range tombstone for each glob that it deletes.
+   * @param run applies the writes to a group commit, and skips duplicates
+   */
   async deliver(
     origin: string,
     deliveries: readonly Delivery[],
@@ -152,7 +158,7 @@ export class Expansions {
   }
 }
 
-/** Replaces the deletes of each expanded glob by one delete of the glob itself, except those of `rewritten` paths. */
+/** Replaces the single deletes of each glob's entries by one delete of the glob. Keeps those of `rewritten` paths. */
 function compress<T extends Item>(items: readonly T[], rewritten: Set<unknown>): T[] {
   const kept: T[] = []
   for (const [at, item] of items.entries()) {

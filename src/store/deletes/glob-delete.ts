@@ -6,7 +6,7 @@ import type { Submit } from '../commit/queue.ts'
 import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
 import type { Change, EntryStore, Writer } from '../entry-store.ts'
 
-/** Checks each path before anything is deleted; an error cancels the whole delete. */
+/** A permission check for each path of a glob delete. If it throws, nothing is deleted. */
 export type AllowDelete = (path: string) => void
 
 interface GlobDeleteParts {

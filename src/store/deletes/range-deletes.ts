@@ -8,14 +8,16 @@ import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.
 /** Maximum tombstones that a glob delete writes per commit, so that other writes are barely delayed. */
 const DELETES_PER_STEP = 500
 
-/** Maximum characters that a range delete removes per commit, since it loads each entry to notify listeners. */
+/**
+ * Size limit of the entries that a glob delete removes per commit, in characters. Each is loaded to notify listeners.
+ */
 export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 
 const RETRY_MS = 1000
 
 /**
- * Tracks range deletes whose per-entry tombstones are not all written yet. Readers skip the entries in such a range. A
- * write to such an entry first adds the entry's tombstone.
+ * Tracks deletes of whole globs whose per-entry tombstones are not all written yet. Readers skip the entries that they
+ * cover. A write to such an entry first adds the entry's tombstone.
  *
  * After: range tombstones, as RocksDB (DeleteRange) and Apache Cassandra have them.
  */
