@@ -7,7 +7,7 @@ import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
 import { readingReceipts } from './receipts.ts'
 
-/** A client's id: 128 secret bits. */
+/** Matches the id of an offline client: 128 secret bits, in hex. */
 export const CLIENT_ID = /^[0-9a-f]{32}$/
 
 /** The maximum number of queued offline writes that a client may send in one request. A batch counts as one. */
@@ -21,7 +21,7 @@ export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
   readonly path: string
   /** JSON text: the data, or for `patch` a JSON Merge Patch (RFC 7396). Empty for `delete`. */
   readonly data: string
-  /** Nanoseconds since the Unix epoch, by the client's own hybrid clock. */
+  /** The time of the write by the client's own clock, in nanoseconds since the Unix epoch. */
   readonly stamp: bigint
   readonly by?: Writer | undefined
 }
@@ -40,7 +40,7 @@ export function readDelivery(json: string, by?: Writer, receiptsJson = '{}'): De
   return atOnce(readingDelivery(json, by, receiptsJson))
 }
 
-/** Parses a batch of an offline client's queued writes. Yields regularly, so that the caller can pause. */
+/** Parses the writes that an offline client has sent, in steps that let the caller pause. */
 export function* readingDelivery(
   json: string,
   by?: Writer,
@@ -102,7 +102,7 @@ function stampIn(members: ReadonlyMap<string, string>, name: string): bigint {
   return parseInt64(members.get(name) ?? '')
 }
 
-/** Builds the JSON array that answers a client's writes. Confirmations of counter increments are appended last. */
+/** Builds the answer to an offline client: the outcome of each write, then the receipts for its counter increments. */
 export function resultsJson(results: readonly DeliveryResult[], receipts = '{}'): string {
   const answers = results.map((result) => {
     if (!(result instanceof SkerryError)) return { outcome: result }

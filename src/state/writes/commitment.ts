@@ -20,8 +20,8 @@ const MAX_COMMIT_TIMEOUT_MS = 60_000
 /** The commit level that a write waits for, and the timeout. */
 export interface CommitOptions {
   /**
-   * The consistency level: one, a majority or all of the nodes must durably store the write or a newer version. Only
-   * known nodes with a disk that replicate the path are counted. Default: only this node.
+   * The consistency level: one, a majority or all of the path's replicas must store the write durably. Nodes that keep
+   * their data only in memory don't count. Default: only this node.
    */
   readonly commit?: CommitLevel | undefined
   /** The timeout for reaching the consistency level in `commit`, in ms, from 1 to 60,000. Default 5,000. */
@@ -81,7 +81,7 @@ export function commitAsked(options: CommitOptions): CommitAsked | undefined {
   return { level: commit, timeoutMs, from }
 }
 
-/** The newest sequence number at each changed path. */
+/** Maps each path that the writes changed to the sequence number of its last change. */
 export function changesOf(written: readonly Written[]): Map<string, number> {
   const changes = new Map<string, number>()
   for (const { entry, changed, seq } of written) {

@@ -62,7 +62,7 @@ export async function deliver(
   return results
 }
 
-/** Lists the paths that an offline client's queued writes have changed, excluding deletes. */
+/** Lists the paths to which an offline client's writes have stored data. */
 export function writtenPaths(
   items: readonly DeliveryItem[],
   results: readonly DeliveryResult[],

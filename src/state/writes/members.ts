@@ -54,8 +54,8 @@ export function applyAddition(data: string, patch: string): string {
 }
 
 /**
- * Lists the fields that a merge patch sets. Returns undefined if the entry must be overwritten as a whole. This happens
- * if the patch is not an object. It also happens if the patch has too many fields, unless the entry has counters.
+ * Lists the fields that a merge patch sets. Returns undefined if it must count as a write of the whole entry: the patch
+ * is not an object, or has too many fields for an entry without counters.
  */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
@@ -79,8 +79,8 @@ function editSetting(names: readonly string[]): Edit {
 }
 
 /**
- * Checks that a patch does not make an entry's per-field merge metadata too large. An entry with counters can't simply
- * drop that metadata, since increments made on disconnected nodes would be lost.
+ * Checks the size limits of a patch that is merged field by field. The limits on merge metadata apply only to entries
+ * with counters, since other entries can drop their metadata.
  * @returns the cost of the patch, as a weighted count of JSON fields
  * @throws SKERRY_DATA_TOO_COMPLEX
  */
@@ -107,7 +107,7 @@ export function checkEdit(held: Entry, patched: string, edit: Edit): number {
 
 /**
  * Counts the top-level members of JSON data.
- * @throws SKERRY_DATA_TOO_COMPLEX if too many, or the data too long
+ * @throws SKERRY_DATA_TOO_COMPLEX if the data has too many members or characters to merge
  */
 function topMembers(data: string): number {
   if (data.length > MAX_CHARACTERS) {

@@ -24,10 +24,7 @@ interface Patch {
   readonly members: ReadonlyMap<string, Patch> | undefined
 }
 
-/**
- * The result of merging a patch into one JSON value. `text` is the new value, undefined if removed. `end` is the offset
- * at which the old value ends in the data.
- */
+/** The result of patching one JSON value: its new `text`, if any, and the offset `end` where the old value ends. */
 interface Merged<Text = string | undefined> {
   readonly text: Text
   readonly end: number
@@ -230,7 +227,6 @@ class ListBuilder {
   }
 }
 
-/** Reads a patch in one pass. */
 function* readPatch(text: string): Steps<Patch> {
   return (yield* patchAt(text, skipSpace(text, 0), 0)).patch
 }

@@ -20,16 +20,16 @@ import { endsStep, type Steps } from '../../core/turns.ts'
 /** Maximum number of operations in one JSON Patch. */
 const MAX_OPERATIONS = 1000
 
-/** The most segments of a pointer. */
+/** The most segments of a JSON Pointer in a patch. */
 const MAX_POINTER_DEPTH = 64
 
 /** Limits the work of one JSON Patch to the cost of reading a maximum-size entry this many times. */
 const MAX_PASSES = 4
 
-/** The cost of comparing JSON by value, relative to reading it. */
+/** The cost of a JSON Patch `test` that must compare by value, relative to reading the same text. */
 const COMPARE_COST = 32
 
-/** The number of array elements that a JSON Patch can shift for one unit of work (reading one character). */
+/** The number of array elements that a JSON Patch can shift at the cost of reading one character. */
 const ELEMENTS_MOVED = 8
 
 /** A partly parsed JSON value: raw JSON text, or an array or object of such values. */

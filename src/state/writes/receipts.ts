@@ -12,7 +12,7 @@ import { valuesOf } from '../../core/members/version.ts'
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
-/** Maximum number of earlier increments per counter in a client's request. They serve to detect duplicates. */
+/** The most increments of one counter that a client may list as already confirmed. */
 const MAX_STEPS = 2 * STEPS_UNCONFIRMED
 
 /** Maximum characters of the receipts in one request. A receipt records a client's earlier counter increments. */

@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** The total size that the patches of one write batch may rewrite: twice the maximum size of an entry. */
+/** The data that the patches of one batch may rewrite in total, as a multiple of the maximum size of an entry. */
 const MAX_ENTRIES = 2
 
 /** The most JSON fields that the patches of one write batch may merge in total. Merging blocks the event loop. */
@@ -8,11 +8,8 @@ const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
 /**
- * Limits how much data the patches in one write batch may rewrite. Each patch copies its whole entry, and the copy
- * stays in memory until the commit. Many small patches of a large entry are therefore expensive.
- *
- * The patches are applied ahead of the commit, yielding to the event loop in between. The commit then only checks that
- * the entries have not changed meanwhile.
+ * Limits how much data the patches of one batch may rewrite. Each patch makes a copy of its whole entry, which stays in
+ * memory until the commit. Many small patches of a large entry are therefore expensive.
  */
 export class Rewriting {
   /** The number of entries matched so far by this write batch's glob deletes. Used to enforce a limit. */
@@ -26,7 +23,6 @@ export class Rewriting {
   /** For each path, the number of patches in this write batch that use field-by-field merging. */
   readonly #merges = new Map<string, number>()
 
-  /** Limits the data that one batch may rewrite to a multiple of `maxDataCharacters`, the maximum entry size. */
   constructor(maxDataCharacters: number) {
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
@@ -49,9 +45,8 @@ export class Rewriting {
   }
 
   /**
-   * Returns a callback that adds one patch's cost to the total cost of a write batch. A patch may be retried after a
-   * write conflict, so calling the callback again replaces that patch's cost. The callback throws
-   * SKERRY_BATCH_TOO_HEAVY if the total exceeds a limit.
+   * Returns a callback that adds one patch's cost to the batch's total, and throws SKERRY_BATCH_TOO_HEAVY beyond a
+   * limit. A second call replaces the cost of the first, since a patch may be retried.
    */
   counter(path: string): (characters: number, members: number) => void {
     let last = { characters: 0, members: 0 }

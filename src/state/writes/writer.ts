@@ -88,7 +88,9 @@ export class Writer {
     })
   }
 
-  /** Applies writes to the store. Writes that need replica acknowledgements first reserve room in the wait queue. */
+  /**
+   * Applies writes to the store. If they must wait for other nodes, first reserves a place among the waiting writes.
+   */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     writes: readonly Write[],

@@ -36,8 +36,8 @@ interface Authored {
 }
 
 /**
- * Maximum number of entries that one glob delete may expand to. Only some glob deletes are expanded into single
- * deletes: those in a batch, from an offline client, or waiting for replicas.
+ * The most entries of a glob delete that is split into single deletes. That happens in a batch, for an offline client,
+ * and for a delete that waits for replicas.
  */
 const MAX_LISTED_DELETES = 100_000
 
@@ -277,15 +277,17 @@ export class Planner {
   }
 
   /**
-   * True if the patch must be stored as per-field CRDT changes. Always true for an entry that already has such changes,
-   * because replacing the whole entry would lose concurrent increments.
+   * True if the patch must be merged field by field. An entry with merge metadata always is, since overwriting it whole
+   * would lose concurrent increments.
    */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
     return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
-  /** Applies a patch to the JSON `base`. Errors are returned, not thrown, so precondition errors can come first. */
+  /**
+   * Applies a patch to the JSON `base`. An error is returned, so that a failed precondition can be reported instead.
+   */
   *#patching(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },
@@ -388,7 +390,7 @@ export class Planner {
     if (data.length > max) throw skerryError('DATA_TOO_LARGE', max)
   }
 
-  /** Returns an eight-digit suffix for generated paths, which keeps them unique across nodes and store epochs. */
+  /** Returns eight hex digits for generated paths, so that different nodes never generate the same path. */
   #indexSuffix(): string {
     const { nodeId, epoch } = this.#options.store
     if (this.#suffix.epoch !== epoch) {
