@@ -29,10 +29,7 @@ export type DigestScope = 'all' | 'live'
 export class Digest {
   readonly #hash: Hash
   readonly #live = newSums()
-  /**
-   * The hash sums of the tombstones, allocated on first use. They are kept apart from the sums of live entries, because
-   * nodes purge tombstones at different times.
-   */
+  /** The hash sums of tombstones. They are kept apart, since nodes purge tombstones at different times. */
   #deleted: Uint32Array | undefined
 
   constructor(hash: Hash) {

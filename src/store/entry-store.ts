@@ -39,10 +39,7 @@ export interface Write {
   readonly decide: Decide
   /** Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional. */
   readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
-  /**
-   * Returns the JSON members that this write changes, so that concurrent changes to other members survive. Default: the
-   * write replaces the whole entry.
-   */
+  /** Returns the JSON members that this write changes, so that they merge singly. Default: replace the entry. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
    * Marks this write as an automatic delete, such as an expiry. Its tombstone reuses the timestamp and origin node of
@@ -142,9 +139,7 @@ export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
-  /**
-   * Set if this stands for several missed commits. It has only each path's newest version, and `before` may be wrong.
-   */
+  /** Set if this sums up missed commits. It has only each path's newest version, and `before` may be wrong. */
   readonly summarized?: true
   /** Globs whose entries this commit deletes before its other changes. The tombstones follow in later commits. */
   readonly deleted?: readonly string[]
@@ -152,9 +147,7 @@ export interface Commit {
   readonly spares?: true
   /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
   readonly bulk?: Bulk
-  /**
-   * True if this carries a batch of the changes of a very large commit. That commit was announced earlier, with `bulk`.
-   */
+  /** True if this is a batch of the changes of a very large commit, which `bulk` has announced earlier. */
   readonly late?: true
   /** Set if the store can't tell which entries changed, as after data loss. Listeners must reload cached entries. */
   readonly rewound?: true

@@ -429,9 +429,7 @@ export class LocalStore implements port.Store {
     if (late) await turns.run(late)
   }
 
-  /**
-   * Shows a durable commit to readers and listeners. For a very large commit, returns a generator that sends the rest.
-   */
+  /** Shows a durable commit to readers and listeners. For a very large one, returns a generator to finish that. */
   #publish(group: Group, bulk: Bulk | undefined): Steps<void> | undefined {
     if (bulk) this.pages.clearCache()
     else this.pages.follow(group)

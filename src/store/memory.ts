@@ -27,10 +27,7 @@ const INDEXED: readonly Order[] = [
   { by: 'due' },
 ]
 
-/**
- * An in-memory storage engine for `--memory` nodes, tests and the simulator. Each scan reads a cheap copy-on-write
- * clone of the engine's B-tree.
- */
+/** An in-memory storage engine on B-trees. Each scan reads a copy-on-write clone as its snapshot. */
 export class MemoryEngine implements StoreEngine {
   readonly durable: boolean = false
   #records = newTree<Uint8Array>()

@@ -72,10 +72,7 @@ export interface MergeSource {
    * of these paths deletes it again, without operator review.
    */
   readonly deleted?: ReadonlySet<string>
-  /**
-   * True if the entries come from anti-entropy repair. Such entries are no new writes, so they can't release a version
-   * that waits for an operator's decision.
-   */
+  /** True if the entries come from anti-entropy repair. They never release versions held back for an operator. */
   readonly repair?: boolean
 }
 
@@ -112,10 +109,7 @@ export interface Horizon {
   readonly key: string
   /** The timestamp of the newest tombstone that was purged, on this node or on a peer that reported it. */
   readonly stamp: bigint
-  /**
-   * The highest sequence number of any purged tombstone. A peer that has not acknowledged this far may have missed a
-   * delete.
-   */
+  /** The highest sequence number of any purged tombstone. A peer that lags behind it may have missed a delete. */
   readonly seq: number
 }
 
@@ -164,9 +158,7 @@ export interface ReplicationStore {
   readonly formerly: readonly string[]
   /** Reads entries in their physical order, for fast scans. Absent if the store has no such fast order. */
   readonly pages?: OrderedReads
-  /**
-   * Reads the newest version at a path, even if it is a tombstone, or hidden because its timestamp is in the future.
-   */
+  /** Reads the newest version at a path, even a tombstone or a version hidden for its future timestamp. */
   newest(path: string): Promise<Entry | undefined>
   /** Reads the newest version at a path, with its local sequence number and the peer that sent it, if any. */
   placed(path: string): Promise<SequencedEntry | undefined>

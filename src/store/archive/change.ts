@@ -43,9 +43,7 @@ export function historyChangesOf(old: Held, record: Held, unseen: boolean): Hist
   return released ? shown : [...shown, ...leave(old.entry, 'overruled')]
 }
 
-/**
- * True if `record` is an automatic delete, such as an expiry. Such a tombstone copies the deleted entry's timestamp.
- */
+/** True if `record` is an automatic delete, such as an expiry. Its tombstone copies the entry's timestamp. */
 export function isInferred(record: Held, old: Held): boolean {
   const { entry } = record
   const seen = visible(old)

@@ -6,9 +6,7 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/**
- * Maximum writes remembered per path to detect duplicates. Writes without a single origin node have their own quota.
- */
+/** Maximum writers remembered per path to detect duplicates. As many anonymous writes are remembered too. */
 const MAX_SEEN = 16
 
 export function wasSeen(seen: readonly Seen[], entry: Entry): boolean {

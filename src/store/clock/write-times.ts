@@ -12,9 +12,7 @@ const MAX_SAMPLES = 4096
 
 /** A reading of both the monotonic clock and the wall clock, taken when a local write was made. */
 interface ClockSample {
-  /**
-   * The sequence number of the first write that this clock sample covers. It covers all writes up to the next sample.
-   */
+  /** The sequence number of the first write that this clock sample covers. */
   readonly seq: number
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
@@ -32,9 +30,7 @@ export class WriteTimes {
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
-  /**
-   * Loads the saved clock samples. Those from before the machine's last boot are deleted, since uptime has restarted.
-   */
+  /** Loads the saved clock samples. Deletes those from before the last boot, since the uptime has restarted. */
   constructor(env: Env, clock: HybridClock, saved: readonly EngineItem[]) {
     this.#env = env
     this.#clock = clock
@@ -86,10 +82,7 @@ export class WriteTimes {
     return this.#samples.some((sample) => this.#isWrong(sample))
   }
 
-  /**
-   * Corrects a timestamp issued by a wrong clock. Returns undefined if the clock was within the allowed drift, or the
-   * time of the write is unknown.
-   */
+  /** Corrects the timestamp of a local write. Undefined if its clock was right, or the write has no sample. */
   rightStamp(seq: number, stamp: bigint): bigint | undefined {
     const sample = this.#sampleOf(seq)
     if (sample === undefined || !this.#isWrong(sample)) return undefined

@@ -83,10 +83,7 @@ export function deliveredEntry(
   return successor(held, next, lastWrite(next).stamp, context)
 }
 
-/**
- * Returns the JSON members that a write changes. Returns undefined if the write must replace the whole entry, as when
- * the stored version is future-dated or no object.
- */
+/** Returns the JSON members that a write changes; undefined if the write must replace the whole entry. */
 function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }

@@ -57,10 +57,7 @@ function isUnacknowledged({ entry, seq, from }: Held, knowledge: Knowledge): boo
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
-/**
- * Returns the highest timestamp that peers have seen on earlier versions of this entry. A timestamp correction must
- * stay above this value.
- */
+/** Returns the highest timestamp that peers have seen on this path. A clock correction must stay above it. */
 export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint {
   if (replaced === undefined) return 0n
   const { known, own } = replaced

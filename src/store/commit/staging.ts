@@ -13,10 +13,7 @@ const MERGED_WEIGHT = 16
 const FULL_CHANGES = 5000
 const FULL_CHARACTERS = 2 * 1024 * 1024
 
-/**
- * A group commit takes no more requests once it has read this many characters of stored entries. This bounds its
- * memory.
- */
+/** To bound memory, a group commit takes no more requests after reading this many characters of entries. */
 const FULL_LOADED = 16 * 1024 * 1024
 
 /** The uncommitted changes of a group commit. A request that throws is rolled back. */

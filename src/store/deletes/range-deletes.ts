@@ -8,9 +8,7 @@ import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.
 /** Maximum tombstones that a glob delete writes per commit, so that other writes are barely delayed. */
 const DELETES_PER_STEP = 500
 
-/**
- * Size limit of the entries that a glob delete removes per commit, in characters. Each is loaded to notify listeners.
- */
+/** The most characters of entries that a glob delete removes per commit, since it loads each for listeners. */
 export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 
 const RETRY_MS = 1000

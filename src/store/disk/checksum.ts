@@ -27,9 +27,7 @@ export function hasChecksum(record: Uint8Array): boolean {
   return record[0] === EXTENSION && record[1] === TYPE
 }
 
-/**
- * Verifies a record's checksum and strips it; undefined if it is wrong. A record without a checksum passes as it is.
- */
+/** Strips a record's checksum; undefined if that is wrong. A record without a checksum passes as it is. */
 export function checkedValue(
   key: string,
   record: Uint8Array,

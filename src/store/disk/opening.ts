@@ -13,9 +13,7 @@ import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, KIND, recordsAt } from '..
 
 export type Opened = Awaited<ReturnType<typeof openStore>>
 
-/**
- * Loads the store's identity, clock and replication state, or creates them for a new store. Also records this start.
- */
+/** Loads or creates the store's identity, clock and replication state, and records this start. */
 export async function openStore(
   engine: StoreEngine,
   env: Env,

@@ -18,9 +18,7 @@ interface Run {
 
 export interface FormerEpoch {
   readonly epoch: string
-  /**
-   * The last process starts and the final sequence number under this earlier change feed id. Older releases omit it.
-   */
+  /** The last process starts and the final sequence number under this feed id. Older releases omit it. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
@@ -78,9 +76,7 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/**
- * True if a position has the change feed's current id (epoch), and comes from a process start that is still on record.
- */
+/** True if a position has the change feed's current id, and comes from a process start still on record. */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

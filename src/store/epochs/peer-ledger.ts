@@ -87,9 +87,7 @@ export class PeerLedger {
     this.#floor = seq
   }
 
-  /**
-   * Adds replication checkpoints to a commit. Skips those from before data loss here, as they may promise lost entries.
-   */
+  /** Adds positions in peers' change feeds to a commit. Skips those that local data loss has made void. */
   keepCheckpoints(group: LedgerGroup, checkpoints: readonly Checkpoint[]): void {
     for (const { peer, key, position, ownEpoch } of checkpoints) {
       if (ownEpoch !== group.epoch) continue

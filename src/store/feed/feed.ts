@@ -88,10 +88,7 @@ export class Feed {
     this.#indexedTo = seq
   }
 
-  /**
-   * Returns a page of the changes after `seq`, with only the newest change of each path. Returns undefined if some
-   * changes after `seq` are no longer buffered.
-   */
+  /** Returns a page of each path's newest change after `seq`; undefined if the buffer no longer reaches back. */
   after(seq: number, limit: number): FeedPage | undefined {
     if (seq + 1 < this.#first) return undefined
     this.#indexNewChanges()

@@ -19,14 +19,10 @@ const CACHE_CHARACTERS = 32 * 1024 * 1024
 /** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
 const OVERHEAD = 200
 
-/**
- * A commit with at least this many records counts as a bulk load. Its new paths are not cached, to spare hot entries.
- */
+/** A commit with this many records counts as a bulk load. Its new paths are not cached, to spare hot entries. */
 const COPY_RECORDS = 512
 
-/**
- * Reads committed records, singly through a cache or in ranges. Hides entries that an unfinished glob delete covers.
- */
+/** Reads committed records, singly through a cache or in ranges. Hides entries of unfinished glob deletes. */
 export class Reader implements OrderedReads, CreationIndex {
   readonly #engine: ClosableEngine
   readonly #hash: Hash

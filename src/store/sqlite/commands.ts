@@ -24,9 +24,7 @@ const AT_PATH = 'FROM versions WHERE depth = ? AND path = ?'
 
 /** Translates storage operations into SQL statements. */
 export class Commands {
-  /**
-   * The highest row id assigned so far. Ids only rise, so that the index by path hash can find new rows by their id.
-   */
+  /** The highest row id assigned so far. Ids only rise, so the in-memory hash index can find new rows by id. */
   #lastId: number
   #outdated = 0
   removed = 0

@@ -21,9 +21,7 @@ export const HELD = 'path, created, updated, origin, data, seq, source, more, su
 
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
-/**
- * Codes for the version of a path that readers see: the newest, none, or an older one while the newest is future-dated.
- */
+/** Codes for the version that readers see: the newest, none, or an older one while the newest is future-dated. */
 const NEWEST = 0
 const NOTHING_SEEN = 1
 const OLDER_SEEN = 2
@@ -40,10 +38,7 @@ export function valueOf([key, value, sum]: Row): Uint8Array | undefined {
   return isWhole ? value : undefined
 }
 
-/**
- * Computes a row's `created` column. It is negative if no entry is visible, so that scans by creation time skip the
- * row.
- */
+/** Computes a row's `created` column. It is negative if no entry is visible, so scans by time skip the row. */
 export function createdOf({ entry, visibleEntry }: Held): bigint {
   const shown = visibleEntry === undefined ? entry : visibleEntry
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created

@@ -97,9 +97,7 @@ CREATE VIEW entries AS
   );
 `
 
-/**
- * SQL that adds the entries with a row id above the parameter to the change feed. A trigger would slow down imports.
- */
+/** SQL that adds all entries above a given row id to the change feed. A trigger would slow down imports. */
 export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
 
 /** SQL that records a loss of acknowledged writes. The row stays until peers have been asked for those writes. */

@@ -25,10 +25,7 @@ const MESSAGE_BYTES = 1024 * 1024
 /** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/**
- * Above this size of the write-ahead log, open cursors copy their unread rows to files. Their snapshots would otherwise
- * keep the log growing.
- */
+/** Above this size of the write-ahead log, open cursors copy their unread rows to files, so the log can restart. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 /** Above this size of the write-ahead log, writes wait until all open cursors have given up their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES

@@ -77,9 +77,7 @@ class Writer {
     this.#connection.database.exec(sql)
   }
 
-  /**
-   * Copies the write-ahead log into the database, as far as open readers allow. `TRUNCATE` also empties the log file.
-   */
+  /** Copies the write-ahead log into the database, as far as readers allow. `TRUNCATE` also empties the log. */
   checkpoint(mode: 'PASSIVE' | 'TRUNCATE'): void {
     const timeoutMs = this.#connection.number('PRAGMA busy_timeout')
     try {

@@ -36,9 +36,7 @@ export class Horizons {
     return newest
   }
 
-  /**
-   * True if tombstones of this path or glob are not yet recorded as purged up to this timestamp and sequence number.
-   */
+  /** True if this purge goes further, by timestamp or sequence number, than any recorded for its glob. */
   isRaisedBy({ key, stamp, seq }: Horizon): boolean {
     const known = this.#horizons.get(key)
     return known === undefined || stamp > known.stamp || seq > known.seq
