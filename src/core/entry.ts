@@ -1,6 +1,5 @@
 import type { Author } from './author.ts'
-import { parseInt64, splitMembers } from './json.ts'
-import { scanEntry } from './json-scan.ts'
+import { parseInt64 } from './json.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
 
@@ -83,18 +82,9 @@ export function entryJson(entry: Entry): string {
 export const MISSING_ENTRY_JSON = '{"created":0,"updated":0,"index":"","data":{}}'
 
 /**
- * Parses the JSON form of an entry, without rounding its times.
- * @param path the entry's path; if undefined, the text must have it
+ * Reads an entry from the members of its JSON form, without rounding its times.
+ * @param path the entry's path; if undefined, the members must have it
  * @param origin the id of the node that accepted the write
- * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
- */
-export function parseEntry(text: string, path: string | undefined, origin: string): Entry {
-  scanEntry(text)
-  return entryOf(splitMembers(text), path, origin)
-}
-
-/**
- * Like {@link parseEntry}, for JSON already split into members.
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function entryOf(

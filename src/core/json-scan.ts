@@ -57,8 +57,8 @@ export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<vo
  * Checks the JSON of an entry from a peer. Its data may have any complexity, since nodes would diverge if it were
  * refused.
  */
-export function scanEntry(text: string): void {
-  new JsonScan(text, NO_BOUNDS, tooManyParts).advance()
+export function scanningEntry(text: string): Steps<void> {
+  return new JsonScan(text, NO_BOUNDS, tooManyParts).steps()
 }
 
 function tooManyParts(): SkerryError {

@@ -26,7 +26,7 @@ const REQUESTS_OF_ROUND = 48
 /** The entries of each new peer. They differ from those of the last one, so digests lead down to every leaf. */
 const PEER_ENTRIES = 2000
 
-const KEYS = ['box/*', 'small/*', 'many/*']
+const KEYS = ['box/*', 'small/*', 'many/*', 'foreign/*']
 
 const OPTIONS = {
   keys: KEYS,
@@ -38,6 +38,8 @@ const OPTIONS = {
   index: { 'box/*': ['name7'], 'many/*': ['name7'] },
   unique: { 'unique/*': ['name8'], 'many/*': ['name8'] },
 }
+
+const CLUSTER = { cluster: { name: 'fuzzed' }, replicationFactor: 1, eventSubject: 'name7' }
 
 /** Ways in whose work grows neither with the request nor with the stored entries. */
 const CONSTANT = [
@@ -51,17 +53,22 @@ const CONSTANT = [
   ...['ping', 'unwatch'],
 ]
 
-/** Ways in that need a fleet, or that only other nodes use. `ways.test.ts` bounds their bodies. */
-const OF_NODES = /^applied$|\/_skerry\/(applied|rollout)|pivot\//
+/** Ways in that do the work of one that is fuzzed, or a small part of it. */
+const ALIKE = [
+  /^applied$|^(GET|DELETE) \/_skerry\/rollout/,
+  /^(GET|DELETE) \/_pivot\/(?!pivot\/\{path\}$)|^DELETE \/_pivot|\/_skerry\/pivot\//,
+  /\/_skerry\/events\/(?!batch|repair)/,
+  /\/_skerry\/cluster(?!\/distribute|\/release)/,
+]
 
 test('the fuzzer knows each route and each operation of a socket', async () => {
-  const { url } = await runningNode()
+  const { url } = await runningNode(CLUSTER)
   const { paths } = (await (await fetch(`${url}/openapi.json`)).json()) as { paths: object }
   const routes = Object.entries(paths).flatMap(([path, methods]: [string, object]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
   )
   const known = [...WAYS.map((way) => way.split(',')[0]), ...CONSTANT]
-  const all = [...routes, ...OPERATIONS].filter((way) => !OF_NODES.test(way))
+  const all = [...routes, ...OPERATIONS].filter((way) => !ALIKE.some((ways) => ways.test(way)))
   expect(new Set(all)).toEqual(new Set(known))
 })
 
@@ -99,8 +106,8 @@ test(
   async () => {
     const place = env['BUDGET_REDIS']
       ? { redis: env['BUDGET_REDIS'], history: {} }
-      : { data: await directory() }
-    const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place })
+      : { data: await directory(), ...CLUSTER }
+    const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place, bystander: true })
     const watching = await node.socket()
     const others = Array.from({ length: 996 }, (_, at) => `bulk/${at}/*`)
     for (const [id, path] of ['box/*', 'filtered/*', 'many/*', ...others, 'unique/*'].entries()) {
@@ -154,7 +161,7 @@ test(
       await peer.kill()
     }
     console.log(
-      `SKERRY_SEED=${SEED}: at most ${Math.round(longestMs)} ms`,
+      `SKERRY_SEED=${SEED}: turns of at most ${Math.round(longestMs)} ms, writes of at most ${Math.round(Math.max(...node.writesMs))} ms`,
       Object.fromEntries(statuses),
     )
     expect(statuses.get(200)).toBeGreaterThan(REQUESTS / 2)

@@ -24,6 +24,8 @@ export interface LongestTurn {
   readonly wholeMs: number
   /** Without shared cores and garbage collection, whose helper threads starve on a busy machine. */
   readonly ownMs: number
+  /** The longest time that a small write of the bystander took, by the clock. */
+  readonly writeMs: number
 }
 
 export interface CappedOptions extends ServerOptions {
@@ -31,11 +33,15 @@ export interface CappedOptions extends ServerOptions {
   readonly entries?: number
   /** The address of a Redis that keeps the data. */
   readonly redis?: string
+  /** True to write a small entry again and again, as another caller would. */
+  readonly bystander?: boolean
 }
 
 /** A node in a process of its own, with a heap of 256 MB. */
 export class CappedNode {
   readonly url: string
+  /** The longest write of the bystander, for each call of {@link longestTurn}. */
+  readonly writesMs: number[] = []
   readonly #child: ChildProcess
 
   /** Use {@link start}. */
@@ -101,7 +107,8 @@ export class CappedNode {
 
   /** The longest turn of its event loop since the last call, in milliseconds of the processor. */
   async longestTurn(): Promise<number> {
-    const { wholeMs, ownMs } = (await this.#ask('report')) as LongestTurn
+    const { wholeMs, ownMs, writeMs } = (await this.#ask('report')) as LongestTurn
+    this.writesMs.push(writeMs)
     return IS_BY_HAND ? wholeMs : ownMs
   }
 
@@ -120,7 +127,10 @@ export class CappedNode {
   /** Fails if the process has ended, or if others had to wait for their turn for too long. */
   async assertShared(what: string, mostMs = MAX_TURN_MS): Promise<number> {
     const longestMs = await this.longestTurn()
-    if (process.env['BUDGET_SHOW']) console.log(`${Math.round(longestMs)} ms: ${what}`)
+    if (process.env['BUDGET_SHOW'])
+      console.log(
+        `turn ${Math.round(longestMs)} ms, write ${Math.round(this.writesMs.at(-1)!)} ms: ${what}`,
+      )
     expect.soft(longestMs, what).toBeLessThan(mostMs)
     return longestMs
   }

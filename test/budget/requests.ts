@@ -94,6 +94,53 @@ export class Requests {
         `{"drop":[${many(this.#upTo(1000), (at) => `"many/${at}"`)}]}`,
       ]
     },
+    'POST /_skerry/rollout/{path}': () => [
+      'POST',
+      `_skerry/rollout/box/a?on=${this.peer}`,
+      this.#data(),
+    ],
+    'POST /_skerry/applied/{path}': () => ['POST', '_skerry/applied/box/a'],
+    'POST /_pivot/pivot/{path}': () => {
+      const entry = `{"created":${this.#nextStamp()},"data":${this.#unbounded()}}`
+      return ['POST', '_pivot/pivot/foreign/a', entry]
+    },
+    'GET /_pivot/pivot/{path}': () => [
+      'GET',
+      `_pivot/pivot/${this.#pick(['box/*', 'many/*', 'foreign/*'])}`,
+    ],
+    'POST /_skerry/events': () => ['POST', '_skerry/events', this.#unbounded()],
+    'POST /_skerry/events/batch': () => {
+      const text = 'x'.repeat(this.#upTo(780))
+      const events = many(
+        1 + this.#upTo(9999),
+        (at) => `{"event":{"name7":${at},"text":"${text}"}}`,
+      )
+      return [
+        'POST',
+        '_skerry/events/batch',
+        this.#pick([`[${events}]`, events.replaceAll('},{', '}\n{')]),
+      ]
+    },
+    'GET /_skerry/events': () => {
+      const ways = [
+        '?subject=7',
+        '/latest',
+        '/replicas?from=&limit=5000',
+        '/replicas?from=&limit=5000&digests=1',
+      ]
+      return ['GET', `_skerry/events${this.#pick(ways)}`]
+    },
+    'POST /_skerry/events/repair': () => ['POST', '_skerry/events/repair'],
+    ...Object.fromEntries(
+      ['distribute', 'release'].map((verb): [string, () => Ask] => [
+        `POST /_skerry/cluster/${verb}`,
+        () => [
+          'POST',
+          `_skerry/cluster/${verb}`,
+          `{"keys":[${many(this.#upTo(100_000), (at) => `"job${at}"`)}]}`,
+        ],
+      ]),
+    ),
     get: () => message('get', this.#path()),
     list: () => message('list', this.#pick(GLOBS) + this.#pick(OPTIONS)),
     watch: () => message('watch', this.#pick(GLOBS) + this.#pick(OPTIONS)),
@@ -179,6 +226,16 @@ export class Requests {
       () => `{"list":[${many(this.#upTo(499_000), (at) => `${at}.12345678901`)}]}`,
       () => `{"text":"${'é€😀'.repeat(this.#upTo(1_100_000))}"}`,
       () => `{"text":"${'\\u00e9\\"'.repeat(this.#upTo(1_000_000))}"}`,
+    ])()
+  }
+
+  /** Data of events and of peers, whose members and depth have no limit. */
+  #unbounded(): string {
+    const depth = 1 + this.#upTo(4_000_000)
+    return this.#pick([
+      () => this.#data(),
+      () => `[${'{},\n'.repeat(this.#upTo(2_400_000))}{}]`,
+      () => '['.repeat(depth) + ']'.repeat(depth),
     ])()
   }
 

@@ -46,6 +46,29 @@ test(
   },
 )
 
+test(
+  'events and bodies of the cluster are not parsed in one go',
+  { ...PATIENCE, tags: ['events'] },
+  async () => {
+    const cluster = { cluster: { name: 'c' }, replicationFactor: 1, eventSubject: 'name' }
+    const node = await CappedNode.start({ memory: false, data: await directory(), ...cluster })
+    const many = `[${'{},'.repeat(2_700_000)}{}]`
+    const posted = [
+      ['events', many, 201],
+      ['events', '['.repeat(4_000_000) + ']'.repeat(4_000_000), 201],
+      ['events/batch', `[{"event":${many}}]`, 201],
+      ['events/batch', `[{"event":1,"key":${many}}]`, 400],
+      ['events/batch', many, 413],
+      ['events/batch', '1\n'.repeat(4_000_000), 413],
+      ['cluster/join', `{"id":"a","meta":${many}}`, 413],
+    ] as const
+    for (const [path, body, status] of posted) {
+      expect(await node.send('POST', `_skerry/${path}`, body), path).toMatchObject({ status })
+      await node.assertShared(path)
+    }
+  },
+)
+
 test('a watched entry whose members all change is sent whole', PATIENCE, async () => {
   const node = await CappedNode.start()
   await node.send('POST', 'wide', members(100_000))
@@ -62,10 +85,15 @@ test('a watched entry whose members all change is sent whole', PATIENCE, async (
 
 test(
   'large answers that nobody reads do not fill the heap, on any way out',
-  { ...PATIENCE, tags: ['history'] },
+  { ...PATIENCE, tags: ['history', 'pivot'] },
   async () => {
     const data = await directory()
-    const node = await CappedNode.start({ memory: false, data, history: { 'films/*': 1 } })
+    const node = await CappedNode.start({
+      memory: false,
+      data,
+      keys: ['films/*'],
+      history: { 'films/*': 1 },
+    })
     const film = JSON.stringify('x'.repeat(9_900_000))
     const paths = Array.from({ length: 40 }, (_, at) => `films/${at % 5}`)
     for (const path of new Set(paths)) await node.send('POST', path, film)
@@ -87,6 +115,7 @@ test(
       },
       histories: () => unread((path) => `_skerry/history/${path}`),
       lists: () => unread(() => 'films/*'),
+      pivot: () => unread(() => '_pivot/pivot/films/*'),
     }
     for (const [way, ask] of Object.entries(ways)) {
       const leave = await ask()

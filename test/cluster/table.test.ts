@@ -136,7 +136,7 @@ test('slots stay while their owners are within the balance factor, and move beyo
 })
 
 test('keys are balanced by count up to one for every four slots', async () => {
-  const workload = new Workload(new EmbeddedRegistry(new VirtualEnv()), 1100)
+  const workload = new Workload(new EmbeddedRegistry(new VirtualEnv()), 1100, new VirtualEnv())
   const keys = Array.from({ length: 275 }, (_, n) => `key-${n}`)
   await workload.add(keys)
   const used = new Set(keys.map((key) => slotOf(key, 1100)))

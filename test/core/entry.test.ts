@@ -7,10 +7,14 @@ import {
   entryJson,
   fingerprint,
   isTombstone,
-  parseEntry,
+  entryOf,
   stampOf,
   tombstone,
 } from '../../src/core/entry.ts'
+import { jsonMembers } from '../../src/core/json.ts'
+
+const parseEntry = (text: string, path: string | undefined, origin: string) =>
+  entryOf(jsonMembers(text), path, origin)
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex')
 

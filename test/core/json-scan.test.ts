@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
-import { scanData, scanEntry, scanJson, scanRequest } from '../../src/core/json-scan.ts'
+import { scanData, scanJson, scanningEntry, scanRequest } from '../../src/core/json-scan.ts'
+import { atOnce } from '../../src/core/turns.ts'
 
 function isTaken(check: (text: string) => unknown, text: string): boolean {
   try {
@@ -61,7 +62,12 @@ test('a request has 50,000 parts besides its data, and nests four levels deeper 
   const levels = (count: number) => '['.repeat(count) + ']'.repeat(count)
   const texts = [parts(50_000), parts(50_001), levels(132), levels(133)]
   expect(texts.map((text) => isTaken(scanRequest, text))).toEqual([true, false, true, false])
-  expect(texts.map((text) => isTaken(scanEntry, text))).toEqual([true, false, true, true])
+  expect(texts.map((text) => isTaken((json) => atOnce(scanningEntry(json)), text))).toEqual([
+    true,
+    false,
+    true,
+    true,
+  ])
   expect(() => scanRequest(parts(50_001), () => skerryError('BATCH_TOO_LARGE', 1))).toThrow(
     'a batch',
   )

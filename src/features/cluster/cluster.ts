@@ -61,7 +61,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     const { env, registry, options } = parts
     super(env, (error) => errorEvent(options.id, error))
     this.#parts = parts
-    this.#workload = new Workload(registry, options.slots)
+    this.#workload = new Workload(registry, options.slots, env)
     const assigner = slotAssignerFor({ ...options, algorithm: options.ring }, () =>
       this.#workload.usedSlots(),
     )

@@ -1,3 +1,5 @@
+import { Turns } from '../../core/turns.ts'
+import { listJson, type ListOptions } from './protocol/list.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
@@ -14,13 +16,7 @@ import type { PivotPeer } from './protocol/peers.ts'
 import { Receiver, type PostResult, type Target } from './protocol/receiver.ts'
 import { Registrars } from './leading/registrars.ts'
 import { RemovedEntries, type RemovedEntry } from './following/removed.ts'
-import {
-  isForGo,
-  isSameWrite,
-  type LeaderActivity,
-  parsePosted,
-  pivotJson,
-} from './protocol/wire.ts'
+import { isSameWrite, type LeaderActivity, parsingPosted, pivotJson } from './protocol/wire.ts'
 
 export interface PivotOptions
   extends
@@ -63,12 +59,10 @@ export interface PivotStatus {
   readonly peers: readonly PivotPeer[]
 }
 
-export interface ListRequest {
+export interface ListRequest extends ListOptions {
   readonly caller?: Caller
   /** Asks for only the changes after this change-feed position. The leader may return the full list anyway. */
   readonly since?: string | undefined
-  /** True to list every entry. Otherwise the list omits entries that followers written in Go can't parse. */
-  readonly anyPath?: boolean
 }
 
 /** Describes a write posted by a peer: who sent it, and how to validate its data. */
@@ -238,13 +232,13 @@ export class Pivot {
 
   /**
    * Handles `GET /pivot/{…}`, by which a follower fetches the entries under a replicated path or glob.
-   * @returns the entries as JSON text; undefined if the request names a single entry and that entry does not exist
+   * @returns the entries as JSON text, or its part not passed to `send`; undefined if the request names a single entry and that entry does not exist
    * @throws SKERRY_KEY_NOT_SHARED
    */
   async read(
     target: string,
     originator: unknown,
-    { caller = LOCAL_CALLER, since, anyPath = false }: ListRequest = {},
+    { caller = LOCAL_CALLER, since, ...options }: ListRequest = {},
   ): Promise<string | undefined> {
     const key = readKey(this.#options.keys, target) ?? notShared(target)
     const { isGlob, path, store } = key
@@ -256,13 +250,13 @@ export class Pivot {
       if (delta !== undefined) return delta
     }
     await this.#leader.collectBefore(key, caller)
-    const { entries } = await store.list(path)
-    if (isGlob) {
-      const taken = anyPath ? entries : entries.filter(isForGo)
-      if (!anyPath) this.#unsupported.set(path, entries.length - taken.length)
-      return `[${taken.map(pivotJson).join(',')}]`
+    if (!isGlob) {
+      const [entry] = (await store.list(path)).entries
+      return entry && pivotJson(entry)
     }
-    return entries[0] && pivotJson(entries[0])
+    const { rest, omitted } = await listJson(store, path, options)
+    if (!options.anyPath) this.#unsupported.set(path, omitted)
+    return rest
   }
 
   /**
@@ -275,7 +269,7 @@ export class Pivot {
     { caller = LOCAL_CALLER, originator, admit, by }: PostRequest,
   ): Promise<PostResult> {
     const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
-    const entry = parsePosted(body, path)
+    const entry = await new Turns(this.#options.env).run(parsingPosted(body, path))
     const data = admit?.(path, entry.data!) ?? entry.data
     const stored = await target.key.store.newest(path)
     const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))

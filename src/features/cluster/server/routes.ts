@@ -1,7 +1,10 @@
-import type { FastifyInstance, FastifyReply } from 'fastify'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClusterEvent } from '../view/events.ts'
 import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
+import { parsing } from '../../../core/json.ts'
+import { scanningData, scanningJson } from '../../../core/json-scan.ts'
+import type { Steps } from '../../../core/turns.ts'
 import { act, look, NDJSON, type Operation } from '../../../server/operation.ts'
 import type { LiveStream, Streams } from '../../../server/streams.ts'
 import type { Membership } from './membership.ts'
@@ -40,13 +43,12 @@ export const operations: Record<string, Operation> = {
 export function clusterRoutes(membership: Membership, streams: Streams) {
   return async function cluster(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
-    app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => {
-      try {
-        done(null, body === '' ? undefined : JSON.parse(body as string))
-      } catch (error) {
-        done(skerryError('JSON_INVALID', messageOf(error)))
-      }
-    })
+    app.addContentTypeParser('*', { parseAs: 'string' }, (request: FastifyRequest, body: string) =>
+      app.capacity.run(
+        body.length,
+        parsingBody(body, request.routeOptions.bodyLimit >= KEYS_BODY_LIMIT_BYTES),
+      ),
+    )
     memberRoutes(app, membership)
     readRoutes(app, membership)
     keyRoutes(app, membership)
@@ -55,6 +57,13 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
     })
     registryRoutes(app, membership, streams)
   }
+}
+
+/** Parses a request body. Only bodies with work keys may exceed the limits of an entry's data. */
+function* parsingBody(body: string, hasKeys: boolean): Steps<unknown> {
+  if (body === '') return undefined
+  yield* hasKeys ? scanningJson(body) : scanningData(body)
+  return yield* parsing(body)
 }
 
 function memberRoutes(app: FastifyInstance, membership: Membership): void {

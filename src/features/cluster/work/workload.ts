@@ -1,8 +1,11 @@
+import type { Env } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { type Steps, Turns } from '../../../core/turns.ts'
 import { isWellFormed } from '../member.ts'
 import type { Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
+/** The most work keys in one call of the registry. */
 const KEYS_BATCH = 100_000
 /**
  * The ratio of hash slots to work keys from which keys are balanced by count. With so few keys, hashing alone would
@@ -17,8 +20,10 @@ const SAMPLE_GROWTH = 8
 export class Workload {
   readonly #registry: Registry
   readonly #slots: number
+  readonly #env: Env
 
-  constructor(registry: Registry, slots: number) {
+  constructor(registry: Registry, slots: number, env: Env) {
+    this.#env = env
     this.#registry = registry
     this.#slots = slots
   }
@@ -37,7 +42,10 @@ export class Workload {
       if (owner === id) slots.push(slot)
     })
     const keys = await this.#registry.keysIn(slots)
-    return [...keys.values()].flat()
+    // `flat` takes ten times as long.
+    const all: string[] = []
+    for (const some of keys.values()) for (const key of some) all.push(key)
+    return all
   }
 
   /**
@@ -69,24 +77,25 @@ export class Workload {
       throw skerryError('OPTION_INVALID', 'keys', keys, 'a string is one key; give a list of keys')
     }
     const all = [...keys]
-    for (const key of all) {
-      if (typeof key !== 'string' || !isWellFormed(key)) throw skerryError('WORK_KEY_INVALID', key)
-    }
+    const batches = await new Turns(this.#env).run(groupingBySlot(all, this.#slots))
     let sum = 0
-    for (let at = 0; at < all.length; at += KEYS_BATCH) {
-      sum += await send(bySlot(all.slice(at, at + KEYS_BATCH), this.#slots))
-    }
+    for (const batch of batches) sum += await send(batch)
     return sum
   }
 }
 
-function bySlot(keys: readonly string[], slots: number): Map<number, string[]> {
-  const groups = new Map<number, string[]>()
-  for (const key of keys) {
+/** Validates work keys, and splits them into batches that are grouped by hash slot. */
+function* groupingBySlot(keys: readonly string[], slots: number): Steps<Map<number, string[]>[]> {
+  const batches: Map<number, string[]>[] = []
+  for (const [at, key] of keys.entries()) {
+    if (typeof key !== 'string' || !isWellFormed(key)) throw skerryError('WORK_KEY_INVALID', key)
+    if (at % KEYS_BATCH === 0) batches.push(new Map())
+    if (at % 1024 === 1023) yield
     const slot = slotOf(key, slots)
+    const groups = batches.at(-1)!
     const group = groups.get(slot)
     if (group) group.push(key)
     else groups.set(slot, [key])
   }
-  return groups
+  return batches
 }

@@ -1,3 +1,5 @@
+import { jsonKind } from '../../../core/json.ts'
+import { memberJson } from '../../../core/query/fields.ts'
 import { type RecordChange, type Records, segment, under } from './records.ts'
 
 const BY_SUBJECT = 'subject/by/'
@@ -11,9 +13,10 @@ const SUBJECT_MAX = 256
  * number.
  */
 export function subjectOf(text: string, member: string): string | undefined {
-  const event = JSON.parse(text) as unknown
-  if (typeof event !== 'object' || event === null || !Object.hasOwn(event, member)) return undefined
-  const value = (event as Readonly<Record<string, unknown>>)[member]
+  // Cut the member out, since a whole event may take seconds to parse.
+  const json = memberJson(text, [member])
+  if (json === undefined || !['string', 'number'].includes(jsonKind(json))) return undefined
+  const value = JSON.parse(json) as unknown
   const subject = typeof value === 'number' ? String(value) : value
   const isValid = typeof subject === 'string' && subject.length <= SUBJECT_MAX
   return isValid ? subject : undefined

@@ -6,7 +6,7 @@ import { CommitTracker } from '../placement/commit.ts'
 import type { Plan } from './plan.ts'
 import type { PutRequest } from './write.ts'
 
-const BATCH_EVENTS_MAX = 10_000
+export const BATCH_EVENTS_MAX = 10_000
 
 /**
  * Limit on the size of a batch of events: characters in a program, bytes in an HTTP request. It is low enough that the

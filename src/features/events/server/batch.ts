@@ -1,11 +1,15 @@
 import type { FastifyInstance } from 'fastify'
-import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { jsonElements, jsonMembers, splitMembers } from '../../../core/json.ts'
-import { assertBatchLength, BATCH_CHARACTERS_MAX } from '../put/batch.ts'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { messageOf, skerryError, SkerryError } from '../../../core/errors.ts'
+import { BATCH_CHARACTERS_MAX } from '../put/batch.ts'
+import type { PutResult } from '../put/write.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { KeyGenerator } from '../log/key.ts'
-import { isCommitLevel } from '../placement/commit.ts'
-import type { Replica } from '../peers/transport.ts'
+import { type CommitLevel, isCommitLevel } from '../placement/commit.ts'
+import { type BatchEvent, readingBatch, readInTurns } from './bodies.ts'
+
+/** The most events of a batch whose puts start in one turn of the event loop. */
+const EVENTS_IN_TURN = 1000
 
 export interface BatchOptions {
   readonly coordinator: Coordinator
@@ -27,12 +31,10 @@ export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: B
       if (level !== undefined && !isCommitLevel(level)) {
         throw skerryError('EVENTS_LEVEL_INVALID', level)
       }
-      const items = itemsOf(request.body)
-      assertBatchLength(items.length)
-      const events = items.map((item) => readEvent(item, generateKey))
-      const results = await coordinator.putTexts(events, level)
+      const events = await readInTurns(app, request.body, (body) => readingBatch(body, generateKey))
+      const results = await putInTurns(coordinator, events, level)
       const keys = events.map(({ key }) => key)
-      const failed = items.flatMap(({ index, line }) => {
+      const failed = events.flatMap(({ line }, index) => {
         const result = results[index]!
         if (result.status === 'fulfilled') return []
         const reason: unknown = result.reason
@@ -50,37 +52,20 @@ export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: B
   )
 }
 
-interface Item {
-  readonly text: string
-  readonly index: number
-  /** The 1-based line number, for NDJSON input. */
-  readonly line?: number
-}
-
-function itemsOf(body: unknown): readonly Item[] {
-  const text = typeof body === 'string' ? body : ''
-  if (text.trimStart().startsWith('[')) {
-    return jsonElements(text).map((element, index) => ({ text: element, index }))
+/** Starts the puts of a batch in parts, and lets other requests in between. */
+async function putInTurns(
+  coordinator: Coordinator,
+  events: readonly BatchEvent[],
+  level: CommitLevel | undefined,
+): Promise<PromiseSettledResult<PutResult>[]> {
+  const parts: Promise<PromiseSettledResult<PutResult>[]>[] = []
+  for (let at = 0; at < events.length; at += EVENTS_IN_TURN) {
+    if (at > 0) await nextTurn()
+    const some = events.slice(at, at + EVENTS_IN_TURN)
+    const part = coordinator.putTexts(some, level)
+    // A closed coordinator rejects. That error is thrown below, once all parts have started.
+    part.catch(() => undefined)
+    parts.push(part)
   }
-  const items: Item[] = []
-  for (const [at, line] of text.split('\n').entries()) {
-    if (line.trim() !== '') items.push({ text: line, index: items.length, line: at + 1 })
-  }
-  if (items.length > 0) return items
-  throw skerryError('JSON_INVALID', 'an array or lines of {"event":…} are expected')
-}
-
-function readEvent({ text, index, line }: Item, generateKey: KeyGenerator): Replica {
-  try {
-    // The elements of an array were validated when it was split.
-    const members = line === undefined ? splitMembers(text) : jsonMembers(text)
-    const event = members.get('event')
-    const key: unknown = JSON.parse(members.get('key') ?? 'null') ?? generateKey()
-    if (event === undefined) throw new Error('it has no "event"')
-    if (typeof key !== 'string') throw new Error('its "key" is no text')
-    return { key, text: event.replace(/[\r\n]+/g, ' ') }
-  } catch (error) {
-    const place = line === undefined ? `index ${index}` : `line ${line}`
-    throw skerryErrorFrom(error, 'EVENTS_BATCH_INVALID', place, messageOf(error))
-  }
+  return (await Promise.all(parts)).flat()
 }

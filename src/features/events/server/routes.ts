@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { assertJson } from '../../../core/json.ts'
 import { messageOf, skerryError, SkerryError } from '../../../core/errors.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import type { Coordinator } from '../coordinator.ts'
@@ -11,6 +10,7 @@ import type { ScanOptions } from '../reading/reader.ts'
 import type { RepairOptions } from '../repair/sweep.ts'
 import { sendAll } from '../../../server/http/ending.ts'
 import { batchRoute } from './batch.ts'
+import { readingEvent, readInTurns } from './bodies.ts'
 import type { ReplicaPage } from '../peers/storage.ts'
 
 export interface EventRoutesOptions {
@@ -63,7 +63,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
     const { level, key = generateKey() } = request.query
     if (level !== undefined && !isCommitLevel(level))
       throw skerryError('EVENTS_LEVEL_INVALID', level)
-    const text = jsonLine(request.body)
+    const text = await readInTurns(app, request.body, readingEvent)
     const { replicas, hinted } = await coordinator.putText(key, text, level)
     return reply.code(201).send({ key, replicas, hinted })
   })
@@ -108,16 +108,7 @@ function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesO
 
 function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void {
   app.post<{ Body: string }>('/replicas', { bodyLimit: REPLICAS_BODY_LIMIT }, async (request) => {
-    const rows = readReplicas(request.body)
-    const answers = rows.map((): string | null => null)
-    const valid: { readonly index: number; readonly key: string; readonly text: string }[] = []
-    for (const [index, [key, text]] of rows.entries()) {
-      try {
-        valid.push({ index, key, text: jsonLine(text) })
-      } catch (error) {
-        answers[index] = codeOf(error)
-      }
-    }
+    const { answers, valid } = await readInTurns(app, request.body, readingReplicas)
     const errors = await log.writeReplicas(valid)
     for (const [at, { index }] of valid.entries()) {
       if (errors[at] !== undefined) answers[index] = codeOf(errors[at])
@@ -188,14 +179,23 @@ function parseJson(text: unknown): unknown {
   }
 }
 
-/** Validates JSON text, and replaces its line breaks, which can only occur between tokens. */
-function jsonLine(text: unknown): string {
-  if (typeof text !== 'string') throw skerryError('JSON_INVALID', 'a body is expected')
-  assertJson(text)
-  return text.replace(/[\r\n]+/g, ' ')
+/** Reads the replicas that a peer sent. `answers` has an error code for each invalid one, and null for the others. */
+function* readingReplicas(body: string) {
+  const answers: (string | null)[] = []
+  const valid: { readonly index: number; readonly key: string; readonly text: string }[] = []
+  for (const [index, [key, text]] of rowsOf(body).entries()) {
+    yield
+    answers[index] = null
+    try {
+      valid.push({ index, key, text: yield* readingEvent(text) })
+    } catch (error) {
+      answers[index] = codeOf(error)
+    }
+  }
+  return { answers, valid }
 }
 
-function readReplicas(body: string): readonly (readonly [key: string, text: string])[] {
+function rowsOf(body: string): readonly (readonly [key: string, text: string])[] {
   const rows: unknown = parseJson(body)
   const isReplica = (row: unknown): row is readonly [string, string] =>
     Array.isArray(row) && typeof row[0] === 'string' && typeof row[1] === 'string'

@@ -1,8 +1,16 @@
 import { headFault } from '../../../core/codec.ts'
-import { type Entry, entryJson, parseEntry, stampOf } from '../../../core/entry.ts'
+import { type Entry, entryJson, entryOf, stampOf } from '../../../core/entry.ts'
 import { SkerryError } from '../../../core/errors.ts'
 import { isNarrow } from '../../../core/path.ts'
-import { equalJson, jsonElements, jsonMembers, parseInt64 } from '../../../core/json.ts'
+import {
+  equalJson,
+  jsonElements,
+  jsonMembers,
+  parseInt64,
+  splitMembers,
+} from '../../../core/json.ts'
+import { scanningEntry } from '../../../core/json-scan.ts'
+import { atOnce, type Steps } from '../../../core/turns.ts'
 import type { PivotKey } from './keys.ts'
 
 /** The version of the pivot protocol. Go servers require this exact string. */
@@ -81,9 +89,12 @@ export function parseList(text: string, key: PivotKey): Listed {
  * Parses an entry posted to `path`.
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
-export function parsePosted(text: string, path: string): Entry {
-  const parsed = parseEntry(text, path, '')
-  const overrules = text.includes('"overrules"') && jsonMembers(text).get('overrules') === 'true'
+export function* parsingPosted(text: string, path: string): Steps<Entry> {
+  yield* scanningEntry(text)
+  const members = splitMembers(text)
+  yield
+  const parsed = entryOf(members, path, '')
+  const overrules = members.get('overrules') === 'true'
   const entry: Entry = overrules ? { ...parsed, overrules } : parsed
   const fault = headFault(entry)
   if (fault !== undefined) throw new SkerryError('SKERRY_JSON_INVALID', 400, fault)
@@ -94,7 +105,7 @@ function listedEntry(text: string, { base, path, isGlob }: PivotKey): Entry | un
   try {
     const index = JSON.parse(jsonMembers(text).get('index') ?? '""') as unknown
     if (typeof index !== 'string' || index.includes('/')) return undefined
-    return parsePosted(text, isGlob ? `${base}/${index}` : path)
+    return atOnce(parsingPosted(text, isGlob ? `${base}/${index}` : path))
   } catch {
     return undefined
   }

@@ -11,6 +11,7 @@ import { type Access, MONITORS, writerIn } from '../../../server/access/policy.t
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import { sendText } from '../../../server/rest/compression.ts'
 import type { PivotGate } from './gate.ts'
+import { Pieces } from './pieces.ts'
 import { nodesJson } from './status.ts'
 import { ClusterPrincipal } from '../../../server/trust/signed.ts'
 
@@ -79,13 +80,17 @@ function readRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions): 
   app.get(`${PIVOT_ROUTE}/pivot/*`, asksOn('read', read), async (request, reply) => {
     gate.assertShown(request, read(request))
     const query = targetQuery(request.raw.url!)
-    const json = await pivot.read(pathOf(request), request.headers[ORIGINATOR_HEADER], {
+    const pieces = new Pieces(reply.type(JSON_TYPE))
+    const reading = pivot.read(pathOf(request), request.headers[ORIGINATOR_HEADER], {
       caller: callerOf(request),
       since: query.get('since') ?? undefined,
       anyPath: query.get('paths') === 'any',
+      send: (piece) => pieces.send(piece),
     })
+    const json = await reading.catch((error: unknown) => pieces.abort(error))
+    if (pieces.end(json)) return reply
     if (json === undefined) return reply.code(500).type(TEXT_TYPE).send('not found')
-    return sendText(reply.type(JSON_TYPE), json)
+    return sendText(reply, json)
   })
 }
 

@@ -1,0 +1,35 @@
+import type { EntryStore } from '../../../store/entry-store.ts'
+import { isForGo, pivotJson } from './wire.ts'
+
+/** The length from which a piece of a list is sent, in characters. */
+const PIECE_CHARACTERS = 1024 * 1024
+
+export interface ListOptions {
+  /** True to list every entry. Otherwise the list omits entries that followers written in Go can't parse. */
+  readonly anyPath?: boolean
+  /** Takes the beginning of a long list, piece by piece, so that the list is never in memory as a whole. */
+  readonly send?: ((piece: string) => Promise<void>) | undefined
+}
+
+/**
+ * Lists the entries of a glob as a JSON array.
+ * @returns the text that was not passed to `send`, and the number of omitted entries
+ */
+export async function listJson(
+  store: Pick<EntryStore, 'visit'>,
+  glob: string,
+  { anyPath, send }: ListOptions,
+): Promise<{ rest: string; omitted: number }> {
+  let rest = '['
+  let separator = ''
+  let omitted = 0
+  await store.visit(glob, (entry) => {
+    if (!anyPath && !isForGo(entry)) return void omitted++
+    const piece = rest + separator + pivotJson(entry)
+    const isSent = send !== undefined && piece.length >= PIECE_CHARACTERS
+    separator = ','
+    rest = isSent ? '' : piece
+    return isSent ? send(piece) : undefined
+  })
+  return { rest: `${rest}]`, omitted }
+}

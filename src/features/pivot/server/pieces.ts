@@ -1,0 +1,42 @@
+import type { FastifyReply } from 'fastify'
+import { PassThrough } from 'node:stream'
+import { sendPieces } from '../../../server/rest/compression.ts'
+
+/** A response that turns into a stream when its first piece is sent. A short response is left to the route. */
+export class Pieces {
+  readonly #reply: FastifyReply
+  #stream: PassThrough | undefined
+  #resume: () => void = () => undefined
+
+  constructor(reply: FastifyReply) {
+    this.#reply = reply
+  }
+
+  /** Resolves when the caller is ready for the next piece. Rejects if the caller has gone. */
+  async send(piece: string): Promise<void> {
+    const { raw, server } = this.#reply
+    if (this.#stream === undefined) {
+      await server.capacity.hold(this.#reply, 2 * server.initialConfig.bodyLimit!)
+      this.#stream = new PassThrough({ objectMode: true, highWaterMark: 1 })
+      this.#stream.on('drain', () => this.#resume()).on('error', () => raw.destroy())
+      raw.once('close', () => this.#resume())
+      void sendPieces(this.#reply, this.#stream)
+    }
+    if (!raw.destroyed && !this.#stream.write(piece)) {
+      await new Promise<void>((resolve) => (this.#resume = resolve))
+    }
+    if (raw.destroyed) throw new Error('the caller has gone')
+  }
+
+  /** Cuts off a stream that has begun, so that the caller can't take it for a whole list. Else rethrows the error. */
+  abort(error: unknown): undefined {
+    if (this.#stream === undefined) throw error
+    this.#stream.destroy(error as Error)
+  }
+
+  /** Ends the stream with its last piece. Returns false if no stream has begun. */
+  end(rest: string | undefined): boolean {
+    if (rest !== undefined) this.#stream?.end(rest)
+    return this.#stream !== undefined
+  }
+}
