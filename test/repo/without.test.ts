@@ -30,6 +30,9 @@ const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
   indexes: [['sim/scenes/watching.ts', 'sim/audience.ts'], /^.*(with|check)Indexes.*\n/gm],
 }
 
+/** The copy runs the few seeds of `npm test`, not the many that `test:long` asks for. */
+const INHERITED = Object.entries(process.env).filter(([name]) => !/_(RUNS|SEEDS?)$/.test(name))
+
 const DECLARED = sources()
   .filter((file) => file.endsWith('.test.ts'))
   .map((file) => ({ file, sets: declaredBy(file) }))
@@ -97,7 +100,7 @@ test.for(cases())(
     const node = (...args: string[]) => {
       const { status, stdout, stderr } = spawnSync(process.execPath, args, {
         cwd: copy,
-        env: { ...process.env, DELETED_FEATURES: gone.join() },
+        env: { ...Object.fromEntries(INHERITED), DELETED_FEATURES: gone.join() },
         encoding: 'utf8',
         maxBuffer: Infinity,
         timeout: 1_700_000,
