@@ -214,7 +214,7 @@ test(
 
 test(
   'in Chromium: a token is asked for when it is needed, kept by the tab, and in no address',
-  { tags: ['tokens'], timeout: 120_000 },
+  { tags: ['tokens', 'history'], timeout: 120_000 },
   async (context) => {
     const visitor = await Visitor.open(context)
     const tokenFile = `${scratchDir()}/tokens.json`

@@ -245,7 +245,7 @@ test(
 
 test(
   'what is answered is what the document says: tokens and limits',
-  { tags: ['metrics', 'tokens'] },
+  { tags: ['metrics', 'tokens', 'pivot'] },
   async () => {
     const tokenFile = `${await directory()}/tokens.json`
     const tokens = [

@@ -42,7 +42,7 @@ const line = (path: string) => `{"path":"${path}","created":2000000000000000,"up
 
 test(
   'a token for metrics neither reads nor overwrites data by export, backup and import',
-  { tags: ['backup', 'operator', 'transfer'] },
+  { tags: ['backup', 'operator', 'transfer', 'metrics'] },
   async () => {
     const { server, ask } = await start()
     for (const name of ['scraper', 'caretaker'] as const) {
