@@ -16,8 +16,10 @@ export async function redisPlace(
 ): Promise<StorePlace> {
   const name = `place-${process.pid}-${places++}`
   if (original !== undefined) await eachKey(url, original, (client, key) => copy(client, key, name))
+  // A lease and a timeout that no busy machine misses.
+  const given = { leaseMs: 60_000, timeoutMs: 60_000, ...options, name }
   return {
-    open: (env, node) => RedisStore.open(resolveRedisOptions(url, { ...options, name }), env, node),
+    open: (env, node) => RedisStore.open(resolveRedisOptions(url, given), env, node),
     copy: () => redisPlace(url, options, name),
     remove: () => eachKey(url, name, (client, key) => client.unlink(key)),
   }

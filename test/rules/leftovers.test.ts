@@ -91,15 +91,10 @@ test.each(['.', 'events', 'hints'])(
   async (name) => {
     const options = await withAllDatabases()
     const taken = await openEngine(join(options.data, name))
-    const timers = new Set<object>()
-    const setTimer: Env['setTimer'] = (delayMs) => {
-      const timer = { delayMs }
-      timers.add(timer)
-      return () => timers.delete(timer)
-    }
-    const started = createServer(options, { ...machineEnv, setTimer })
+    const { open, env } = ledger()
+    const started = createServer(options, env)
     await expect(started).rejects.toMatchObject({ code: 'SKERRY_DATA_DIR_IN_USE' })
-    expect([...timers]).toEqual([])
+    expect([...open].map(({ stack }) => stack)).toEqual([])
     await taken.close()
     await expectUnlocked(options.data)
   },
