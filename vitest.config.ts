@@ -21,8 +21,8 @@ export const COSTLY = [
   'test/reporter.test.ts',
   'test/cli/sim.test.ts',
   // Full sizes.
-  'test/budget/{bulk,commits,fuzz,requests,sockets,turns,ways}.test.ts',
-  'test/cluster/ring/balance.test.ts',
+  'test/budget/{bulk,commits,fuzz,groups,requests,sockets,turns,ways}.test.ts',
+  'test/cluster/ring/{balance,vectors}.test.ts',
   'test/server/crowd.test.ts',
   'test/sim/mesh.test.ts',
   'test/sync/bytes.test.ts',
@@ -31,10 +31,10 @@ export const COSTLY = [
   'test/offline/tills.test.ts',
   // Rare events in the life of a fleet.
   'test/operator/move.test.ts',
-  'test/cli/fleet.test.ts',
+  'test/cli/{fleet,foreign}.test.ts',
   'test/members/mixed-fleet.test.ts',
   'test/cluster/{together,redis-kinds}.test.ts',
-  'test/events/nodes.test.ts',
+  'test/events/{damage,nodes}.test.ts',
   'test/faults/{disk,io-errors,older,runbook}.test.ts',
   'test/operation/troubles.test.ts',
   'test/redis/{faults,store-kinds}.test.ts',
@@ -45,11 +45,13 @@ export const COSTLY = [
   'test/interop/pivot.test.ts',
   'test/pivot/{defects,operation,replacement}.test.ts',
   'test/sim/pivot-defects.test.ts',
-  // Showcases that start many processes.
+  // Showcases, and stories that start many processes or pages. Their everyday parts have quick tests too.
+  'test/{backup,events}/commands.test.ts',
+  'test/offline/principals.test.ts',
   'test/starters/till.test.ts',
   'test/cli/{addresses,bench,demo-endings}.test.ts',
   'test/cluster/example.test.ts',
-  'test/dashboard/{fleet,tasks}.test.ts',
+  'test/dashboard/{data,fleet,tasks,work}.test.ts',
   'test/events/six-nodes.test.ts',
   'test/guides/fleets.test.ts',
 ]

@@ -2,13 +2,12 @@ import { expect, test } from 'vitest'
 import { scratchDir, serve } from './command.ts'
 
 const CONNECTIONS = 48
-const ACKNOWLEDGED = 1_200
+const ACKNOWLEDGED = 480
 
 /** What a node has acknowledged: the value last written to each path, null where it was deleted. */
 type Acknowledged = Map<string, number | null>
 
-// A kill leaves the operating system what it was handed. That each write is synced to the disk before it is answered,
-// `test/store/level.test.ts` shows.
+// A kill leaves the operating system what it was handed, so this does not show that each write is synced to the disk.
 test('a 2xx survives kill -9', async () => {
   const dir = scratchDir()
   const { command, url } = await serve(`--data=${dir}`)

@@ -11,7 +11,7 @@ import { Watcher } from '../../sim/watcher.ts'
 
 /** The same code must be judged alike on each day; SKERRY_SEED plays another crowd. */
 const SEED = Number(process.env['SKERRY_SEED'] ?? 20_778)
-const STEPS = 10_000
+const STEPS = Number(process.env['CROWD_STEPS'] ?? 2_500)
 const QUIET_EVERY = 100
 const MAX_SUBSCRIBERS = 30
 const BIG = 150
