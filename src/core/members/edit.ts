@@ -52,7 +52,7 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** Lists the fields that a write changes. A user's write filter may have changed more fields than `edit` names. */
+/** Lists the fields that a write changes: those that `edit` names, and any others that differ in `after`. */
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()

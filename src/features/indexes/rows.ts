@@ -15,7 +15,9 @@ import { RecordTree } from './tree.ts'
 /** An upper bound for range scans: it sorts after every indexed text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
-/** The number of matches from which a condition is not selective. A query with no selective one scans in sort order. */
+/**
+ * A condition with at least this many matches is not selective. Queries with only such conditions scan in sort order.
+ */
 const MANY = 1000
 
 /** The cost of looking up one index row by its path, relative to reading one row in a range scan. */

@@ -68,7 +68,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Visits each entry of a path or glob, as the read filters show it. */
+  /** Visits each entry of a path or glob. The user's read filters may first hide or change an entry. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
     if (reader?.comparesEntries === true) {

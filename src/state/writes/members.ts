@@ -54,8 +54,9 @@ export function applyAddition(data: string, patch: string): string {
 }
 
 /**
- * Lists the fields that a merge patch sets. Returns undefined if it must count as a write of the whole entry: the patch
- * is not an object, or has too many fields for an entry without counters.
+ * Lists the fields that a merge patch sets. Returns undefined if the patch counts as a write of the whole entry: it is
+ * no object, or sets too many fields. Entries with counted fields are exempt from that limit, since a whole write would
+ * lose concurrent increments.
  */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined

@@ -64,7 +64,7 @@ export type WriteResult = { readonly entry: Entry } | { readonly deleted: number
 /** The store operations of one validated request. */
 export interface Plan {
   readonly writes: readonly Write[]
-  /** Builds the request's result from the results of `writes`. */
+  /** Builds the request's result from the store's result for each write of this plan. */
   result(written: readonly Written[]): WriteResult
 }
 

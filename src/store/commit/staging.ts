@@ -26,7 +26,7 @@ export class Staging {
   readonly metadata = new Map<string, EngineOp>()
   readonly changes: Change[] = []
   readonly history: HistoryChange[] = []
-  /** The unfinished deletes by glob, oldest first, including this commit's. They still have tombstones to write. */
+  /** The range deletes whose tombstones are not all written, oldest first. Includes those of this commit. */
   rangeDeletes: readonly RangeDelete[]
   /** The store's newest sequence number after this commit. */
   seq: number

@@ -123,8 +123,8 @@ export class PeerLedger {
 }
 
 /**
- * True if this replication checkpoint is dropped when the store gets a new epoch (change feed id). Only the furthest
- * position seen in each peer's feed is kept.
+ * True if the checkpoint record at `key` is dropped when the store gets a new epoch (change feed id). False only for
+ * the record of the furthest position seen in a peer's feed.
  */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK

@@ -11,7 +11,10 @@ export class HiddenChanges {
    * the acknowledgement that said so.
    */
   readonly #paths = new Map<string, number>()
-  /** All changes up to this sequence number count as hidden on the peer. Their paths were dropped to save memory. */
+  /**
+   * The last sequence number whose path was dropped to save memory. All changes up to it count as unreadable on the
+   * peer.
+   */
   #hiddenUpTo = 0
 
   /** Records that the peer acknowledged changes up to `upTo`, but does not yet show those at `paths` to readers. */

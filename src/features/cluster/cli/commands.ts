@@ -116,8 +116,8 @@ async function join(
 }
 
 /**
- * Builds the request of `cluster join`. Without an address `at`, reuses the settings of the known member `id`.
- * @returns undefined if `id` is the contacted node and has left the cluster; that node knows its own settings
+ * Builds the body of the request for `cluster join`. Without an address `at`, reuses the settings of the member `id`.
+ * Returns undefined to ask the contacted node to rejoin with its own settings.
  */
 async function memberToJoin(
   control: ClusterControl,

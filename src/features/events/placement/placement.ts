@@ -107,7 +107,10 @@ function inOtherRegion(peer: PlacedPeer): boolean {
 
 type Kind = 'own zone' | 'other zone' | 'other region'
 
-/** The search order for a substitute replica node, by the location of the failed node. */
+/**
+ * Maps a failed replica node's location (such as this zone, or another region) to the locations to try for a
+ * substitute.
+ */
 const SUBSTITUTE_ORDER: Readonly<Record<Kind, readonly Kind[]>> = {
   'own zone': ['own zone', 'other zone', 'other region'],
   'other zone': ['other zone', 'other region', 'own zone'],

@@ -78,7 +78,9 @@ async function fromList(storage: Storage, path: string): Promise<Entry | null | 
   return (list.value as readonly Entry[]).find((entry) => entry.path === path) ?? null
 }
 
-/** Delay before watched values are saved to the offline cache. It batches changes, since a save rewrites a value. */
+/**
+ * Delay before watched values are saved to the offline cache. Each save writes the whole value, so changes are batched.
+ */
 const KEEP_DELAY_MS = 500
 
 /** Saves the current value and version of each live subscription to the client's offline cache. */

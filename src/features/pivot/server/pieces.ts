@@ -12,7 +12,9 @@ export class Pieces {
     this.#reply = reply
   }
 
-  /** Resolves when the caller is ready for the next piece. Rejects if the caller has gone. */
+  /**
+   * Sends the next part of the body, and resolves when the HTTP client can take more. Rejects if it has disconnected.
+   */
   async send(piece: string): Promise<void> {
     const { raw, server } = this.#reply
     if (this.#stream === undefined) {
