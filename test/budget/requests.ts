@@ -280,6 +280,7 @@ export class Requests {
     const line = (path: string, data: string) =>
       `{"path":"${path}","created":${this.#nextStamp()},"updated":0,"origin":"old","data":${data}}\n`
     if (this.#random.chance(0.5)) return line(this.#path(), this.#data())
+    if (this.#random.chance(0.3)) return line('foreign/a', this.#unbounded().replaceAll('\n', ''))
     const data = (at: number) => `{"name7":${at},"text":"${'z'.repeat(this.#pick([1, 900]))}"}`
     return Array.from({ length: 1 + this.#upTo(9999) }, (_, at) =>
       line(`bulk/${at}`, data(at)),

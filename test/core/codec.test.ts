@@ -5,6 +5,7 @@ import {
   entryTuple,
   pack,
   type Packable,
+  prechecking,
   readBytes,
   readCount,
   readEntry,
@@ -14,6 +15,7 @@ import {
   unpack,
 } from '../../src/core/codec.ts'
 import type { Entry } from '../../src/core/entry.ts'
+import { atOnce } from '../../src/core/turns.ts'
 
 const invalid = expect.objectContaining({ code: 'SKERRY_CODEC_INVALID', status: 400 }) as Error
 
@@ -245,4 +247,22 @@ describe('the author and members of an entry', () => {
       "its 'via' is not a node id",
     ])
   })
+})
+
+test('a check ahead of time passes only data that is JSON, and leaves the other checks', () => {
+  const entry = (path: string, data: string | null) => ({
+    path,
+    created: 1n,
+    updated: 0n,
+    origin: 'n',
+    data,
+  })
+  const entries = [entry('a', '[1,'), entry('b', '[1]'), entry('c', null), entry('_skerry/d', '1')]
+  atOnce(prechecking(entries))
+  expect(entries.map(entryFault)).toEqual([
+    'its data is not JSON',
+    undefined,
+    undefined,
+    'its first segment is reserved',
+  ])
 })

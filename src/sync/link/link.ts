@@ -1,5 +1,7 @@
+import { prechecking } from '../../core/codec.ts'
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
+import { Turns } from '../../core/turns.ts'
 import { PeerClock } from '../clock/peer-clock.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type { Traffic } from '../peers/traffic.ts'
@@ -24,6 +26,9 @@ const HANDSHAKE_LIMIT_MS = 10_000
 
 /** Limit on a peer's messages that wait while an earlier one is being handled. Beyond it, the connection is closed. */
 const MAX_WAITING = 1000
+
+/** The size of a message from which its entries are checked in time slices. */
+const MAX_UNSLICED_BYTES = 1024 * 1024
 
 /** The services and callbacks that a node provides to its replication connections (links). */
 export interface LinkHost extends WireHost, SessionHost {
@@ -159,8 +164,12 @@ export class Link {
     this.#handling = true
     try {
       for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+        const { message, bytes } = next
+        if (bytes > MAX_UNSLICED_BYTES && 'entries' in message) {
+          await new Turns(this.#host.env).run(prechecking(message.entries))
+        }
         if (this.#closed) return
-        const pending = this.#handle(next.message, next.bytes)
+        const pending = this.#handle(message, bytes)
         if (pending !== undefined) await pending
       }
     } finally {

@@ -3,9 +3,10 @@ import { authorMembers, withAuthor } from '../../../core/author.ts'
 import { headFault } from '../../../core/codec.ts'
 import { type Entry, entryOf } from '../../../core/entry.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
-import { assertJson, jsonMembers, parseInt64 } from '../../../core/json.ts'
+import { assertJson, jsonMembers, parseInt64, splitMembers } from '../../../core/json.ts'
+import { scanningJson } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
-import type { Steps } from '../../../core/turns.ts'
+import { STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
 import { assertLedHere } from '../../../state/rules/read-only.ts'
 import type { Store } from '../../../store/store.ts'
@@ -155,7 +156,12 @@ function* importedEntries(text: string): Steps<Entry[]> {
   for (const line of lines) {
     yield
     try {
-      entries.push(importedEntry(line))
+      const isLong = line.length >= STEP_CHARACTERS
+      if (isLong) yield* scanningJson(line)
+      const entry = isLong
+        ? entryIn(splitMembers(line))
+        : (exportedEntry(line) ?? entryIn(jsonMembers(line)))
+      entries.push(importable(entry))
     } catch (error) {
       throw skerryError('IMPORT_INVALID', entries.length + 1, messageOf(error))
     }
@@ -167,8 +173,7 @@ function* importedEntries(text: string): Steps<Entry[]> {
 const EXPORTED =
   /^\{"path":"([^"\\]*)","created":(\d+),"updated":(\d+),"origin":"([^"\\]*)","data":(?!\s)(.*\S)\}$/
 
-function importedEntry(line: string): Entry {
-  const entry = exportedEntry(line) ?? entryIn(line)
+function importable(entry: Entry): Entry {
   if (entry.created === 0n) {
     throw new TypeError("'created' is missing, a time in nanoseconds; import --into does without")
   }
@@ -195,8 +200,7 @@ function exportedEntry(line: string): Entry | undefined {
   }
 }
 
-function entryIn(line: string): Entry {
-  const members = jsonMembers(line)
+function entryIn(members: ReadonlyMap<string, string>): Entry {
   const [origin = '', by, via] = ['origin', 'by', 'via'].map((name) => {
     const value: unknown = members.has(name) ? JSON.parse(members.get(name)!) : undefined
     if (value === undefined || typeof value === 'string') return value
