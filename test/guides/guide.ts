@@ -86,10 +86,13 @@ class Shell {
   /** @param port what commands take in the place of the usual one */
   constructor(dir: string, port: number) {
     this.#dir = dir
+    // A node refuses variables that name no option, such as the seeds of a long run.
+    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('SKERRY_'))
+    const own = { SKERRY_PORT: String(port), SKERRY_URL: `http://127.0.0.1:${port}` }
     this.#bash = spawn('bash', ['--norc'], {
       cwd: dir,
       stdio: ['pipe', 'ignore', 'ignore'],
-      env: { ...process.env, SKERRY_PORT: String(port), SKERRY_URL: `http://127.0.0.1:${port}` },
+      env: { ...Object.fromEntries(inherited), ...own },
     })
     const ended = once(this.#bash, 'close')
     this.#bash.stdin.write('set -m\n')
