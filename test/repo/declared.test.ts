@@ -1,3 +1,4 @@
+// @module-tag all-features
 import { posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { declaredBy, featureOf } from './features.ts'

@@ -22,7 +22,7 @@ const BELONGINGS: Record<string, string[]> = {
 }
 
 /** The tag of tests of the whole product. */
-export const ALL = 'all-features'
+const ALL = 'all-features'
 
 /** The features that `without.test.ts` has deleted from this copy of the repository. */
 const DELETED = process.env['DELETED_FEATURES']?.split(',') ?? []
