@@ -25,6 +25,7 @@ export default defineConfig({
     execArgv: [],
     env: {
       SKERRY_RUNS: env['SKERRY_RUNS'] ?? '25',
+      STORY_RUNS: env['STORY_RUNS'] ?? '1',
       SKERRY_SEED: env['SKERRY_SEED'] ?? '20778000',
       EVENTS_SEEDS: env['EVENTS_SEEDS'] ?? '60',
       SIM_RUNS: env['SIM_RUNS'] ?? '80',

@@ -4,10 +4,10 @@ import { simulate } from '../../sim/scenario.ts'
 import { tillsScenario } from '../../sim/tills/season.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import type { Delivery } from '../../src/store/store.ts'
-import { expectFoundOut, failures, RUNS } from '../sim/seeds.ts'
+import { expectFoundOut, failures, STORY_RUNS } from '../sim/seeds.ts'
 
 test('each sale that a page showed as kept is at the office once, and whole', async () => {
-  expect(await failures(tillsScenario(), 5 * RUNS)).toEqual([])
+  expect(await failures(tillsScenario(), 5 * STORY_RUNS)).toEqual([])
 })
 
 test('a seed replays its season', async () => {

@@ -9,18 +9,18 @@ import type { Entry } from '../../src/core/entry.ts'
 import type { MergeSource } from '../../src/store/store.ts'
 import { RELEASES } from '../released/builds.ts'
 import { anyFleet, everyKindOfLink, releasedCode } from './releases.ts'
-import { expectFoundOut, failures, RUNS } from './seeds.ts'
+import { expectFoundOut, failures, STORY_RUNS } from './seeds.ts'
 
 const LONG = { timeout: 3_600_000 }
 
 const releases = () => Promise.all(RELEASES.map(releasedCode))
 
 test('an office with compressed, plain, metered and released shops', LONG, async () => {
-  expect(await failures(played(everyKindOfLink(await releases())), RUNS)).toEqual([])
+  expect(await failures(played(everyKindOfLink(await releases())), STORY_RUNS)).toEqual([])
 })
 
 test('released nodes in any place of any topology', LONG, async () => {
-  expect(await failures(played(anyFleet(await releases())), RUNS)).toEqual([])
+  expect(await failures(played(anyFleet(await releases())), STORY_RUNS)).toEqual([])
 })
 
 test.each(RELEASES)('the checkers see a node of %s that drops changes', LONG, async (release) => {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { seasonScenario } from '../../sim/season.ts'
-import { failures, RUNS } from './seeds.ts'
+import { failures, STORY_RUNS } from './seeds.ts'
 
 const SEASON = seasonScenario('season', { shops: 40 })
 
 test('after a season the stock equals deliveries less sales', { timeout: 900_000 }, async () => {
-  expect(await failures(SEASON, RUNS)).toEqual([])
-  expect(await failures(seasonScenario('small-season', { shops: 4 }), 3 * RUNS)).toEqual([])
+  expect(await failures(SEASON, STORY_RUNS)).toEqual([])
+  expect(await failures(seasonScenario('small-season', { shops: 4 }), 3 * STORY_RUNS)).toEqual([])
 })

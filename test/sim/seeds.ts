@@ -6,6 +6,8 @@ import { played, type Scene } from '../../sim/scene.ts'
 export const FIRST_SEED = Number(process.env['SKERRY_SEED'] ?? 20_778_001)
 /** One beside the two of `verdicts.test.ts`, to notice what is broken soon; `npm run test:long` plays many. */
 export const RUNS = Number(process.env['SKERRY_RUNS'] ?? 1)
+/** The number of seeds for scenarios that take seconds each. `npm run test:long` keeps it low. */
+export const STORY_RUNS = Number(process.env['STORY_RUNS'] ?? RUNS)
 
 /** What is broken on purpose and lives for this many seeds has not been found out. */
 const BROKEN_RUNS = 40
