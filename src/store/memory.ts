@@ -61,7 +61,7 @@ export class MemoryEngine implements StoreEngine {
   }
 
   async write(steps: readonly StoreStep[], shown?: () => void, turns?: Turns): Promise<void> {
-    if (turns === undefined || steps.length <= STEPS_AT_ONCE) {
+    if (turns === undefined || steps.length * this.#indexes.length <= STEPS_AT_ONCE) {
       for (const step of steps) this.#apply(step)
     } else {
       const next = new MemoryEngine().#adopt(this)

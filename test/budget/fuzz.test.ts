@@ -97,7 +97,7 @@ async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
 
 function described(ask: Ask): string {
   const text = typeof ask === 'string' ? ask : ask.join(' ')
-  return `${text.slice(0, 90)} (${text.length})`
+  return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
 }
 
 test(
