@@ -211,6 +211,9 @@ test('the journal is read a day at a time', async () => {
     incidents: [],
     nodes: [[id, expect.any(Number)]],
   })
+  // A form sends its empty fields too.
+  const blank = (await (await fetch(`${url}/?api=journal&from=&to=`)).json()) as JournalPage
+  expect(blank.toMs - blank.fromMs).toBe(86_400_000)
   for (const range of ['from=1', 'from=9&to=8', 'to=yesterday']) {
     expect(await failure(await fetch(`${url}/?api=journal&${range}`))).toEqual({
       status: 400,

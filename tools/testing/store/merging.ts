@@ -123,6 +123,15 @@ function digests(test: Test): void {
     assert.equal((await one.digest('a/*')).count(0, 0), 1)
   })
 
+  test('a digest leaves out the paths that lie between those of its glob', async (scene) => {
+    const store = await scene.store()
+    const paths = ['a/1/x', 'a/1/y', 'a/2/x', 'a/2/x/deep', 'b/1/x']
+    await merge(store, ...paths.map((path) => version(path, 1, '1')))
+    assert.equal((await store.digest('a/*/x')).count(0, 0), 2)
+    await merge(store, version('a/3/x', 2, '1'), version('a/3/y', 2, '1'))
+    assert.equal((await store.digest('a/*/x')).count(0, 0), 3)
+  })
+
   test('a digest kept up to date equals one built anew, whatever is written while it is built', async (scene) => {
     const place = await scene.place()
     const store = await scene.store({ place })
