@@ -92,11 +92,12 @@ export class Workload {
     const glob = this.#random.pick(GLOBS)
     const way = this.#random.pick(['whole', 'whole', 'expanded', 'some'])
     if (way === 'whole') return node.deleteAll(glob)
+    const { generation } = node.store
     node.list(glob, ({ entries, seq }) => {
       if (!node.serving || entries.length === 0) return
       const deletes = entries.map(({ path }) => ({ path, decide: () => null }))
       if (way === 'some') return node.write(deletes.slice(0, MAX_DELETED))
-      const expansion = { glob, seq, count: entries.length, characters: 0 }
+      const expansion = { glob, seq, generation, count: entries.length, characters: 0 }
       node.write([...deletes.map((write) => ({ ...write, expansion })), this.#push()])
     })
   }

@@ -54,6 +54,7 @@ export function syncOptions(
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
       notifyFeatures(conflict)
+      if (onConflict === undefined) return
       // The application's hook runs after the merge, so that it can neither delay nor fail it.
       const { path } = conflict.winner
       Promise.resolve(conflict)

@@ -58,6 +58,7 @@ export interface Expansion {
   readonly glob: string
   /** The store's sequence number when the matching entries were listed. */
   readonly seq: number
+  readonly generation: EntryStore['generation']
   /** The number of matching entries. */
   readonly count: number
   /** The total size of the matching entries, in characters. */
@@ -187,6 +188,8 @@ export interface EntryStore {
   readonly durable: boolean
   /** True if concurrent writes take effect in call order. */
   readonly keepsOrder?: boolean
+  /** Counts the changes that get no sequence number: lost data, and future-dated versions that become visible. */
+  readonly generation?: number
   /** False while the store's backend is out of reach. */
   readonly available?: boolean
   /** Disk health; absent if the store does not track it. */

@@ -41,6 +41,7 @@ import type { WithheldVersions } from './withheld/withheld.ts'
 /** A store whose storage engine belongs to a single process. The data is in memory or in an embedded database. */
 export class LocalStore implements port.Store {
   readonly keepsOrder = true
+  generation = 0
   readonly #env: Env
   readonly #engine: ClosableEngine
   readonly #clock: HybridClock
@@ -365,7 +366,7 @@ export class LocalStore implements port.Store {
   /** Recovers from damaged or lost data: gives the change feed a new id, so that peers resend missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
-    this.#expansions.invalidate()
+    this.generation++
     if (loss !== undefined) this.pages.clearCache()
     await this.#submit((group) => this.#renew(group, loss !== undefined))
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
@@ -435,9 +436,8 @@ export class LocalStore implements port.Store {
     else this.pages.follow(group)
     this.disk.damage.replaced(group.records.keys())
     for (const [path, { seq }] of group.collected) this.#feed.drop(path, seq)
-    const isRelease = group.changes.some(({ seq }) => seq <= this.#seq)
     this.#seq = group.seq
-    if (isRelease) this.#expansions.invalidate()
+    if (group.hasReleased) this.generation++
     group.finish()
     this.#deferred.follow(group)
     const commit = { changes: group.changes, seq: this.#seq, ...deletedIn(group) }

@@ -21,6 +21,14 @@ async function routed() {
 }
 
 describe('the routes of events', () => {
+  test.each(['?from=a&from=b', '/replicas?subject=a&subject=b'])(
+    'refuse the repeated parameter in %s',
+    async (query) => {
+      const { get } = await routed()
+      expect((await get(query)).json()).toMatchObject({ code: 'SKERRY_RANGE_INVALID' })
+    },
+  )
+
   test('store at the level asked for, on one line, and name the nodes', async () => {
     const { get, post, away, key } = await routed()
     away.add('b')

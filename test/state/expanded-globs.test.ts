@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type Entry, tombstone } from '../../src/core/entry.ts'
@@ -204,7 +205,7 @@ test('an entry is deleted although a future-dated tombstone arrives for it meanw
 test('a commit level waits for the tombstones themselves', async () => {
   const { store, state } = await node(3)
   await state.batch(pathsOf('a', 9).map((at) => set(at)))
-  const expansion = { glob: 'a/*', seq: store.seq, count: 9, characters: 0 }
+  const expansion = { glob: 'a/*', seq: store.seq, generation: 0, count: 9, characters: 0 }
   const deletes = pathsOf('a', 9).map((at) => ({ path: at, decide: () => null, expansion }))
   const written = await store.write(deletes)
   const { changes } = await store.changesAfter(9, 100)
@@ -214,7 +215,7 @@ test('a commit level waits for the tombstones themselves', async () => {
 test('a store that closes before the tombstones are written reports the deletes, as not replicated', async () => {
   const { store, state } = await node(3)
   await state.batch(pathsOf('a', 9).map((at) => set(at)))
-  const expansion = { glob: 'a/*', seq: store.seq, count: 9, characters: 0 }
+  const expansion = { glob: 'a/*', seq: store.seq, generation: 0, count: 9, characters: 0 }
   store.watch(() => void store.close())
   const written = await store.write(
     pathsOf('a', 9).map((at) => ({ path: at, decide: () => null, expansion })),
@@ -245,4 +246,77 @@ test('the globs of a large batch are announced as few', async () => {
   await state.batch(parents.map((parent) => remove(`${parent}/*`)))
   expect(announced).toEqual([['a/*/*']])
   expect(await state.keys()).toEqual([])
+})
+
+/** Fills `parent/*`, and returns the deletes that its glob expands to. */
+async function expanded({ store, state }: Awaited<ReturnType<typeof node>>, parent: string) {
+  await state.batch(pathsOf(parent, 9).map((at) => set(at)))
+  const { seq, generation } = store
+  const expansion = { glob: `${parent}/*`, seq, generation, count: 9, characters: 0 }
+  return pathsOf(parent, 9).map((at) => ({ path: at, decide: () => null, expansion }))
+}
+
+test('a range delete is finished although a request of its commit made none', async () => {
+  const made = await node(3)
+  const deletes = await expanded(made, 'a')
+  const stamp = made.store.time() + HOUR_NS
+  const [ahead, written] = await Promise.all([
+    made.store.deliver(
+      'client',
+      deletes.map((each) => ({ ...each, stamp })),
+    ),
+    made.store.write(deletes),
+  ])
+  expect(ahead.map(({ outcome }) => outcome)).toEqual(deletes.map(() => 'ahead'))
+  expect(written.map(({ seq }) => seq)).toEqual(deletes.map((_, at) => 10 + at))
+})
+
+test('a caller is answered if the disk fails before the tombstones are written', async () => {
+  const engine = new GatedEngine(new MemoryEngine())
+  const { env, store, state } = await node(3, engine)
+  await state.batch(pathsOf('a', 9).map((at) => set(at)))
+  const stop = store.watch(() => engine.fail(new Error('the disk failed')))
+  expect(await state.batch([remove('a/*')])).toEqual([{ deleted: 9 }])
+  stop()
+  engine.fail(undefined)
+  env.advance(1000)
+  await store.digest('a/*')
+  expect((await store.changesAfter(9, 100)).changes).toHaveLength(9)
+})
+
+test('a future-dated entry that became visible earlier does not make the commit large', async () => {
+  const { env, store, state, sizes } = await node(3)
+  await state.batch(pathsOf('a', 9).map((at) => set(at)))
+  const created = store.time() + HOUR_NS
+  await store.merge([{ path: 'a/ahead', created, updated: 0n, origin: 'peer', data: '1' }], {
+    peer: 'peer',
+  })
+  env.advance(3_600_000)
+  await expect.poll(() => store.readNow('a/ahead')).toBeDefined()
+  sizes.length = 0
+  expect(await state.batch([remove('a/*')])).toEqual([{ deleted: 10 }])
+  expect(Math.max(...sizes)).toBe(3)
+})
+
+test('a future-dated entry that becomes visible in the same commit is spared', async () => {
+  const engine = new GatedEngine(new MemoryEngine())
+  const made = await node(3, engine)
+  const { env, store } = made
+  const created = store.time() + HOUR_NS
+  await store.merge([{ path: 'a/ahead', created, updated: 0n, origin: 'peer', data: '1' }], {
+    peer: 'peer',
+  })
+  const deletes = await expanded(made, 'a')
+  // Hold a commit, so that the release and the deletes share the next one.
+  const held = engine.hold()
+  void store.saveNotes([{ name: 'any', value: Uint8Array.of(1) }])
+  await held
+  env.advance(3_600_000)
+  await nextTurn()
+  const written = store.write(deletes)
+  await nextTurn()
+  engine.letGo()
+  await expect.poll(() => (env.advance(1), store.readNow('a/0'))).toBeUndefined()
+  await written
+  expect(store.readNow('a/ahead')).toBeDefined()
 })

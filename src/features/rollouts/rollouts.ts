@@ -115,6 +115,7 @@ export class Rollouts implements SyncExtension {
 
   /** Ends a running canary release at once if this commit changes or deletes its setting. */
   noteCommit({ changes, deleted = [] }: Commit): Promise<void> | undefined {
+    if (!this.#trials.isAnyRunning) return undefined
     const isTried = (path: string) => this.#trials.of(path)?.state === 'running'
     if (deleted.length === 0 && !changes.some(({ entry }) => isTried(entry.path))) return undefined
     return this.#enqueue(() => Promise.resolve())

@@ -35,6 +35,11 @@ export class Trials {
     return this.#plans.load()
   }
 
+  get isAnyRunning(): boolean {
+    for (const [, { trial }] of this.#plans) if (trial.state === 'running') return true
+    return false
+  }
+
   of(path: string): Trial | undefined {
     return this.#plans.get(path)?.trial
   }

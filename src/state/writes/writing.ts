@@ -328,7 +328,7 @@ export class Planner {
   async #expand(glob: string, by: Writer | undefined, total = { listedDeletes: 0 }): Promise<Plan> {
     const { store, rules } = this.#options
     const writes: Write[] = []
-    const expansion = { glob, seq: 0, count: 0, characters: 0 }
+    const expansion = { glob, seq: 0, generation: store.generation, count: 0, characters: 0 }
     expansion.seq = await store.visit(glob, (entry) => {
       if (++total.listedDeletes > MAX_LISTED_DELETES && store.deleteAll !== undefined) {
         throw skerryError('DELETE_TOO_LARGE', glob, MAX_LISTED_DELETES)

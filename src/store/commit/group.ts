@@ -39,6 +39,8 @@ export class Group extends Staging {
   readonly mark: bigint
   /** True if a glob delete in this commit may leave some matching entries, because they are newer than the delete. */
   spares = false
+  /** True if this commit makes a future-dated version visible. */
+  hasReleased = false
 
   /** @param seq the newest durable sequence number */
   constructor(context: GroupContext, seq: number) {
@@ -330,6 +332,7 @@ export class Group extends Staging {
     const stamp = stampOf(held.entry)
     if (this.#context.clock.isAhead(stamp)) return
     this.#context.clock.observe(stamp)
+    this.hasReleased = true
     const { entry, from, replaced } = held
     // A range delete must spare a version that was hidden at the time, so the version gets a newer number.
     const seq = coveredBy(held, this.rangeDeletes) ? ++this.seq : held.seq

@@ -17,7 +17,7 @@ interface Compressed<Result> {
   readonly results: Map<Item, Result>
   /** The tombstones that the batch's range deletes wrote afterwards, by path. */
   readonly tombstones: Map<string, Written>
-  /** False if the store closed before all tombstones were written. */
+  /** False if the store closed or its disk failed before all tombstones were written. */
   readonly isSettled: boolean
 }
 
@@ -27,25 +27,15 @@ interface Compressed<Result> {
  */
 export class Expansions {
   readonly #env: Env
-  readonly #store: Pick<EntryStore, 'seq' | 'time' | 'watch' | 'changesAfter'>
+  readonly #store: Pick<EntryStore, 'seq' | 'generation' | 'time' | 'watch' | 'changesAfter'>
   readonly #submit: Submit
   readonly #ranges: RangeDeletes
-  /** The store's sequence number when visible entries last changed without a record in the change feed. */
-  #unlistedAt = -1
 
   constructor(env: Env, store: EntryStore, submit: Submit, ranges: RangeDeletes) {
     this.#env = env
     this.#store = store
     this.#submit = submit
     this.#ranges = ranges
-  }
-
-  /**
-   * Notes that visible entries changed outside the change feed, as after data loss. Globs that were listed before now
-   * may be out of date, so their entries are deleted one by one.
-   */
-  invalidate(): void {
-    this.#unlistedAt = this.#store.seq
   }
 
   /** True if the batch deletes too many entries by glob, or too large ones, for a single commit. */
@@ -66,7 +56,7 @@ export class Expansions {
     const written: Written[] = []
     await new Turns(this.#env).each(writes, (write) => {
       const path = write.path as string
-      // The next start writes the missing tombstones. No peer has acknowledged them.
+      // The missing tombstones are written later. No peer has acknowledged them.
       const unwritten = () => ({ entry: tombstone(path, 0n, ''), changed: true, seq: Infinity })
       const own = results.get(write)
       written.push(own ?? tombstones.get(path) ?? (isSettled ? left(undefined) : unwritten()))
@@ -124,11 +114,15 @@ export class Expansions {
       }
     }
     const since = items.reduce((min, item) => Math.min(min, item.expansion?.seq ?? min), Infinity)
-    const isOutdated = () => this.#unlistedAt >= since
+    const store = this.#store
     const sweeper = this.#ranges
     function* step(group: Group): Steps<Map<Item, Result>> {
       for (const path of group.records.keys()) rewritten.add(path)
-      const some = isOutdated() ? items : compress(items, rewritten)
+      // A released version keeps its old sequence number, so the range would cover it although it was never listed.
+      const isOutdated =
+        group.hasReleased ||
+        items.some(({ expansion }) => expansion && expansion.generation !== store.generation)
+      const some = isOutdated ? items : compress(items, rewritten)
       const earlier = group.newRanges.length
       const results = yield* run(group, some)
       const made = group.newRanges.slice(earlier)

@@ -29,7 +29,7 @@ export class RangeDeletes {
   #working: Promise<void> | undefined
   #cancelRetry: CancelTimer | undefined
   #isClosed = false
-  #waiters: (() => void)[] = []
+  #waiters: ((isWritten: boolean) => void)[] = []
 
   constructor(env: Env, engine: StoreEngine, submit: Submit, deletesPerStep = DELETES_PER_STEP) {
     this.#env = env
@@ -55,12 +55,13 @@ export class RangeDeletes {
 
   /**
    * Waits until the tombstones of the given range deletes are written, by default those of all.
-   * @returns false if the store was closed first
+   * @returns false if the store closed first, or if the disk failed during a wait for `ranges`
    */
   async settled(ranges?: ReadonlySet<RangeDelete>): Promise<boolean> {
     while (this.#pending.some((range) => ranges?.has(range) ?? true)) {
       if (this.#isClosed) return false
-      await new Promise<void>((resolve) => this.#waiters.push(resolve))
+      const isWritten = await new Promise<boolean>((resolve) => this.#waiters.push(resolve))
+      if (!isWritten && ranges) return false
     }
     return true
   }
@@ -77,11 +78,15 @@ export class RangeDeletes {
   }
 
   resume(): void {
-    if (this.#working !== undefined || this.#isClosed) return
+    if (this.#working !== undefined || this.#isClosed || this.#pending.length === 0) return
     this.#working = this.#writeAll().then(
-      () => (this.#working = undefined),
       () => {
         this.#working = undefined
+        this.resume()
+      },
+      () => {
+        this.#working = undefined
+        this.#wakeWaiters(false)
         if (this.#isClosed) return
         this.#cancelRetry?.()
         this.#cancelRetry = this.#env.setTimer(RETRY_MS, () => this.resume())
@@ -122,7 +127,7 @@ export class RangeDeletes {
     if (paths.length > 0) await write()
   }
 
-  #wakeWaiters(): void {
-    for (const wake of this.#waiters.splice(0)) wake()
+  #wakeWaiters(isWritten = true): void {
+    for (const wake of this.#waiters.splice(0)) wake(isWritten)
   }
 }

@@ -21,7 +21,7 @@ import type { BackupPart } from '../../../server/feature.ts'
 import { logConversion, logDamage } from '../../../server/disk-log.ts'
 import { EventDamage } from './damage.ts'
 import { KnownMembers } from './known-members.ts'
-import { eventRoutes, unreachableOf } from './routes.ts'
+import { eventRoutes, refuseRepeats, unreachableOf } from './routes.ts'
 import type { Logger } from '../../../server/log.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import type { PeerTls } from '../../../server/access/tls.ts'
@@ -114,6 +114,7 @@ export class EventNode {
     const { coordinator, log } = this
     eventRoutes(app, { coordinator, log, generateKey: this.#generateKey })
     app.get<{ Querystring: TailQuery }>('/_skerry/events/tail', async (request, reply) => {
+      await refuseRepeats(request)
       const { env, logger } = this.#parts
       const maxUnreachable = unreachableOf(request.query.maxUnreachable)
       const failed = (error: unknown) => logger.warn({ err: error }, 'tail of events')

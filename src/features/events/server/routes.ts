@@ -8,6 +8,8 @@ import { type KeyGenerator, keyTimeMs } from '../log/key.ts'
 import type { EventLog } from '../log/log.ts'
 import type { ScanOptions } from '../reading/reader.ts'
 import type { RepairOptions } from '../repair/sweep.ts'
+import { targetQuery } from '../../../server/http/address.ts'
+import { single } from '../../../server/rest/query.ts'
 import { sendAll } from '../../../server/http/ending.ts'
 import { batchRoute } from './batch.ts'
 import { readingEvent, readInTurns } from './bodies.ts'
@@ -46,6 +48,7 @@ export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): 
         next(null, body)
       })
       routes.setErrorHandler((error, request, reply) => answerError(error, request, reply))
+      routes.addHook('onRequest', refuseRepeats)
       publicRoutes(routes, options)
       operatorRoutes(routes, options)
       replicaRoutes(routes, options)
@@ -53,6 +56,12 @@ export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): 
     },
     { prefix: '/_skerry/events' },
   )
+}
+
+/** Refuses a URL parameter that is given twice, which Fastify would pass on as a list. */
+export async function refuseRepeats(request: FastifyRequest): Promise<void> {
+  const query = targetQuery(request.raw.url!)
+  for (const name of new Set(query.keys())) single(query, name)
 }
 
 type Query = Readonly<Record<string, string | undefined>>
