@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type Entry, tombstone } from '../../src/core/entry.ts'
@@ -26,6 +25,7 @@ async function node(deletesPerStep: number, engine: StoreEngine = new MemoryEngi
   return { env, store, state, sizes }
 }
 
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve))
 const set = (path: string, data = '{"n":1}') => ({ op: 'set', path, data }) as const
 const remove = (path: string) => ({ op: 'delete', path }) as const
 const pathsOf = (parent: string, count: number) =>
