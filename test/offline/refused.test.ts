@@ -75,8 +75,8 @@ test('what a filter refuses is tried again with growing pauses, and keeps its pl
   await expect.poll(() => tries, { timeout: 10_000 }).toBeGreaterThanOrEqual(4)
   isClosed = false
   await server.state.set('sales/2', 'late')
-  await expect.poll(() => client.sync.state.refused, { timeout: 10_000 }).toEqual([])
-  await expect.poll(() => client.sync.state.pending).toBe(0)
+  // Check both at once, since a retry that is under way may still be refused.
+  await expect.poll(() => client.sync.state).toMatchObject({ refused: [], pending: 0 })
   expect((await server.state.get('sales/1'))?.data).toBe('early')
   expect((await server.state.get('sales/2'))?.data).toBe('late')
 })

@@ -7,6 +7,7 @@ import { RedisStore } from '../../src/features/redis/store/store.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import type { Store } from '../../src/store/store.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
+import { hasFeature } from '../repo/features.ts'
 
 const code = (name: string) => ({ code: `SKERRY_${name}` })
 const soon = <T>(read: () => T) => expect.poll(read, { interval: 5 })
@@ -146,7 +147,7 @@ describe('on Redis', () => {
     onTestFinished(async () => void (await admin.call('ACL', 'SETUSER', 'default', '+config')))
     await expect(open(machineEnv, 'full')).rejects.toThrow(/not permitted/)
     expect((await open()).durable).toBe(false)
-    await (await registry()).close()
+    if (hasFeature('cluster')) await (await registry()).close()
   })
 
   test('a store of a newer format is refused', async () => {
