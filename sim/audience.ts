@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type Entry, entryJson, MISSING_ENTRY_JSON } from '../src/core/entry.ts'
-import { isGlob, matches } from '../src/core/path.ts'
+import { intersect, isGlob, matches } from '../src/core/path.ts'
 import type { State } from '../src/state/state.ts'
 import type { Subscription } from '../src/state/live/subscription.ts'
 import { visible } from '../src/store/held.ts'
@@ -152,12 +152,22 @@ export class Audience {
     if (this.#followed.has(state)) return
     this.#followed.add(state)
     let due = false
-    node.store.watch(() => {
+    const { world } = this.#cluster
+    // Views reload after a range delete that may spare entries. That may take as long as a first snapshot.
+    const reloadedAtMs = new Map<string, number>()
+    const isCurrent = (member: Member) =>
+      isUpToDate(member) &&
+      [...reloadedAtMs].every(
+        ([glob, atMs]) => atMs < world.nowMs || !intersect(glob, member.pattern),
+      )
+    node.store.watch(({ spares, deleted = [] }) => {
+      for (const glob of spares ? deleted : [])
+        reloadedAtMs.set(glob, world.nowMs + FIRST_SNAPSHOT_MS)
       if (due) return
       due = true
-      this.#cluster.world.at(0, '', async () => {
+      world.at(0, '', async () => {
         due = false
-        await this.#compare(node)
+        await this.#compare(node, isCurrent)
       })
     })
   }

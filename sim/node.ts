@@ -247,10 +247,12 @@ export class Node {
     this.store.write(this.#recordingDeletes(writes)).then(
       (written) => {
         if (!process.alive) return
-        // An expanded glob may take several commits.
-        if (writes[0]?.expansion === undefined) checkLatency()
+        // An expanded glob may take several commits, and its first tombstones may be purged by then.
+        const isExpanded = writes[0]?.expansion !== undefined
+        if (!isExpanded) checkLatency()
         for (const { entry, changed } of written) {
-          if (changed) history.acknowledgedWrite(this, entry!, sinceMs)
+          const isPurged = isExpanded && entry?.data === null && !this.disk.record(entry.path)
+          if (changed && !isPurged) history.acknowledgedWrite(this, entry!, sinceMs)
         }
         done(written)
       },

@@ -1,5 +1,6 @@
 import type { FastifyReply } from 'fastify'
 import { PassThrough } from 'node:stream'
+import { clientOf } from '../../../server/access/client.ts'
 import { sendPieces } from '../../../server/rest/compression.ts'
 
 /** A response that turns into a stream when its first piece is sent. A short response is left to the route. */
@@ -7,9 +8,16 @@ export class Pieces {
   readonly #reply: FastifyReply
   #stream: PassThrough | undefined
   #resume: () => void = () => undefined
+  #leave: () => void = () => undefined
 
   constructor(reply: FastifyReply) {
     this.#reply = reply
+  }
+
+  /** Waits for a place among the lists that are read at once. It is given back once the response has its memory. */
+  async admit(): Promise<void> {
+    const { request, server } = this.#reply
+    this.#leave = await server.capacity.lists.take(clientOf(request.principal, request.ip), 1)
   }
 
   /**
@@ -19,6 +27,7 @@ export class Pieces {
     const { raw, server } = this.#reply
     if (this.#stream === undefined) {
       await server.capacity.hold(this.#reply, 2 * server.initialConfig.bodyLimit!)
+      this.#leave()
       this.#stream = new PassThrough({ objectMode: true, highWaterMark: 1 })
       this.#stream.on('drain', () => this.#resume()).on('error', () => raw.destroy())
       raw.once('close', () => this.#resume())
@@ -32,12 +41,14 @@ export class Pieces {
 
   /** Cuts off a stream that has begun, so that the caller can't take it for a whole list. Else rethrows the error. */
   abort(error: unknown): undefined {
+    this.#leave()
     if (this.#stream === undefined) throw error
     this.#stream.destroy(error as Error)
   }
 
   /** Ends the stream with its last piece. Returns false if no stream has begun. */
   end(rest: string | undefined): boolean {
+    this.#leave()
     if (rest !== undefined) this.#stream?.end(rest)
     return this.#stream !== undefined
   }

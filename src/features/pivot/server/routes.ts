@@ -85,6 +85,7 @@ function readRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions): 
       caller: callerOf(request),
       since: query.get('since') ?? undefined,
       anyPath: query.get('paths') === 'any',
+      admit: () => pieces.admit(),
       send: (piece) => pieces.send(piece),
     })
     const json = await reading.catch((error: unknown) => pieces.abort(error))
