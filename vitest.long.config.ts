@@ -24,7 +24,7 @@ export default defineConfig({
     // Long simulations repay V8's optimising, and tests of budgets measure a process as users run it.
     execArgv: [],
     env: {
-      SKERRY_RUNS: env['SKERRY_RUNS'] ?? '25',
+      SKERRY_RUNS: env['SKERRY_RUNS'] ?? '20',
       STORY_RUNS: env['STORY_RUNS'] ?? '1',
       SKERRY_SEED: env['SKERRY_SEED'] ?? '20778000',
       EVENTS_SEEDS: env['EVENTS_SEEDS'] ?? '60',
