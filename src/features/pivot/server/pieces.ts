@@ -17,6 +17,7 @@ export class Pieces {
   /** Waits for a place among the lists that are read at once. It is given back once the response has its memory. */
   async admit(): Promise<void> {
     const { request, server } = this.#reply
+    if (!server.hasDecorator('capacity')) return
     this.#leave = await server.capacity.lists.take(clientOf(request.principal, request.ip), 1)
   }
 
