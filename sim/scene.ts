@@ -36,7 +36,7 @@ export interface Scene {
 export interface Act {
   /** Runs after the nodes have started, before the random workload and faults begin. */
   readonly calm?: () => Promise<void>
-  /** Runs during the random workload and faults. They go on until this hook has finished. */
+  /** Runs beside the random writes and faults. The simulator continues both until this hook has finished. */
   readonly storm?: () => Promise<void>
   /** Runs after the random faults have ended, to undo the scenario's own faults. */
   readonly mend?: () => Promise<void>

@@ -52,7 +52,7 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly hung = new Set<string>()
   /** Probability that a health check of a crashed process is refused at once. Otherwise it times out. */
   refused = 0.5
-  /** The last time at which each member was unreachable. Only shortly after that time may it be declared dead. */
+  /** The time of each member's last outage. A member may be declared dead only shortly after an outage. */
   readonly impairedAt = new Map<string, number>()
   readonly failures: string[] = []
 

@@ -158,7 +158,7 @@ test(
     const writes: Promise<unknown>[] = []
     for (let n = 0; n < 60; n++) writes.push(pages[n % 3]!.call('push', 'log/*', n))
     await Promise.all(writes)
-    // What one page wrote shows on the others, too.
+    // The writes of one page appear on the other pages.
     for (const page of pages) await page.until({ pending: 60 })
     scene.cutter.mend()
     for (const { page } of pages) await page.evaluate("window.dispatchEvent(new Event('online'))")

@@ -356,7 +356,7 @@ test(
     await write(office.url, '_skerry/leader', '{"movesTo":"https://new.example"}')
     const dashboard = await visitor.visit(office.url, 'sync')
     await dashboard.shows('This node moves to https://new.example')
-    // Neither has a secret, so the shop can't tell who says so.
+    // The nodes share no secret, so the shop can't authenticate the announced move.
     await dashboard.shows('SKERRY_RELOCATION_REFUSED')
     expect(visitor.complaints).toEqual([])
   },

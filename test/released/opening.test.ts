@@ -107,7 +107,7 @@ test(
     await old.state.set('new/there', 2)
     await old.close()
 
-    // Its feed and indexes hold, so a node that follows it gets everything.
+    // The restored change feed and indexes are intact, so a follower gets every entry.
     const leader = await release.createServer({ data: restored!, port: 0 })
     onTestFinished(() => leader.close())
     await leader.listen()

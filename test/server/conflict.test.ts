@@ -69,7 +69,7 @@ test(
       const metrics = await (await fetch(`${server.url}/metrics`)).text()
       expect(metrics).toContain('\nskerry_conflicts_total 1\n')
     }
-    // Who has seen a version and writes over it overrules nobody.
+    // Overwriting a version that the node has seen is no conflict.
     await other.state.set('shared', 'again')
     await expect.poll(async () => (await leader.state.get('shared'))?.data).toBe('again')
     await leader.state.set('shared', 'and again')

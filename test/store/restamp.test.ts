@@ -10,7 +10,7 @@ import { merge, set, version } from '../../tools/testing/store/scene.ts'
 const HOUR_MS = 3_600_000
 const HOUR_NS = BigInt(HOUR_MS) * NS_PER_MS
 
-/** A store on a machine that tells no uptime, so that its clock samples end with the process. */
+/** Opens a store on a machine that reports no uptime. Its clock samples are then invalid after a restart. */
 async function scene() {
   const [env, engine] = [new VirtualEnv(), new MemoryEngine()]
   const open = () => LocalStore.open(engine, env, { nodeId: 'here' })

@@ -76,7 +76,7 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/** True if a position has the change feed's current id, and comes from a process start still on record. */
+/** True if a feed position belongs to the current change feed, and to a run of the store that is still recorded. */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

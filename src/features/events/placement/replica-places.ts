@@ -36,7 +36,7 @@ interface RequiredReplicas {
 interface MissingReplicas {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
-  /** The number of replicas still needed in other zones and regions than the one where the event was written. */
+  /** The number of replicas still needed outside the zone where the event was written. */
   readonly elsewhere: number
   /** The number of replicas still needed in the zone where the event was written. Only breaks ties between nodes. */
   readonly nearby: number
