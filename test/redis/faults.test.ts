@@ -356,16 +356,10 @@ test(
     const [a, b] = stores as [RedisStore, RedisStore]
     await writeRange(a, 0, 20)
     const { epoch } = a
-    // The script of this write is on its way, and not done, when Redis stops.
-    await admin.call('CLIENT', 'PAUSE', PATIENT_MS, 'WRITE')
-    let begun: () => void = () => undefined
-    const decided = new Promise<void>((resolve) => (begun = resolve))
-    const doubtful = a.write([{ path: 'doubt', decide: () => (begun(), '1') }])
-    const doubt = expect(doubtful).rejects.toMatchObject({ code: 'SKERRY_WRITE_UNCERTAIN' })
-    await decided
-    redis.signal('SIGSTOP')
     cleanUp.push(() => redis.signal('SIGCONT'))
-    await doubt
+    // Stop Redis after this write has read its record, and before it sends its script.
+    const doubtful = a.write([{ path: 'doubt', decide: () => (redis.signal('SIGSTOP'), '1') }])
+    await expect(doubtful).rejects.toMatchObject({ code: 'SKERRY_WRITE_UNCERTAIN' })
     const unavailable = { code: 'SKERRY_REDIS_UNAVAILABLE' }
     // All at once: each waits until the servers give Redis up, which a busy machine needs the time for.
     await Promise.all(
@@ -380,7 +374,6 @@ test(
     )
 
     redis.signal('SIGCONT')
-    await admin.call('CLIENT', 'UNPAUSE')
     await setAtLast(b, 'after', '1')
     await setAtLast(a, 'doubt', '2')
     const all = { ...range(20), after: '1', doubt: '2' }
