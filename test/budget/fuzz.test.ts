@@ -5,7 +5,7 @@ import type { NodeStatus } from '../../src/server/health/health.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
-import { CappedNode, IS_BY_HAND } from './node.ts'
+import { CappedNode, IS_BY_HAND, MEASURING_AGAIN } from './node.ts'
 import { type Ask, MAX_MANY, Requests } from './requests.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
@@ -102,7 +102,7 @@ function described(ask: Ask): string {
 
 test(
   `${REQUESTS} valid requests of seed ${SEED} hold up nobody, and both nodes go on`,
-  { timeout: 300_000 + REQUESTS * 10_000 },
+  { timeout: 300_000 + REQUESTS * 10_000, ...(!IS_BY_HAND && { retry: MEASURING_AGAIN }) },
   async () => {
     const place = env['BUDGET_REDIS']
       ? { redis: env['BUDGET_REDIS'], history: {} }

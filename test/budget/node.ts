@@ -8,8 +8,14 @@ import { bundledProgram } from '../programs.ts'
 /** The longest turn that any valid request may cause, in milliseconds of the processor. */
 const MAX_TURN_MS = 250
 
+/**
+ * Measures once more after a turn was too long, and after no other failure. A virtual machine may count the time of
+ * its neighbours as its own, which lengthens turns by chance. A fault lengthens them each time.
+ */
+export const MEASURING_AGAIN = { count: 1, condition: /^a long turn: / }
+
 /** The options of tests at the limits, which a busy machine makes slow. */
-export const PATIENCE = { timeout: 300_000 }
+export const PATIENCE = { timeout: 300_000, retry: MEASURING_AGAIN }
 
 /** An object with so many members. */
 export function members(count: number, prefix = 'm'): string {
@@ -131,7 +137,7 @@ export class CappedNode {
       console.log(
         `turn ${Math.round(longestMs)} ms, write ${Math.round(this.writesMs.at(-1)!)} ms: ${what}`,
       )
-    expect.soft(longestMs, what).toBeLessThan(mostMs)
+    expect.soft(longestMs, `a long turn: ${what}`).toBeLessThan(mostMs)
     return longestMs
   }
 }

@@ -58,6 +58,7 @@ test(
       ['events', '['.repeat(4_000_000) + ']'.repeat(4_000_000), 201],
       ['events/batch', `[{"event":${many}}]`, 201],
       ['events/batch', `[{"event":1,"key":${many}}]`, 400],
+      ['events/batch', `{${'"a":1,'.repeat(1_300_000)}"event":1}`, 201],
       ['events/batch', many, 413],
       ['events/batch', '1\n'.repeat(4_000_000), 413],
       ['cluster/join', `{"id":"a","meta":${many}}`, 413],

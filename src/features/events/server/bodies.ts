@@ -1,9 +1,17 @@
 import type { FastifyInstance } from 'fastify'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { assertJson, jsonKind, nextPart, skipSpace, valueEnd } from '../../../core/json.ts'
+import {
+  assertJson,
+  jsonKind,
+  nameIn,
+  nextPart,
+  skipSpace,
+  stringEnd,
+  valueEnd,
+  valueStart,
+} from '../../../core/json.ts'
 import { scanningJson } from '../../../core/json-scan.ts'
-import { memberJson } from '../../../core/query/fields.ts'
-import { atOnce, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
+import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 import type { KeyGenerator } from '../log/key.ts'
 import type { Replica } from '../peers/transport.ts'
 import { assertBatchLength, BATCH_EVENTS_MAX } from '../put/batch.ts'
@@ -36,7 +44,7 @@ export function* readingBatch(body: string, generateKey: KeyGenerator): Steps<Ba
   if (isArray) yield* checking(body)
   const items: Item[] = []
   let count = 0
-  for (const item of isArray ? elementsOf(body) : linesOf(body)) {
+  for (const item of isArray ? partsOf(body) : linesOf(body)) {
     // Count the items beyond the limit without keeping them.
     if (item !== undefined && ++count <= BATCH_EVENTS_MAX) items.push(item)
     if (item === undefined || count % 256 === 0) yield
@@ -58,16 +66,36 @@ export function* readingBatch(body: string, generateKey: KeyGenerator): Steps<Ba
   return events
 }
 
+/** An element of an array, a line, or a member of an object. */
 interface Item {
   readonly text: string
   readonly line?: number
+  readonly name?: string | undefined
 }
 
-function* elementsOf(array: string): Iterable<Item> {
-  for (let at = skipSpace(array, skipSpace(array, 0) + 1); array[at] !== ']';) {
-    const end = valueEnd(array, at)
-    yield { text: array.slice(at, end) }
-    at = nextPart(array, end)
+/** Yields the elements or members of a valid JSON array or object. Yields undefined within a long one, for a pause. */
+function* partsOf(json: string): Iterable<Item | undefined> {
+  const open = skipSpace(json, 0)
+  for (let at = skipSpace(json, open + 1); json[at] !== ']' && json[at] !== '}';) {
+    const nameEnd = json[open] === '{' ? stringEnd(json, at) : undefined
+    const start = nameEnd === undefined ? at : valueStart(json, nameEnd)
+    const isLong = json.length >= STEP_CHARACTERS && (json[start] === '[' || json[start] === '{')
+    const end = isLong ? yield* skipping(json, start) : valueEnd(json, start)
+    const name = nameEnd === undefined ? undefined : nameIn(json, at, nameEnd)
+    yield { text: json.slice(start, end), name }
+    at = nextPart(json, end)
+  }
+}
+
+/** Finds the end of the array or object at `at`, in steps. */
+function* skipping(json: string, at: number): Generator<undefined, number> {
+  for (let depth = 0; ;) {
+    const from = at
+    const char = json[at]
+    at = char === '"' ? stringEnd(json, at) : at + 1
+    if (char === '[' || char === '{') depth++
+    else if ((char === ']' || char === '}') && --depth === 0) return at
+    if (endsStep(from, at)) yield
   }
 }
 
@@ -85,9 +113,14 @@ function* linesOf(body: string): Iterable<Item | undefined> {
 
 function* readingItem(json: string, generateKey: KeyGenerator): Steps<Replica> {
   if (jsonKind(json) !== 'object') throw skerryError('JSON_INVALID', 'an object is expected')
-  const event = memberJson(json, ['event'])
-  yield
-  const key = memberJson(json, ['key']) ?? 'null'
+  let event: string | undefined
+  let key = 'null'
+  let count = 0
+  for (const member of partsOf(json)) {
+    if (member?.name === 'event') event = member.text
+    if (member?.name === 'key') key = member.text
+    if (member === undefined || ++count % 256 === 0) yield
+  }
   if (event === undefined) throw new Error('it has no "event"')
   if (key !== 'null' && jsonKind(key) !== 'string') throw new Error('its "key" is no text')
   return {
