@@ -1,10 +1,12 @@
 // @module-tag all-features
+import { constants, setPriority } from 'node:os'
 import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
+import { startBystander } from './bystander.ts'
 import { CappedNode, IS_BY_HAND, MEASURING_AGAIN } from './node.ts'
 import { type Ask, MAX_MANY, Requests } from './requests.ts'
 
@@ -107,7 +109,7 @@ test(
     const place = env['BUDGET_REDIS']
       ? { redis: env['BUDGET_REDIS'], history: {} }
       : { data: await directory(), ...CLUSTER }
-    const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place, bystander: true })
+    const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place })
     const watching = await node.socket()
     const others = Array.from({ length: 996 }, (_, at) => `bulk/${at}/*`)
     for (const [id, path] of ['box/*', 'filtered/*', 'many/*', ...others, 'unique/*'].entries()) {
@@ -125,7 +127,10 @@ test(
       return statusOf(node, ask)
     }
     const statuses = new Map<number, number>()
-    let longestMs = 0
+    const bystander = await startBystander(node.url)
+    // Let this process and its peers stand for other machines: they take no core from the node.
+    if (IS_BY_HAND) setPriority(constants.priority.PRIORITY_LOW)
+    const longest = { turnMs: 0, readMs: 0, writeMs: 0 }
     for (let sent = 0; sent < REQUESTS;) {
       await node.send('DELETE', 'many/*')
       await node.fill('many', requests.crowd(CROWD))
@@ -135,7 +140,12 @@ test(
       const assertShared = async (what: string): Promise<void> => {
         const at = `SKERRY_SEED=${SEED}, from ${sent}: ${what}`
         const turnsMs = [await node.assertShared(at), await peer.assertShared(`peer of ${at}`)]
-        longestMs = Math.max(longestMs, ...turnsMs)
+        const { readMs, writeMs } = await bystander()
+        if (env['BUDGET_SHOW'])
+          console.log(`read ${Math.round(readMs)} ms, write ${Math.round(writeMs)} ms: ${at}`)
+        longest.turnMs = Math.max(longest.turnMs, ...turnsMs)
+        longest.readMs = Math.max(longest.readMs, Math.round(readMs))
+        longest.writeMs = Math.max(longest.writeMs, Math.round(writeMs))
       }
       for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {
         const asks = Array.from({ length: AT_ONCE }, () => requests.next())
@@ -160,10 +170,7 @@ test(
       expect(here).toEqual({ ...there, status: 200 })
       await peer.kill()
     }
-    console.log(
-      `SKERRY_SEED=${SEED}: turns of at most ${Math.round(longestMs)} ms, writes of at most ${Math.round(Math.max(...node.writesMs))} ms`,
-      Object.fromEntries(statuses),
-    )
+    console.log(`SKERRY_SEED=${SEED}`, longest, Object.fromEntries(statuses))
     expect(statuses.get(200)).toBeGreaterThan(REQUESTS / 2)
   },
 )

@@ -30,8 +30,6 @@ export interface LongestTurn {
   readonly wholeMs: number
   /** Without shared cores and garbage collection, whose helper threads starve on a busy machine. */
   readonly ownMs: number
-  /** The longest time that a small write of the bystander took, by the clock. */
-  readonly writeMs: number
 }
 
 export interface CappedOptions extends ServerOptions {
@@ -39,15 +37,11 @@ export interface CappedOptions extends ServerOptions {
   readonly entries?: number
   /** The address of a Redis that keeps the data. */
   readonly redis?: string
-  /** True to write a small entry again and again, as another caller would. */
-  readonly bystander?: boolean
 }
 
 /** A node in a process of its own, with a heap of 256 MB. */
 export class CappedNode {
   readonly url: string
-  /** The longest write of the bystander, for each call of {@link longestTurn}. */
-  readonly writesMs: number[] = []
   readonly #child: ChildProcess
 
   /** Use {@link start}. */
@@ -113,8 +107,7 @@ export class CappedNode {
 
   /** The longest turn of its event loop since the last call, in milliseconds of the processor. */
   async longestTurn(): Promise<number> {
-    const { wholeMs, ownMs, writeMs } = (await this.#ask('report')) as LongestTurn
-    this.writesMs.push(writeMs)
+    const { wholeMs, ownMs } = (await this.#ask('report')) as LongestTurn
     return IS_BY_HAND ? wholeMs : ownMs
   }
 
@@ -133,10 +126,7 @@ export class CappedNode {
   /** Fails if the process has ended, or if others had to wait for their turn for too long. */
   async assertShared(what: string, mostMs = MAX_TURN_MS): Promise<number> {
     const longestMs = await this.longestTurn()
-    if (process.env['BUDGET_SHOW'])
-      console.log(
-        `turn ${Math.round(longestMs)} ms, write ${Math.round(this.writesMs.at(-1)!)} ms: ${what}`,
-      )
+    if (process.env['BUDGET_SHOW']) console.log(`turn ${Math.round(longestMs)} ms: ${what}`)
     expect.soft(longestMs, `a long turn: ${what}`).toBeLessThan(mostMs)
     return longestMs
   }

@@ -29,7 +29,7 @@ const FUNCTIONS: Filters = {
   'many/*': { delete: () => undefined, onChange: () => undefined },
 }
 
-const { entries = 0, redis, bystander, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
+const { entries = 0, redis, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
 const server = await createServer({
   ...{ port: 0, memory: true, ...options, filters: { ...FUNCTIONS, ...options.filters } },
   ...(redis && {
@@ -43,9 +43,7 @@ let last = { workedMs: workedMs(), atMs: performance.now() }
 let turns: { workedMs: number; fromMs: number; toMs: number }[] = []
 let collections: PerformanceEntry[] = []
 new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ type: 'gc' })
-let writeMs = 0
 setInterval(endTurn, 2)
-if (bystander) void writeOnAndOn()
 process.on('message', (asked: 'report' | [string, number]) => {
   if (asked !== 'report') return void fill(...asked).then(() => process.send!(0))
   endTurn()
@@ -67,15 +65,6 @@ async function fill(parent: string, count: number): Promise<void> {
   }
 }
 
-async function writeOnAndOn(): Promise<never> {
-  for (let count = 0; ; count++) {
-    const fromMs = performance.now()
-    await server.state.set('bystander', count)
-    writeMs = Math.max(writeMs, performance.now() - fromMs)
-    await new Promise((resolve) => setTimeout(resolve, 20))
-  }
-}
-
 function endTurn(): void {
   const now = { workedMs: workedMs(), atMs: performance.now() }
   // The time of all threads together may exceed the time that has passed.
@@ -85,7 +74,7 @@ function endTurn(): void {
 }
 
 function report(): void {
-  const longest = { wholeMs: 0, ownMs: 0, writeMs }
+  const longest = { wholeMs: 0, ownMs: 0 }
   for (const { workedMs, fromMs, toMs } of turns) {
     const within = collections.filter(({ startTime }) => startTime >= fromMs && startTime < toMs)
     const collectedMs = within.reduce((sum, { duration }) => sum + duration, 0)
@@ -96,7 +85,6 @@ function report(): void {
     longest.ownMs = Math.max(longest.ownMs, ownMs)
   }
   process.send!(longest satisfies LongestTurn)
-  writeMs = 0
   turns = []
   collections = []
 }

@@ -1,0 +1,30 @@
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { onTestFinished } from 'vitest'
+import { bundledProgram } from '../programs.ts'
+
+/** The longest times that a small read and a small write took, by the clock of their caller. */
+export interface Waits {
+  readonly readMs: number
+  readonly writeMs: number
+}
+
+/**
+ * Starts another caller of the node, in a process of its own.
+ * @returns a function that resolves to the caller's longest waits since the last call, and rejects if a request failed
+ */
+export async function startBystander(url: string): Promise<() => Promise<Waits>> {
+  const child = fork(await bundledProgram('test/budget/processes/bystander.ts'), [url])
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = once(child, 'exit').then(() => undefined)
+  const answer = async (): Promise<Waits> => {
+    const said = await Promise.race([once(child, 'message'), ended])
+    if (said === undefined) throw new Error('a request of the bystander failed')
+    return said[0] as Waits
+  }
+  await answer()
+  return () => {
+    child.send('report', () => undefined)
+    return answer()
+  }
+}
