@@ -35,7 +35,7 @@ export interface Write {
   /** The caller that makes the write. Listeners may check its rights. Default: this process. */
   readonly by?: Writer | undefined
   /** The path to write, or a function that generates it from a timestamp. The function is retried on a collision. */
-  readonly path: string | ((stamp: bigint) => string)
+  readonly path: string | ((stamp: bigint, collisions?: number) => string)
   readonly decide: Decide
   /** Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional. */
   readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined

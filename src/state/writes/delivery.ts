@@ -10,6 +10,7 @@ import {
   type DeliveryItem,
   type DeliveryResult,
 } from './client-write.ts'
+import { submitPrepared } from './preparation.ts'
 import { CLIENT_ORIGIN } from './version.ts'
 import type { Planner, WriteRequest } from './writing.ts'
 import { receiptsJson } from './receipts.ts'
@@ -95,8 +96,9 @@ interface Batch {
 async function deliverBatch(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
-  { origin, turns, writes }: Batch,
+  batch: Batch,
 ): Promise<DeliveryResult[]> {
+  const { turns, writes } = batch
   const prepared: (Prepared | SkerryError)[] = []
   const paths = new Set<string>()
   for (const write of writes) {
@@ -105,7 +107,7 @@ async function deliverBatch(
     paths.add(write.path)
   }
   const all = prepared.flatMap((each) => (each instanceof SkerryError ? [] : each.deliveries))
-  const outcomes = await store.deliver(origin, all).catch(finalRefusal)
+  const outcomes = await submit(store, batch, all)
   if (outcomes instanceof SkerryError) return writes.map(() => outcomes)
   let at = 0
   const results: DeliveryResult[] = []
@@ -124,8 +126,9 @@ async function deliverBatch(
 async function deliverAtomically(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
-  { origin, turns, writes }: Batch,
+  batch: Batch,
 ): Promise<DeliveryResult> {
+  const { turns, writes } = batch
   const rewriting = planner.rewriting()
   const deliveries: Delivery[] = []
   for (const [item, write] of writes.entries()) {
@@ -139,15 +142,23 @@ async function deliverAtomically(
       return refusalOf(ofItem(item, error))
     }
   }
-  const outcomes = await store.deliver(origin, deliveries).catch(finalRefusal)
+  const outcomes = await submit(store, batch, deliveries)
   return outcomes instanceof SkerryError ? outcomes : resultOf(outcomes, writes[0]!.path)
 }
 
-/** Returns the store's error if retrying the client's write would fail the same way. Rethrows any other error. */
-function finalRefusal(error: unknown): SkerryError {
-  const isTooHeavy = error instanceof SkerryError && error.code === 'SKERRY_WRITE_TOO_HEAVY'
-  if (isTooHeavy || error instanceof BatchError) return error
-  throw error
+/** Resolves to the store's outcomes, or to its error if a retry would fail the same way. Rejects with other errors. */
+async function submit(
+  store: Pick<EntryStore, 'deliver'>,
+  { origin, turns }: Batch,
+  deliveries: readonly Delivery[],
+): Promise<Delivered[] | SkerryError> {
+  try {
+    return await submitPrepared(deliveries, turns, (all) => store.deliver(origin, all))
+  } catch (error) {
+    const isTooHeavy = error instanceof SkerryError && error.code === 'SKERRY_WRITE_TOO_HEAVY'
+    if (isTooHeavy || error instanceof BatchError) return error
+    throw error
+  }
 }
 
 function deliveryOf(write: ClientWrite, planned: Write, decide = planned.decide): Delivery {
@@ -179,7 +190,7 @@ async function prepare(
   isBaseStored: boolean,
 ): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
-  const refused = (error: SkerryError) => (failure = error)
+  const refused = (error?: SkerryError) => (failure = error)
   try {
     const request = requestOf(write)
     const plan = await (isBaseStored ? planner.planInTurns(request, turns) : planner.plan(request))
@@ -194,10 +205,12 @@ async function prepare(
 }
 
 /** Wraps a write's `decide` callback: if it throws, the error goes to `refused` and nothing is written. */
-function guarded(decide: Decide, refused: (error: SkerryError) => void): Decide {
+function guarded(decide: Decide, refused: (error?: SkerryError) => void): Decide {
   if (decide === DELETE) return decide
   return (seen) => {
     try {
+      // Forget the refusal of an earlier attempt, since the entry may have changed.
+      refused()
       return decide(seen)
     } catch (error) {
       refused(refusalOf(error))

@@ -11,6 +11,7 @@ import {
   type CommitOptions,
   type Performed,
 } from './commitment.ts'
+import { submitPrepared } from './preparation.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Plan, Planner, WriteRequest, WriteResult } from './writing.ts'
 
@@ -45,7 +46,7 @@ export class Writer {
       }
       const plan = turns ? planner.planInTurns(request, turns) : planner.plan(request)
       return plan instanceof Promise
-        ? plan.then((made) => this.#carryOut(made, asked))
+        ? plan.then((made) => this.#write(asked, made, turns))
         : this.#carryOut(plan, asked)
     } catch (error) {
       return rejected(error)
@@ -53,7 +54,7 @@ export class Writer {
   }
 
   #carryOut(plan: Plan, asked: CommitAsked | undefined): Promise<Performed<WriteResult>> {
-    if (asked !== undefined) return this.#write(asked, plan.writes, (all) => plan.result(all))
+    if (asked !== undefined) return this.#write(asked, plan)
     // Most writes have no commit level, and this path saves them two promises.
     const { store, rules } = this.#parts
     return store.write(plan.writes).then((written) => {
@@ -82,10 +83,11 @@ export class Writer {
       plans.push(plan)
       await turns.each(plan.writes, (write) => writes.push(itemWrite(item, write)))
     }
-    return this.#write(asked, writes, (written) => {
+    const result = (written: readonly Written[]): WriteResult[] => {
       let at = 0
       return plans.map((plan) => plan.result(written.slice(at, (at += plan.writes.length))))
-    })
+    }
+    return this.#write(asked, { writes, result }, turns)
   }
 
   /**
@@ -93,22 +95,25 @@ export class Writer {
    */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
-    writes: readonly Write[],
-    resultOf: (written: readonly Written[]) => T,
+    plan: Plan<T>,
+    turns?: Turns,
   ): Promise<Performed<T>> {
     const { store, planner, rules, committer } = this.#parts
-    const turns = writes.length > MAX_BATCH_WRITES ? planner.turns() : undefined
+    const { writes } = plan
+    const passes = writes.length > MAX_BATCH_WRITES ? planner.turns() : undefined
     const place = asked && (await committer.reserve(asked))
-    const written = await store.write(writes).catch((error: unknown) => {
+    const submit = (all: readonly Write[]) => store.write(all)
+    const writing = turns ? submitPrepared(writes, turns, submit) : submit(writes)
+    const written = await writing.catch((error: unknown) => {
       place?.release()
       throw error
     })
     // Each pass over the deletes of a glob may use up a turn of the event loop.
-    if (turns?.isOver) await turns.next()
+    if (passes?.isOver) await passes.next()
     const changes = place && changesOf(written)
-    if (turns?.isOver) await turns.next()
+    if (passes?.isOver) await passes.next()
     const commitment = place?.wait(changes!)
-    const result = resultOf(written)
+    const result = plan.result(written)
     for (const each of [result].flat()) if ('entry' in each) rules.afterWrite(each.entry.path)
     return { result, commitment }
   }

@@ -62,10 +62,10 @@ export type WriteRequest = Authored &
 export type WriteResult = { readonly entry: Entry } | { readonly deleted: number }
 
 /** The store operations of one validated request. */
-export interface Plan {
+export interface Plan<Result = WriteResult> {
   readonly writes: readonly Write[]
   /** Builds the request's result from the store's result for each write of this plan. */
-  result(written: readonly Written[]): WriteResult
+  result(written: readonly Written[]): Result
 }
 
 /** Any write request other than a delete. */
@@ -244,8 +244,11 @@ export class Planner {
     }
     const suffix = this.#indexSuffix()
     let path = glob
-    const mint = (stamp: bigint): string =>
-      (path = base + stamp.toString(16).padStart(16, '0') + suffix)
+    const mint = (stamp: bigint, collisions?: number): string => {
+      // Keep the path that the write filter has seen, since the filter's result may depend on it.
+      const filtered = collisions === 0 ? known().verdict?.filteredAt : undefined
+      return (path = filtered ?? base + stamp.toString(16).padStart(16, '0') + suffix)
+    }
     return { path: mint, decide: () => this.#admitted(path, data, by, known().verdict) }
   }
 

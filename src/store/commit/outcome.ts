@@ -9,13 +9,13 @@ const MAX_MINTS = 1000
 
 /** Generates an unused path from a new timestamp. Returns the path and the timestamp. */
 export function mint(
-  path: (stamp: bigint) => string,
+  path: (stamp: bigint, collisions: number) => string,
   clock: Pick<HybridClock, 'next'>,
   isTaken: (path: string) => boolean,
 ): { path: string; stamp: bigint } {
   for (let tries = 0; tries < MAX_MINTS; tries++) {
     const stamp = clock.next()
-    const minted = path(stamp)
+    const minted = path(stamp, tries)
     if (!isTaken(minted)) return { path: minted, stamp }
   }
   throw skerryError('WRITE_FAILED', `${MAX_MINTS} paths were minted, and each was taken`)
