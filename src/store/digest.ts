@@ -44,12 +44,6 @@ export class Digest {
     this.#change(entry, -1)
   }
 
-  /** Adds the sums of another hash tree to this one, as if each change to that tree had been made here too. */
-  absorb(other: Digest): void {
-    addSums(this.#live, other.#live)
-    if (other.#deleted) addSums((this.#deleted ??= newSums()), other.#deleted)
-  }
-
   count(level: number, index: number, scope: DigestScope = 'all'): number {
     return this.#lane(firstNode(level) + index, COUNT, scope)
   }
@@ -90,10 +84,6 @@ export class Digest {
 
 /** A hash tree node is `LANES` 32-bit numbers: the two halves of its hash sum, and its entry count. */
 const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
-
-function addSums(sums: Uint32Array, more: Uint32Array): void {
-  for (let at = 0; at < sums.length; at++) sums[at]! += more[at]!
-}
 
 function newSums(): Uint32Array {
   return new Uint32Array(LANES * firstNode(DIGEST_LEVELS + 1))

@@ -104,7 +104,7 @@ export class LocalStore implements port.Store {
     const drift = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.#clock = new HybridClock(() => env.now(), opened.mark, drift)
     this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
-    this.#digests = new Digests(this.#engine, env.hash)
+    this.#digests = new Digests(this.#engine, env)
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
     this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
@@ -414,7 +414,7 @@ export class LocalStore implements port.Store {
       const steps = await turns.run(group.steps())
       const clock = pack([group.seq, this.#clock.mark])
       steps.push(...this.#writeTimes.takeUnsaved(), { key: layout.CLOCK_KEY, value: clock })
-      await this.#digests.follow(group, turns, (applyDigests) => {
+      await this.#digests.follow(group, (applyDigests) => {
         const shown = (): void => {
           this.#withheld.changed(withheldMore)
           applyDigests()

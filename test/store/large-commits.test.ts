@@ -79,10 +79,13 @@ test('digests change only when a large commit is durable, also one that is asked
   const expected = new Digest(env.hash)
   for (const { entry } of memory.all) if (entry.path !== 'b') expected.add(entry)
   const roots = (digest: Digest) => [digest.root(), digest.root('live')]
-  expect([early, await late].map(roots)).toEqual([roots(expected), roots(expected)])
+  expect([await store.digest('a/*'), await late].map(roots)).toEqual([
+    roots(expected),
+    roots(expected),
+  ])
 })
 
-test('a digest that waits for a large commit is built though that commit fails', async () => {
+test('a digest that begins during a large commit is right though that commit fails', async () => {
   const { engine, store } = await scene()
   await set(store, 'a', '1')
   const arrived = engine.hold()

@@ -1,6 +1,6 @@
-import type { Hash } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
-import { atOnce, type Steps, type Turns } from '../../core/turns.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { Digest } from '../digest.ts'
 import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
@@ -15,28 +15,27 @@ const CHARACTERS_AT_ONCE = 1024 * 1024
  */
 export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
-  readonly #hash: Hash
+  readonly #env: Env
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** Settles when a large commit in progress ends. Building a new hash tree must wait until then. */
-  #largeCommit: Promise<void> | undefined
+  /** Resolves once the trees include the last large commit. */
+  #caughtUp = Promise.resolve()
 
-  constructor(engine: Pick<StoreEngine, 'walk'>, hash: Hash) {
+  constructor(engine: Pick<StoreEngine, 'walk'>, env: Env) {
     this.#engine = engine
-    this.#hash = hash
+    this.#env = env
   }
 
+  /** Resolves to the tree of a key, once it includes all commits so far. It may lag behind later large commits. */
   of(key: string): Promise<Digest> {
     let known = this.#digests.get(key)
     if (known === undefined) {
-      // The large commit in progress would not update a tree that starts now.
-      const retry = () => this.of(key)
-      if (this.#largeCommit) return this.#largeCommit.then(retry, retry)
-      const digest = new Digest(this.#hash)
+      const digest = new Digest(this.#env.hash)
       known = { digest, ready: this.#build(key, digest) }
       this.#digests.set(key, known)
       known.ready.catch(() => this.#digests.delete(key))
     }
-    return known.ready
+    const { ready } = known
+    return this.#caughtUp.then(() => ready)
   }
 
   /** Discards all cached hash trees, after stored data was damaged or lost. */
@@ -45,29 +44,17 @@ export class Digests {
   }
 
   /**
-   * Writes a commit and updates the hash trees. A large commit is hashed beforehand, with pauses for the event loop.
-   * The trees are then updated atomically.
+   * Writes a commit and updates the hash trees. A large commit is hashed afterwards in slices, so that small writes
+   * need not wait. The next large commit does wait, which bounds the memory.
    * @param write stores the commit; it must call `apply` at the moment the commit becomes visible
    */
-  follow(group: Group, turns: Turns, write: (apply: () => void) => Promise<void>): Promise<void> {
-    if (group.changes.length > CHANGES_AT_ONCE || group.characters > CHARACTERS_AT_ONCE) {
-      const written = turns.run(this.#differences(group)).then(write)
-      return (this.#largeCommit = written.finally(() => (this.#largeCommit = undefined)))
+  follow(group: Group, write: (apply: () => void) => Promise<void>): Promise<void> {
+    if (group.changes.length <= CHANGES_AT_ONCE && group.characters <= CHARACTERS_AT_ONCE) {
+      return write(() => atOnce(hashing(group, [...this.#digests])))
     }
-    return write(() => {
-      for (const [key, { digest }] of this.#digests) atOnce(hashing(group, key, () => digest))
-    })
-  }
-
-  /** Computes how a commit changes each hash tree. Returns a function that applies those changes to the trees. */
-  *#differences(group: Group): Steps<() => void> {
-    const differences = new Map<Digest, Digest>()
-    for (const [key, { digest }] of this.#digests) {
-      let difference: Digest | undefined
-      yield* hashing(group, key, () => (difference ??= new Digest(this.#hash)))
-      if (difference) differences.set(digest, difference)
-    }
-    return () => differences.forEach((difference, digest) => digest.absorb(difference))
+    const turns = new Turns(this.#env)
+    const apply = () => void (this.#caughtUp = turns.run(hashing(group, [...this.#digests])))
+    return this.#caughtUp.then(() => write(apply))
   }
 
   async #build(key: string, digest: Digest): Promise<Digest> {
@@ -80,13 +67,16 @@ export class Digests {
   }
 }
 
-/** Updates a hash tree with a commit's changes to the paths that match the pattern `key`. */
-function* hashing(group: Group, key: string, digest: () => Digest): Steps<void> {
-  for (const [path, { entry }] of group.collected) if (matches(key, path)) digest().remove(entry)
-  for (const [path, { entry }] of group.records) {
-    if (!matches(key, path)) continue
-    const old = group.replaced(path)
-    if (old !== undefined) yield digest().remove(old.entry)
-    yield digest().add(entry)
+/** Updates each tree with a commit's changes to the paths of its key. Trees that start later scan those changes. */
+function* hashing(group: Group, trees: [key: string, { digest: Digest }][]): Steps<void> {
+  for (const [key, { digest }] of trees) {
+    yield
+    for (const [path, { entry }] of group.collected) if (matches(key, path)) digest.remove(entry)
+    for (const [path, { entry }] of group.records) {
+      if (!matches(key, path)) continue
+      const old = group.replaced(path)
+      if (old !== undefined) yield digest.remove(old.entry)
+      yield digest.add(entry)
+    }
   }
 }
