@@ -139,7 +139,13 @@ function* joiningLines(json: string): Steps<string> {
   if (!json.includes('\n') && !json.includes('\r')) return json
   const pieces: string[] = []
   for (let at = 0; at < json.length; at += STEP_CHARACTERS) {
-    pieces.push(json.slice(at, at + STEP_CHARACTERS).replace(/[\r\n]+/g, ' '))
+    // Avoid `replace`: V8 would put off its copying until the last step.
+    pieces.push(
+      json
+        .slice(at, at + STEP_CHARACTERS)
+        .split(/[\r\n]+/)
+        .join(' '),
+    )
     yield
   }
   return pieces.join('')
