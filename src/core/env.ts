@@ -22,6 +22,8 @@ export interface Env {
   uptime?(): Uptime | undefined
   /** Calls `callback` once after `delayMs` milliseconds, unless cancelled before. */
   setTimer(delayMs: number, callback: () => void): CancelTimer
+  /** Resolves when sliced work may go on; urgent work goes first. Default: a timer without delay. */
+  readonly nextSlice?: (isUrgent: boolean) => Promise<void>
   /** The next random number, at least 0 and less than 1. */
   random(): number
   /** SHA-256 of the UTF-8 bytes of `text`, as 64 lower-case hex digits. */

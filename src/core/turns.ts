@@ -1,7 +1,7 @@
 import type { Env } from './env.ts'
 
 /** The time slice after which long work yields. */
-const TURN_MS = 8
+export const TURN_MS = 8
 
 /** The number of characters of a long text to process between two chances to yield to the event loop. */
 export const STEP_CHARACTERS = 32 * 1024
@@ -29,11 +29,14 @@ export function endsStep(from: number, to: number): boolean {
 
 /** Splits long work into time slices, and yields to the event loop between them. */
 export class Turns {
-  readonly #env: Pick<Env, 'monotonicMs' | 'setTimer'>
+  readonly #env: Pick<Env, 'monotonicMs' | 'setTimer' | 'nextSlice'>
+  readonly #isUrgent: boolean
   #sinceMs: number
 
-  constructor(env: Pick<Env, 'monotonicMs' | 'setTimer'>) {
+  /** @param isUrgent true for a commit, whose slices go before those of other work */
+  constructor(env: Pick<Env, 'monotonicMs' | 'setTimer' | 'nextSlice'>, isUrgent = false) {
     this.#env = env
+    this.#isUrgent = isUrgent
     this.#sinceMs = env.monotonicMs()
   }
 
@@ -62,7 +65,8 @@ export class Turns {
 
   /** Yields, and starts a new time slice. */
   async next(): Promise<void> {
-    await new Promise<void>((resolve) => this.#env.setTimer(0, resolve))
+    await (this.#env.nextSlice?.(this.#isUrgent) ??
+      new Promise<void>((resolve) => this.#env.setTimer(0, resolve)))
     this.#sinceMs = this.#env.monotonicMs()
   }
 }

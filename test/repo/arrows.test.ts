@@ -8,10 +8,11 @@ import { importGraph, packageFile } from './sources.ts'
  */
 const arrows: Record<string, readonly string[]> = {
   core: [],
-  store: ['core'],
+  runtime: ['core'],
+  store: ['runtime', 'core'],
   state: ['store', 'core'],
   sync: ['state', 'store', 'core'],
-  server: ['sync', 'state', 'store', 'core'],
+  server: ['sync', 'state', 'store', 'runtime', 'core'],
   assembly: ['server', 'state', 'store', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.

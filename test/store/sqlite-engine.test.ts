@@ -157,7 +157,8 @@ test('a compaction gives back the room of removed records and of the log', async
 test('the reserve is 4 MiB more than the log, which is checkpointed beyond 16 MiB', async () => {
   const { engine, sizeOf } = await scene(true)
   const sizes = async () => {
-    // This waits for the maintenance after the last write.
+    // Wait for the maintenance after the last write, which begins in the next turn.
+    await nextTurn()
     await engine.write([])
     const bytes = await Promise.all(['data.reserve', 'data.sqlite'].map(sizeOf))
     return bytes.map((each) => Math.floor(each / MEBIBYTE))
@@ -244,6 +245,37 @@ test('a huge row is handed out a turn after it was decoded', async () => {
   onTestFinished(() => nextOf.mockRestore())
   expect(await chunkSizes(engine.walk({ by: 'path', pattern: '*' }))).toEqual([1])
   expect(nextOf.mock.results[0]?.value).toEqual({ done: false, value: [] })
+})
+
+test('long data that is not ASCII comes back as it was, and its damage is noticed', async () => {
+  const { dir, engine: first } = await scene()
+  const long = step('a', 1, `"\ufeff${'é€😀'.repeat(30_000)}needle"`)
+  await first.write([long, step('b', 2)])
+  const walks = [
+    { by: 'path', pattern: '*' },
+    { by: 'change', after: 0 },
+    { by: 'creation', glob: '*' },
+    { by: 'hash', hash, from: '0', to: 'g' },
+  ] as const
+  for (const walk of walks) expect(await allOf(first.walk(walk))).toContainEqual(long.held)
+  expect(first.held('a')).toEqual(long.held)
+  await first.close()
+  await edit(join(dir, 'data.sqlite'), (bytes) => {
+    const at = bytes.indexOf('needle')
+    return bytes.fill('N', at, at + 1)
+  })
+  const { engine, damaged } = await opened(dir)
+  expect([engine.held('a'), damaged.length]).toEqual([undefined, 1])
+})
+
+test('a write that follows a large one goes before the checkpoint', async () => {
+  const { engine } = await scene()
+  const call = vi.spyOn(WriterThread.prototype, 'call')
+  onTestFinished(() => call.mockRestore())
+  const methods = () => call.mock.calls.map(([method]) => method).filter((name) => name !== 'get')
+  await engine.write([step('large', 1, '1'.repeat(17 * MEBIBYTE))])
+  await engine.write([step('small', 2)])
+  await expect.poll(() => methods().slice(0, 3)).toEqual(['commit', 'commit', 'checkpoint'])
 })
 
 test('a read that meets a damaged page fails, as do reads during the salvage that follows', async () => {

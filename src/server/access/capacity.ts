@@ -4,8 +4,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
+import { nextSlice } from '../../runtime/event-loop.ts'
 import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
+import { machineEnv } from '../machine/env.ts'
 import { clientOf } from './client.ts'
 import { Shares } from './shares.ts'
 
@@ -75,7 +77,6 @@ export class Capacity {
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
   #unslicedBytes = 0
-  #lastTurn: Promise<unknown> = Promise.resolve()
 
   /** @param heap bytes that the process may use */
   constructor(heap = getHeapStatistics().heap_size_limit) {
@@ -125,7 +126,7 @@ export class Capacity {
       // Hold the entry weakly: those of all waiting requests together may not fit into the heap.
       const kept = new WeakRef(entry)
       return room(sizeOf(entry))
-        .then(() => this.#ownTurn())
+        .then(() => nextSlice())
         .then(() => kept.deref() ?? read())
     }
     const found = read()
@@ -137,7 +138,7 @@ export class Capacity {
     const { principal, ip } = reply.request
     const release = await this.lists.take(clientOf(principal, ip), 1)
     try {
-      await this.#ownTurn()
+      await nextSlice()
       const text = reply.raw.destroyed ? '' : await make()
       await this.hold(reply, text.length)
       return text
@@ -169,7 +170,7 @@ export class Capacity {
     const write = async (): Promise<T> => {
       const leave = weight < LARGE_BYTES ? undefined : await this.#writes.take(client, 1)
       try {
-        return await perform(await this.#ownTurns())
+        return await perform(await ownTurns())
       } finally {
         leave?.()
       }
@@ -194,30 +195,14 @@ export class Capacity {
 
   /** Runs `steps` at once if the input size `bytes` is small, else in time slices that free the event loop. */
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
-    return bytes < SMALL_BYTES ? atOnce(steps) : (await this.#ownTurns()).run(steps)
+    return bytes < SMALL_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
   }
+}
 
-  /** Creates a scheduler that runs a long task in time slices. Tasks take turns, one slice per event-loop turn. */
-  async #ownTurns(): Promise<Turns> {
-    const turns = new Turns({
-      monotonicMs: () => performance.now(),
-      setTimer: (_delayMs, resume) => {
-        void this.#ownTurn().then(resume)
-        return () => undefined
-      },
-    })
-    await turns.next()
-    return turns
-  }
-
-  /**
-   * Waits for an event-loop turn that no other large task uses. A single `setImmediate` may fire before the loop has
-   * polled for I/O, so it is called twice.
-   */
-  #ownTurn(): Promise<unknown> {
-    this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(() => nextTurn())
-    return this.#lastTurn
-  }
+/** Waits for a first time slice, and returns the slicer for a long task. */
+async function ownTurns(): Promise<Turns> {
+  await nextSlice()
+  return new Turns(machineEnv)
 }
 
 function costOf({ weight, patched }: Load): number {

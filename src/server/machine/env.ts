@@ -2,6 +2,7 @@ import { hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
+import { nextSlice } from '../../runtime/event-loop.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -33,6 +34,7 @@ export const machineEnv: Env = {
     const timer = setTimeout(callback, Math.min(delayMs, MAX_TIMER_MS))
     return () => clearTimeout(timer)
   },
+  nextSlice,
   random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
   hash: (text) => hash('sha256', text, 'hex'),
 }
@@ -47,6 +49,7 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
     monotonicMs: () => env.monotonicMs(),
     sleptMs: () => env.sleptMs?.() ?? 0,
     uptime: () => env.uptime?.(),
+    ...(env.nextSlice && { nextSlice: env.nextSlice }),
     random: () => env.random(),
     hash: env.hash,
     setTimer: (delayMs, callback) =>

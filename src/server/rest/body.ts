@@ -1,8 +1,9 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage } from 'node:http'
-import { isAscii, isUtf8, transcode } from 'node:buffer'
+import { isUtf8 } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { scanData } from '../../core/json-scan.ts'
+import { textOf } from '../../runtime/utf8.ts'
 
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
@@ -47,15 +48,6 @@ export function bodyText(body: Buffer | undefined): string {
   if (body === undefined) throw skerryError('JSON_INVALID', 'it is empty')
   if (!isUtf8(body)) throw skerryError('JSON_INVALID', 'it is not UTF-8')
   return textOf(body)
-}
-
-/** The body size from which UTF-8 is decoded by ICU, which is three times as fast as V8 on non-ASCII text. */
-const TRANSCODED_BYTES = 256 * 1024
-
-/** Decodes UTF-8 with the same result as `Buffer.toString`, but faster for large non-ASCII text. */
-export function textOf(bytes: Buffer): string {
-  if (bytes.length < TRANSCODED_BYTES || isAscii(bytes) || !isUtf8(bytes)) return bytes.toString()
-  return transcode(bytes, 'utf8', 'utf16le').toString('utf16le')
 }
 
 /**

@@ -92,7 +92,7 @@ export class CommitQueue {
 
   async #commit(): Promise<void> {
     const group = this.#target.begin()
-    const turns = new Turns(this.#env)
+    const turns = new Turns(this.#env, true)
     const accepted = (this.#underWay = await turns.run(this.#gather(group)))
     try {
       if (!group.isEmpty) await this.#target.commit(group, turns)

@@ -73,10 +73,14 @@ export class RecoveringEngine {
       }
     })
     // After a failed checkpoint the log grows, until a write reports the fault.
-    void this.#inTurn(async () => {
-      if (this.session.logBytes > LOG_BYTES) await this.session.checkpoint()
+    const checkpoint = async (): Promise<void> => {
+      if (this.session.logBytes > LOG_BYTES && !this.session.isClosed)
+        await this.session.checkpoint()
+    }
+    await written.finally(() => {
+      // Let the writes that have waited for this one go first, or they would wait for its checkpoint too.
+      if (this.session.logBytes > LOG_BYTES) setImmediate(() => void this.#inTurn(checkpoint))
     })
-    await written
   }
 
   compact(): Promise<void> {

@@ -11,13 +11,17 @@ import {
 } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
+import { textOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import type { Held } from '../held.ts'
 import { readReplaced, replacedTuple } from '../layout.ts'
-import type { Connection, Row } from './driver.ts'
+import type { Connection, Row, Value } from './driver.ts'
 
 // Encodes records and versions as rows of the tables in `schema.ts`. The column `sum` is the CRC-32 of the others.
 
-export const HELD = 'path, created, updated, origin, data, seq, source, more, sum, id'
+/** The columns of a record. Long data is read as bytes, since the driver decodes non-ASCII text slowly. */
+export const HELD = `path, versions.created, versions.updated, versions.origin,
+  iif(octet_length(versions.data) < ${TRANSCODED_BYTES}, versions.data, CAST(versions.data AS BLOB)),
+  seq, source, more, versions.sum, id`
 
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
@@ -52,7 +56,7 @@ export function versionRow(id: number, path: string, held: Held): Row {
   const updated = shown?.updated ?? 0n
   const origin = shown?.origin ?? ''
   const more = moreOf(held)
-  const sum = sumOf([path, created, updated, origin, seq, from, data], more)
+  const sum = sumOf([path, created, updated, origin, seq, from, data], null, more)
   return [id, depthOf(path), path, created, updated, origin, seq, from, more, sum, data]
 }
 
@@ -86,14 +90,18 @@ function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
 }
 
 type DeferredRow = [bigint, bigint, string, string | null, bigint]
-type HeldRow = [string, bigint, bigint, string, string | null, bigint, string, Uint8Array | null]
+type HeldRow = [string, bigint, bigint, string, Value, bigint, string, Uint8Array | null]
 
 /** Decodes a SQLite row with the columns {@link HELD} into a path's record; undefined if a checksum fails. */
 export function heldOf(row: Row, connection: Connection): Held | undefined {
-  const [path, created, updated, origin, data, seq, source, more] = row as HeldRow
+  const [path, created, updated, origin, stored, seq, source, more] = row as HeldRow
   const { 8: sum, 9: id } = row
-  if (sumOf([path, created, updated, origin, seq, source, data], more) !== Number(sum))
-    return undefined
+  const isBytes = stored instanceof Uint8Array
+  const columns = [path, created, updated, origin, seq, source, isBytes ? '' : stored]
+  if (sumOf(columns, isBytes ? stored : null, more) !== Number(sum)) return undefined
+  const data = isBytes
+    ? textOf(Buffer.from(stored.buffer, stored.byteOffset, stored.length))
+    : (stored as string | null)
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
   const held = { entry, seq: Number(seq), from: source }
   if (more === null) return held
@@ -120,8 +128,10 @@ function deferredEntry(path: string, row: Row): Entry | undefined {
   return overrules === 1n ? { ...entry, overrules: true } : entry
 }
 
-function sumOf(columns: readonly (string | bigint | number | null)[], more: Uint8Array | null) {
-  const sum = crc32(columns.join('\n'))
+/** @param rest the bytes of the last column, if they were not read as text */
+function sumOf(columns: readonly Value[], rest: Uint8Array | null, more: Uint8Array | null) {
+  const head = crc32(columns.join('\n'))
+  const sum = rest === null ? head : crc32(rest, head)
   // Damage may have changed the type of a column.
   return more instanceof Uint8Array ? crc32(more, sum) : more === null ? sum : NaN
 }

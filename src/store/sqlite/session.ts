@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Loss } from '../engine.ts'
+import { nextSlice } from '../../runtime/event-loop.ts'
 import { FORMAT } from '../layout.ts'
 import { isHeldStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
@@ -102,7 +102,7 @@ export class Session {
       const end = Math.min(from + MESSAGE_STEPS, steps.length)
       while (to < end && bytes < MESSAGE_BYTES) bytes += sizeOfStep(steps[to++]!)
       turnCost += bytes / MESSAGE_BYTES + (to - from) / TURN_STEPS
-      if (turnCost >= 1) turnCost = await nextTurn(0)
+      if (turnCost >= 1) turnCost = await nextSlice(true).then(() => 0)
       commands.push(...this.#commands.of(steps.slice(from, to)))
       if (to < steps.length) this.writer.add(commands.splice(0))
     }

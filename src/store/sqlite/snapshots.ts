@@ -1,14 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, rm } from 'node:fs/promises'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { deserialize, serialize } from 'node:v8'
 import { PRIVATE_FILE } from '../../core/mode.ts'
+import { TURN_MS } from '../../core/turns.ts'
+import { nextSlice } from '../../runtime/event-loop.ts'
 import { connect, type Connection } from './driver.ts'
 
 const MAX_IDLE = 4
-
-/** Time limit for the reads of all cursors in one turn of the event loop. Decoding one huge row may take longer. */
-const TURN_MS = 8
 
 /** A generator of result batches; the last batch is its return value. An empty batch lets the event loop run. */
 export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
@@ -56,7 +54,7 @@ export class Snapshots {
     return this.current
   }
 
-  /** True if cursors have used up their time in this event-loop turn, and must yield. */
+  /** True if cursors have used up their time in this event-loop turn, so a new one reads nothing yet. */
   get isTurnSpent(): boolean {
     return (this.#turnReadMs ?? 0) >= TURN_MS
   }
@@ -134,8 +132,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     this.#first = []
     try {
       while (value.length === 0 && (this.#chunks ?? this.#file) !== undefined) {
-        await nextTurn()
-        if (this.#snapshots.isTurnSpent) continue
+        await nextSlice()
         value = this.#spilling === undefined ? this.#read() : await this.#readSpilled()
       }
     } catch (error) {

@@ -38,9 +38,7 @@ export function rowsBy(
         order.after,
       )
     case 'due':
-      return connection.rows(
-        `SELECT ${HELD.replaceAll(/\w+/g, 'versions.$&')} FROM deferred JOIN versions USING (id) ORDER BY due`,
-      )
+      return connection.rows(`SELECT ${HELD} FROM deferred JOIN versions USING (id) ORDER BY due`)
   }
 }
 
@@ -104,7 +102,7 @@ let batch = { rows: [] as Row[], characters: 0 }
 /** A user-defined SQL function that adds a row to the current batch. Returns 1 once the batch is full, else 0. */
 function collect(...row: Row): number {
   const data = row[4]
-  if (typeof data === 'string') batch.characters += data.length
+  if (typeof data === 'string' || data instanceof Uint8Array) batch.characters += data.length
   return Number(batch.rows.push(row) === BATCH.rows || batch.characters > BATCH.characters)
 }
 

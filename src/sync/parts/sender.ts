@@ -129,8 +129,11 @@ export class PartSender {
     this.#transfer = undefined
   }
 
-  #uploadText(text: string): Promise<Uploaded> {
+  async #uploadText(text: string): Promise<Uploaded> {
+    // Give encoding and hashing a slice each, apart from the commit that has woken the link.
+    await this.#env.nextSlice?.(false)
     const bytes = pack(text)
+    await this.#env.nextSlice?.(false)
     const id = this.#env.hash(text)
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)

@@ -161,7 +161,7 @@ export class Committer {
     let grant: Grant | undefined
     let rest = requests
     while (rest.length > 0) {
-      const turns = new Turns(this.#host.env)
+      const turns = new Turns(this.#host.env, true)
       const tried = await this.#attempt(rest, grant, turns)
       grant = undefined
       const { group, accepted, clock } = tried

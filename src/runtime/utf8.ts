@@ -1,0 +1,10 @@
+import { isAscii, isUtf8, transcode } from 'node:buffer'
+
+/** The size from which UTF-8 is decoded by ICU, which is three times as fast as V8 on non-ASCII text. */
+export const TRANSCODED_BYTES = 256 * 1024
+
+/** Decodes UTF-8 with the same result as `Buffer.toString`, but faster for large non-ASCII text. */
+export function textOf(bytes: Buffer): string {
+  if (bytes.length < TRANSCODED_BYTES || isAscii(bytes) || !isUtf8(bytes)) return bytes.toString()
+  return transcode(bytes, 'utf8', 'utf16le').toString('utf16le')
+}

@@ -1,0 +1,58 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { nextSlice } from '../../src/runtime/event-loop.ts'
+
+/** Stops the monotonic clock, and returns a function that advances it. */
+async function stoppedClock(): Promise<(byMs: number) => void> {
+  // Let the last slice of an earlier test end.
+  await new Promise(setImmediate)
+  let nowMs = Math.ceil(performance.now())
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  return (byMs) => void (nowMs += byMs)
+}
+
+/** Runs tasks whose steps take the given times. Returns the names of the steps, with a blank between turns. */
+async function turnsOf(...tasks: { name: string; stepsMs: number[]; isUrgent?: boolean }[]) {
+  const pass = await stoppedClock()
+  const turns = ['']
+  const endTurn = (): void => {
+    turns.push('')
+    immediate = setImmediate(endTurn)
+  }
+  let immediate = setImmediate(endTurn)
+  const running = tasks.map(async ({ name, stepsMs, isUrgent }) => {
+    for (const stepMs of stepsMs) {
+      await nextSlice(isUrgent)
+      pass(stepMs)
+      turns.push(turns.pop()! + name)
+    }
+  })
+  await Promise.all(running)
+  clearImmediate(immediate)
+  return turns.filter((steps) => steps !== '').join(' ')
+}
+
+test('tasks that use up their slices take turns, one in each turn of the event loop', async () => {
+  const tasks = ['a', 'b', 'c'].map((name) => ({ name, stepsMs: [8, 8] }))
+  expect(await turnsOf(...tasks)).toBe('a b c a b c')
+})
+
+test('short steps share a slice', async () => {
+  const tasks = ['a', 'b', 'c'].map((name) => ({ name, stepsMs: [2, 2] }))
+  expect(await turnsOf(...tasks)).toBe('abca bc')
+})
+
+test('an urgent task gets each slice until it is done', async () => {
+  const commit = { name: 'c', stepsMs: [8, 8], isUrgent: true }
+  expect(await turnsOf({ name: 'a', stepsMs: [8, 8] }, commit)).toBe('c c a a')
+})
+
+test('a timer that a long step has set fires before the next slice', async () => {
+  const pass = await stoppedClock()
+  const order: string[] = []
+  await nextSlice()
+  pass(51)
+  setTimeout(() => order.push('answer'), 5)
+  await nextSlice()
+  expect(order).toEqual(['answer'])
+})
