@@ -17,5 +17,5 @@ export type {
 export type { CommitLevel } from './core/commitment.ts'
 export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
 export type { Watch } from './core/watch.ts'
-export { applySetting } from './client/setting.ts'
+export { applySetting } from './features/rollouts/client/setting.ts'
 export type { Applied } from './core/rollout.ts'

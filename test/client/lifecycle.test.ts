@@ -333,29 +333,33 @@ describe('an offline client', { tags: ['offline'] }, () => {
   })
 })
 
-test('a setting is applied once per version, and no longer after its end', async () => {
-  const { client, socket } = await greeted()
-  const [apply, failed] = [vi.fn(), vi.fn()]
-  const end = applySetting(client, 'a', apply, failed)
-  const [trial, setting] = socket().all('watch')
-  let answered = 0
-  const answer = async (value: object) => {
-    for (; answered < socket().sent.length; answered++) {
-      const { id, op, path } = socket().sent[answered]!
-      if (op !== 'watch') await socket().say(id, { result: path === 'a' ? value : null })
+test(
+  'a setting is applied once per version, and no longer after its end',
+  { tags: ['rollouts'] },
+  async () => {
+    const { client, socket } = await greeted()
+    const [apply, failed] = [vi.fn(), vi.fn()]
+    const end = applySetting(client, 'a', apply, failed)
+    const [trial, setting] = socket().all('watch')
+    let answered = 0
+    const answer = async (value: object) => {
+      for (; answered < socket().sent.length; answered++) {
+        const { id, op, path } = socket().sent[answered]!
+        if (op !== 'watch') await socket().say(id, { result: path === 'a' ? value : null })
+      }
     }
-  }
-  await socket().say(trial!.id, snapshot(null))
-  await socket().say(setting!.id, snapshot(entry('a', 'first')))
-  await answer(entry('a', 'first'))
-  expect([apply.mock.calls, failed.mock.calls]).toEqual([[['first']], []])
-  end()
-  expect(socket().all('unwatch')).toHaveLength(2)
-  await socket().end()
-  await pass(250)
-  await socket().greet()
-  expect(socket().sent).toEqual([])
-})
+    await socket().say(trial!.id, snapshot(null))
+    await socket().say(setting!.id, snapshot(entry('a', 'first')))
+    await answer(entry('a', 'first'))
+    expect([apply.mock.calls, failed.mock.calls]).toEqual([[['first']], []])
+    end()
+    expect(socket().all('unwatch')).toHaveLength(2)
+    await socket().end()
+    await pass(250)
+    await socket().greet()
+    expect(socket().sent).toEqual([])
+  },
+)
 
 test.each([
   ['host:1', 'ws://host:1/_skerry/live'],

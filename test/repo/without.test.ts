@@ -16,6 +16,7 @@ const { WITHOUT, ONLY, WITHOUT_TESTS = '' } = process.env
 /** The files that list the features by an import, an export or a command. */
 const LISTS = [
   'src/index.ts',
+  'src/client.ts',
   'src/assembly/plugins.ts',
   'src/cli/commands.ts',
   'src/client/plugins.ts',

@@ -2,7 +2,6 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage } from 'node:http'
 import { isUtf8 } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { scanData } from '../../core/json-scan.ts'
 import { textOf } from '../../runtime/utf8.ts'
 
 export const JSON_TYPE = 'application/json; charset=utf-8'
@@ -48,25 +47,6 @@ export function bodyText(body: Buffer | undefined): string {
   if (body === undefined) throw skerryError('JSON_INVALID', 'it is empty')
   if (!isUtf8(body)) throw skerryError('JSON_INVALID', 'it is not UTF-8')
   return textOf(body)
-}
-
-/**
- * Parses a request body that must be a JSON object with at least one of the fields `names`, and no others.
- * @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID
- */
-export function bodyMembers(
-  body: Buffer | undefined,
-  names: readonly string[],
-): Record<string, unknown> {
-  const text = bodyText(body)
-  scanData(text)
-  const value: unknown = JSON.parse(text)
-  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
-  const members = isObject ? Object.keys(value) : []
-  if (members.length === 0 || members.some((name) => !names.includes(name))) {
-    throw skerryError('REQUEST_INVALID', `send an object with ${names.join(' or ')}, nothing else`)
-  }
-  return value as Record<string, unknown>
 }
 
 /** Makes the routes of a scope ignore the content type: every body is checked as JSON and stored verbatim. */

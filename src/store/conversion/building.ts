@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { skerryError } from '../../core/errors.ts'
 import { LOCK, makePrivateDirectory, makePrivateFile, syncPath } from '../sqlite/files.ts'
 import { DATABASE } from '../sqlite/schema.ts'
 
@@ -28,17 +27,6 @@ const OLD_FILES =
 /** True if the directory holds database files of this or an earlier release, even incomplete ones. */
 export async function holdsData(dir: string): Promise<boolean> {
   return (await readdir(dir)).some((name) => name === CURRENT || /^data\.|^MANIFEST-/.test(name))
-}
-
-/**
- * Refuses a data directory that still has to be converted from LevelDB.
- * @throws SKERRY_DATA_DIR_UNREADABLE
- */
-export async function assertConverted(dir: string): Promise<void> {
-  if (!(await readdir(dir)).some(isOldData)) return
-  const why =
-    'its data is of an earlier version; a node that starts there converts it, and tells what is damaged'
-  throw skerryError('DATA_DIR_UNREADABLE', dir, why)
 }
 
 /** True if a file name indicates LevelDB data. `MANIFEST-000001` does not, since an unused database has it too. */

@@ -1,6 +1,8 @@
+import { readdir } from 'node:fs/promises'
+import { skerryError } from '../../../core/errors.ts'
 import { pathOfHeldKey } from '../../../store/layout.ts'
 import { checkSqlite } from '../../../store/sqlite/check.ts'
-import { assertConverted } from '../../../store/conversion/building.ts'
+import { isOldData } from '../../../store/conversion/building.ts'
 import { partsOf } from './directory.ts'
 
 /** The damage in one database of a data directory. */
@@ -34,4 +36,15 @@ export async function checkData(data: string): Promise<PartFaults[]> {
     found.push({ part, files, paths, others: keys.length - paths.length })
   }
   return found.reverse()
+}
+
+/**
+ * Refuses a data directory that still has to be converted from LevelDB.
+ * @throws SKERRY_DATA_DIR_UNREADABLE
+ */
+async function assertConverted(dir: string): Promise<void> {
+  if (!(await readdir(dir)).some(isOldData)) return
+  const why =
+    'its data is of an earlier version; a node that starts there converts it, and tells what is damaged'
+  throw skerryError('DATA_DIR_UNREADABLE', dir, why)
 }

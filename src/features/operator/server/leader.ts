@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../../core/errors.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
 import type { Links } from '../../../server/links/links.ts'
-import { bodyMembers } from '../../../server/rest/body.ts'
+import { bodyMembers } from './body.ts'
 
 /**
  * `POST /_skerry/leader` changes a leader's address and returns the leadership status. The body is one of:
