@@ -19,7 +19,7 @@ import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } 
 import type { Streams } from './streams.ts'
 import type { Principal } from './access/access.ts'
 import { declareAccess, OPERATORS } from './access/policy.ts'
-import { answerClientError, answerFailure, failureOf } from './http/failure.ts'
+import { answerClientError, answerFailure, failureOf, logFailure } from './http/failure.ts'
 import { healthRoutes, type NodeStatus, storeStatus } from './health/health.ts'
 import { InFlight } from './health/inflight.ts'
 import { DiskSpace } from './health/space.ts'
@@ -391,6 +391,9 @@ export class Server {
       const failure = failureOf(error, bodyLimitBytes)
       this.#refused(failure.code, request)
       answerFailure(failure, request, reply, this.#logger)
+    })
+    app.decorate('logCutOff', (error, { method, url }) => {
+      logFailure(this.#logger, failureOf(error, bodyLimitBytes), { method, url })
     })
     app.setNotFoundHandler(async (request, reply) => {
       void reply.header('allow', METHODS)

@@ -6,9 +6,10 @@ import { runningNode } from '../server/running.ts'
 const FILM = 'x'.repeat(700_000)
 
 async function leader(films: number) {
-  const node = await runningNode({ keys: ['films/*'] })
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const node = await runningNode({ keys: ['films/*'], logger })
   for (let at = 0; at < films; at++) await node.state.set(`films/${at}`, FILM)
-  return { node, url: `${node.url}/_pivot/pivot/films/*` }
+  return { node, logger, url: `${node.url}/_pivot/pivot/films/*` }
 }
 
 test.each(['identity', 'gzip'])('a long list is streamed whole, as %s', async (encoding) => {
@@ -23,13 +24,16 @@ test.each(['identity', 'gzip'])('a long list is streamed whole, as %s', async (e
 })
 
 test('a list whose reading fails is cut off, so that no follower takes its rest for deleted', async () => {
-  const { node, url } = await leader(5)
+  const { node, url, logger } = await leader(5)
   const visit = node.store.visit.bind(node.store)
   vi.spyOn(node.store, 'visit').mockImplementationOnce(async (...all) => {
     await visit(...all)
     throw new Error('the disk failed')
   })
   await expect(fetch(url).then((response) => response.text())).rejects.toThrow()
+  expect(logger.error.mock.calls).toMatchObject([
+    [{ url: '/_pivot/pivot/films/*' }, 'a request failed'],
+  ])
 })
 
 test('the reading of a list ends when its caller goes', async () => {

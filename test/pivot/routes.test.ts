@@ -6,6 +6,7 @@ import { isPivotKey, resolvePivot, withNodesKey } from '../../src/features/pivot
 import { pivotRoutes } from '../../src/features/pivot/server/routes.ts'
 import { openAccess } from '../../src/server/access/access.ts'
 import { addressList } from '../../src/server/access/addresses.ts'
+import { Capacity } from '../../src/server/access/capacity.ts'
 import { LEADER, scene } from './scene.ts'
 import { goEntry } from './scripted-peer.ts'
 
@@ -22,6 +23,7 @@ async function routed(leader?: string) {
   const options = { authenticator: openAccess, signed: false, unsigned: addressList([]) }
   const gate = new PivotGate(options, FILTERS)
   const app = Fastify()
+  new Capacity().guard(app)
   void app.register(pivotRoutes({ pivot, gate, nodeId: 'own', offersLink: false }))
   await app.register((routes) => pivotOperatorRoutes(routes, pivot))
   onTestFinished(() => app.close())

@@ -16,12 +16,19 @@ export function sendAll(
   pieces: AsyncIterable<string | Uint8Array>,
 ): FastifyReply {
   const word = headers[END_HEADER]
-  if (word === undefined) return reply.send(Readable.from(pieces))
+  if (word === undefined) return reply.send(logged(reply, Readable.from(pieces)))
   if (typeof word !== 'string' || !WORD.test(word)) {
     throw skerryError('REQUEST_INVALID', `${END_HEADER} takes a word of at most 64 characters`)
   }
   void reply.header(END_HEADER, word)
-  return reply.send(Readable.from(endedBy(pieces, `${word}\n`)))
+  return reply.send(logged(reply, Readable.from(endedBy(pieces, `${word}\n`))))
+}
+
+/** Logs an error that cuts off a response. Fastify's error handler gets none once the headers are sent. */
+export function logged({ raw, server, request }: FastifyReply, body: Readable): Readable {
+  return body.on('error', (error) => {
+    if (raw.headersSent && !raw.destroyed) server.logCutOff?.(error, request)
+  })
 }
 
 async function* endedBy(pieces: AsyncIterable<string | Uint8Array>, end: string) {
@@ -35,4 +42,11 @@ export function addNodeHeader(app: FastifyInstance, id: string): void {
     void reply.header(NODE_HEADER, id)
     done()
   })
+}
+
+declare module 'fastify' {
+  interface FastifyInstance {
+    /** Missing in an application's own Fastify, which logs such errors itself. */
+    logCutOff?(error: unknown, request: FastifyRequest): void
+  }
 }

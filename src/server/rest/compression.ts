@@ -3,6 +3,7 @@ import type { FastifyReply } from 'fastify'
 import { pipeline, Readable, type Transform } from 'node:stream'
 import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } from 'node:zlib'
 import { SMALL_BYTES } from '../access/capacity.ts'
+import { logged } from '../http/ending.ts'
 
 /** Smaller responses stay uncompressed: compression would cost more than it saves. */
 const COMPRESS_FROM_BYTES = 16 * 1024
@@ -53,7 +54,7 @@ function sendLong(reply: FastifyReply, text: string): FastifyReply {
 /** Sends a text that is too long to be held in memory, at the pace at which the client reads. */
 export function sendPieces(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
   const encoding = encodingOf(reply)
-  const text = Readable.from(pieces, { objectMode: false })
+  const text = logged(reply, Readable.from(pieces, { objectMode: false }))
   const packer = STREAM_PACKERS[encoding ?? 'identity']?.()
   if (packer === undefined) return reply.send(text)
   void reply.header('content-encoding', encoding)

@@ -17,7 +17,6 @@ export class Pieces {
   /** Waits for a place among the lists that are read at once. It is given back once the response has its memory. */
   async admit(): Promise<void> {
     const { request, server } = this.#reply
-    if (!server.hasDecorator('capacity')) return
     this.#leave = await server.capacity.lists.take(clientOf(request.principal, request.ip), 1)
   }
 
@@ -44,6 +43,8 @@ export class Pieces {
   abort(error: unknown): undefined {
     this.#leave()
     if (this.#stream === undefined) throw error
+    const { raw, request, server } = this.#reply
+    if (!raw.destroyed) server.logCutOff?.(error, request)
     this.#stream.destroy(error as Error)
   }
 
