@@ -92,8 +92,14 @@ test('refused writes are tried again or dismissed one by one, and what nobody ca
   expect(refused()).toEqual(['bad//a', 'bad//b'])
   const deliver = vi.spyOn(server.state.text, 'deliver')
   onTestFinished(() => void deliver.mockRestore())
+  const unsettled: number[] = []
+  const stop = client.sync.subscribe((state) =>
+    unsettled.push(state.pending + state.refused.length),
+  )
   await client.sync.retry('bad//a')
   await expect.poll(refused).toEqual(['bad//a', 'bad//b'])
+  stop()
+  expect(new Set(unsettled)).toEqual(new Set([2]))
   expect(deliver.mock.calls.flatMap(([, writes]) => writes.flat().map(({ path }) => path))).toEqual(
     ['bad//a'],
   )

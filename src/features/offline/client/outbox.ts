@@ -202,7 +202,6 @@ export class Outbox {
     } while (appended !== this.#appended)
     const { writes, refused } = found
     this.#refused = refused
-    this.#user.status.change({ refused })
     this.#publish(writes)
     this.#scheduleRequeue()
     const left = new Set(writes.map(({ stamp }) => stamp))
@@ -216,7 +215,7 @@ export class Outbox {
   #publish(writes: readonly PendingWrite[]): void {
     if (this.#closed) return
     this.#writes = writes
-    this.#user.status.change({ pending: writes.length, ready: true })
+    this.#user.status.change({ pending: writes.length, refused: this.#refused, ready: true })
     this.#user.changed(this.shown)
   }
 
