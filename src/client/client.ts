@@ -211,7 +211,7 @@ export class Client {
     const shared = this.#watches.get(target) ?? this.#openWatch(target)
     shared.watches++
     const watch = new Watch<unknown, ClientError>(shared, () => this.#unwatch(shared))
-    if (listener !== undefined) watch.subscribe(listener, failed)
+    if (listener ?? failed) watch.subscribe(listener, failed)
     return watch
   }
 

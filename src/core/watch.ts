@@ -51,7 +51,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
    * unsubscribes.
    * @param failed called if the watch fails
    */
-  subscribe(listener: (value: V) => void, failed?: (error: E) => void): () => void {
+  subscribe(listener?: (value: V) => void, failed?: (error: E) => void): () => void {
     let seen: unknown
     const notify = (): void => {
       const { value, failure } = this.#watched
@@ -59,7 +59,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
         // After a failure the listener gets the value again, even if it is the same.
         seen = undefined
         failed?.(failure)
-      } else if (value !== undefined && value !== seen) listener((seen = value) as V)
+      } else if (value !== undefined && value !== seen) listener?.((seen = value) as V)
     }
     const stop = this.listen(notify)
     notify()

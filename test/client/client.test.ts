@@ -60,7 +60,7 @@ test('an error of the node is an error of the client, with code and status', asy
   await expect(client.set('a', undefined)).rejects.toMatchObject({
     code: 'SKERRY_VALUE_INVALID',
   })
-  const failed = new Promise((resolve) => client.watch('a//*', () => undefined, resolve))
+  const failed = new Promise((resolve) => client.watch('a//*', undefined, resolve))
   expect(await failed).toMatchObject({ code: 'SKERRY_PATH_INVALID' })
 })
 

@@ -222,8 +222,9 @@ test('what can not be shown fails its watches, and what is closed or no path is 
     () => expect.unreachable(),
     (error) => failures.push(error),
   )
+  refusing.state.watch('broken/*', undefined, (error) => failures.push(error))
   await expect(watch[Symbol.asyncIterator]().next()).rejects.toMatchObject(failure)
-  expect(failures).toEqual([expect.objectContaining(failure)])
+  expect(failures).toMatchObject([failure, failure])
 })
 
 test('a listener that throws is logged, and harms neither the write nor the other watches', async () => {

@@ -67,7 +67,7 @@ export class Mirror implements Watched<SkerryError> {
       this.#onEnd()
       this.#subscription.close()
     })
-    if (listener !== undefined) this.#notify([() => watch.subscribe(listener, failed)])
+    if (listener ?? failed) this.#notify([() => watch.subscribe(listener, failed)])
     return watch
   }
 
