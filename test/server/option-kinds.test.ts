@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { resolveOptions } from '../../src/assembly/options.ts'
 import type { ServerConfig, Store } from '../../src/index.ts'
 import { directionsOf } from '../../src/server/options/keys.ts'
-import { membersByGlob, nested, toggle, whole } from '../../src/server/options/kinds.ts'
+import { nested, toggle, whole } from '../../src/server/options/kinds.ts'
 import { syncOptions } from '../../src/server/sync-options.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { containing } from './logbook.ts'
@@ -75,11 +75,9 @@ test('paths that are opened by an option keep their own filters', () => {
   expect(resolved.filters).toEqual({ a: { open: true, read }, b: { read } })
 })
 
-test('flags are parsed to their type, and lists of members add up by glob', () => {
+test('flags are parsed to their type', () => {
   expect(['true', 'false', 'yes'].map(toggle.parse!)).toEqual([true, false, 'yes'])
   expect(['-1', '1.5'].map(whole('<n>', 0).parse!)).toEqual([-1, '1.5'])
-  expect(membersByGlob.read('m', ['a/*=x,y', 'a/*=z'])).toEqual({ 'a/*': ['x', 'y', 'z'] })
-  expect(membersByGlob.read('m', { 'a/*': 'x' })).toEqual({ 'a/*': ['x'] })
   expect(() => nested().read('n', [])).toThrow('an object with options')
 })
 

@@ -1,6 +1,5 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
-import { MEMBER } from '../../core/query/key.ts'
 
 /** The type of a configuration option. It validates the user's value (`In`) and converts it to `Out`. */
 export interface Kind<In = never, Out = unknown> {
@@ -152,20 +151,6 @@ function assertPath(name: string, path: string): void {
     throw skerryErrorFrom(error, 'OPTION_INVALID', name, path, messageOf(error))
   }
 }
-
-const member = text('<member>', 'a member of the data, such as price or address.city', MEMBER)
-const members = list(member)
-
-/** Parser and schema for options that map a glob to JSON field names. A CLI flag separates the names by commas. */
-export const membersByGlob = byPath<string | readonly string[], readonly string[]>(
-  '<glob=member>',
-  {
-    repeats: true,
-    parse: (given) => given.split(','),
-    schema: { anyOf: [member.schema, members.schema] },
-    read: (name, given) => members.read(name, typeof given === 'string' ? [given] : given),
-  },
-)
 
 export function object<T extends object>(
   members: { readonly [Name in keyof T]-?: Kind },
