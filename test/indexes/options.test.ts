@@ -8,6 +8,6 @@ test.each([
   ],
   [{ 'a/*': 'x' }, ['x']],
 ])('the members %j add up by glob', (given, members) => {
-  const options = resolveOptions({ memory: true, index: given, unique: given } as never)
+  const options = resolveOptions({ memory: true, index: given, unique: given })
   expect(options).toMatchObject({ index: { 'a/*': members }, unique: { 'a/*': members } })
 })

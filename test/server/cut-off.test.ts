@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createServer } from '../../src/index.ts'
@@ -23,7 +22,8 @@ async function reading(send: Send, headers: Record<string, string>) {
   const source = { failure: undefined as Error | undefined, hasEnded: false }
   async function* endless(): AsyncGenerator<string> {
     try {
-      while (source.failure === undefined) yield await nextTurn(`${Math.random()}`.repeat(1000))
+      while (source.failure === undefined)
+        yield await new Promise((resolve) => setImmediate(resolve, `${Math.random()}`.repeat(1000)))
       throw source.failure
     } finally {
       source.hasEnded = true

@@ -1,6 +1,5 @@
 /** Another caller of a node. It reads and writes one small entry again and again, and reports its longest waits. */
 import { Agent, request } from 'node:http'
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Waits } from '../bystander.ts'
 
 const url = `${process.argv[2]}/bystander`
@@ -22,7 +21,8 @@ async function measure(wait: keyof Waits, ask: (count: number) => Promise<void>)
     const fromMs = performance.now()
     await ask(count)
     waits[wait] = Math.max(waits[wait], performance.now() - fromMs)
-    await pause(20)
+    // Pace the requests, so that the bystander is no load of its own.
+    await new Promise((resolve) => setTimeout(resolve, 20))
   }
 }
 

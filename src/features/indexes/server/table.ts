@@ -6,15 +6,12 @@ const member = text('<member>', 'a member of the data, such as price or address.
 const members = list(member)
 
 /** Parser and schema for options that map a glob to JSON field names. A CLI flag separates the names by commas. */
-const membersByGlob = byPath<string | readonly string[], readonly string[]>(
-  '<glob=member>',
-  {
-    repeats: true,
-    parse: (given) => given.split(','),
-    schema: { anyOf: [member.schema, members.schema] },
-    read: (name, given) => members.read(name, typeof given === 'string' ? [given] : given),
-  },
-)
+const membersByGlob = byPath<string | readonly string[], readonly string[]>('<glob=member>', {
+  repeats: true,
+  parse: (given) => given.split(','),
+  schema: { anyOf: [member.schema, members.schema] },
+  read: (name, given) => members.read(name, typeof given === 'string' ? [given] : given),
+})
 
 export const indexOptions = group('Data', {
   index: {
