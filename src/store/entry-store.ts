@@ -34,7 +34,10 @@ export function authorName(writer: Writer | undefined): string | undefined {
 export interface Write {
   /** The caller that makes the write. Listeners may check its rights. Default: this process. */
   readonly by?: Writer | undefined
-  /** The path to write, or a function that generates it from a timestamp. The function is retried on a collision. */
+  /**
+   * The path to write, or a function that generates it from a timestamp. The store retries the function while its path
+   * is taken, and counts that in `collisions`. A call without that count only asks for an example.
+   */
   readonly path: string | ((stamp: bigint, collisions?: number) => string)
   readonly decide: Decide
   /** Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional. */

@@ -414,7 +414,7 @@ export class LocalStore implements port.Store {
       const steps = await turns.run(group.steps())
       const clock = pack([group.seq, this.#clock.mark])
       steps.push(...this.#writeTimes.takeUnsaved(), { key: layout.CLOCK_KEY, value: clock })
-      await this.#digests.follow(group, (applyDigests) => {
+      await this.#digests.follow(group, turns, (applyDigests) => {
         const shown = (): void => {
           this.#withheld.changed(withheldMore)
           applyDigests()

@@ -33,7 +33,9 @@ test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', asyn
   const seen = new Set<string>()
   const late: Promise<Digest>[] = []
   env.meanwhile = () => {
-    seen.add([...shown(), digest.count(0, 0, 'live'), commits.length].join())
+    // The digest follows a large commit, so check it only before.
+    const live = commits.length === 0 ? digest.count(0, 0, 'live') : 'any'
+    seen.add([...shown(), live, commits.length].join())
     // Each key is first asked for in another phase of the commit.
     if (env.pauses % 3000 === 0) late.push(store.digest(['*/*', '**', 'box/**'][late.length % 3]!))
   }
@@ -42,7 +44,8 @@ test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', asyn
   expect([...seen]).toEqual(['1,1,5000,0'])
   env.pauses = 3001 - 2 * paths.length - 6000
   await Promise.all([store.write(writesOf(paths, null)), store.write(writesOf(['box/0'], '2'))])
-  expect([...seen].sort()).toEqual([',,0,1', '1,1,5000,0'])
+  await store.digest('box/*')
+  expect([...seen].sort()).toEqual([',,any,1', '1,1,5000,0', '2,,any,2'])
   expect(commits.map(({ changes }) => changes.length)).toEqual([5000, 1])
   const scanned = new Digest(env.hash)
   for (const path of paths) scanned.add((await store.newest(path))!)

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { createServer } from '../../src/index.ts'
 import { Indexes } from '../../src/features/indexes/indexes.ts'
 import { State } from '../../src/state/state.ts'
@@ -16,6 +16,31 @@ const unique = { 'users/*': ['email'] }
 const TAKEN = { code: 'SKERRY_VALUE_TAKEN', status: 409 }
 const set = (name: string, email: unknown) =>
   ({ op: 'set', path: `users/${name}`, data: { email } }) as const
+
+test('a batch that leaves its commit for a long filter holds no value meanwhile', async () => {
+  const env = new VirtualEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const indexes = new Indexes({ store, env, unique })
+  const state = new State({
+    store,
+    env,
+    indexes,
+    filters: { 'long/*': { write: () => undefined } },
+  })
+  const claim = (name: string) => ({ ...set(name, 'x'), data: '{"email":"x"}' })
+  await state.set('users/first', '{}')
+  const write = store.write.bind(store)
+  let other: Promise<unknown> | undefined
+  // Put the other write into the same commit, right behind the batch.
+  vi.spyOn(store, 'write').mockImplementationOnce((writes) => {
+    const written = write(writes)
+    other = state.perform(claim('b'), {})
+    return written
+  })
+  const long = { op: 'push', path: 'long/*', data: `[${'0,'.repeat(50_000)}0]` } as const
+  await expect(state.batch([claim('a'), long])).rejects.toMatchObject(TAKEN)
+  await expect(other).resolves.toMatchObject({ result: { entry: { path: 'users/b' } } })
+})
 
 test.for(['memory', 'SQLite', ...ifFeature('redis', ['Redis'])])(
   'of writers at once, one gets a value on %s',

@@ -37,14 +37,17 @@ test('tasks that use up their slices take turns, one in each turn of the event l
   expect(await turnsOf(...tasks)).toBe('a b c a b c')
 })
 
-test('short steps share a slice', async () => {
-  const tasks = ['a', 'b', 'c'].map((name) => ({ name, stepsMs: [2, 2] }))
-  expect(await turnsOf(...tasks)).toBe('abca bc')
+test('short steps share a slice, and no task gets two in one turn', async () => {
+  const tasks = ['a', 'b', 'c'].map((name) => ({ name, stepsMs: [4, 1, 1] }))
+  expect(await turnsOf(...tasks)).toBe('ab cab cab c')
 })
 
-test('an urgent task gets each slice until it is done', async () => {
-  const commit = { name: 'c', stepsMs: [8, 8], isUrgent: true }
-  expect(await turnsOf({ name: 'a', stepsMs: [8, 8] }, commit)).toBe('c c a a')
+test('urgent tasks go first in their order, and leave each thirteenth turn to the others', async () => {
+  const stepsMs = Array<number>(7).fill(8)
+  const commits = ['c', 'd'].map((name) => ({ name, stepsMs, isUrgent: true }))
+  expect(await turnsOf({ name: 'a', stepsMs: [8, 8] }, ...commits)).toBe(
+    `${'c d '.repeat(6)}a c d a`,
+  )
 })
 
 test('a timer that a long step has set fires before the next slice', async () => {

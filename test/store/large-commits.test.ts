@@ -5,6 +5,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { type Commit, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { merge, put, set, version } from '../../tools/testing/store/scene.ts'
+import { HurriedEnv } from '../budget/hurried.ts'
 import { GatedEngine } from './gate.ts'
 
 const MEBI = 1024 * 1024
@@ -83,6 +84,26 @@ test('digests change only when a large commit is durable, also one that is asked
     roots(expected),
     roots(expected),
   ])
+})
+
+test('a small write does not wait for the hashing of a large commit, and the next large one finishes it', async () => {
+  const waiting: (() => void)[] = []
+  // Hold back all slices but those of commits.
+  const nextSlice = async (isUrgent: boolean) => {
+    if (!isUrgent) await new Promise<void>((resume) => waiting.push(resume))
+  }
+  const env = Object.assign(new HurriedEnv(), { nextSlice })
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const digest = await store.digest('*')
+  await set(store, 'a', text(MEBI))
+  await set(store, 'b', '1')
+  expect(digest.count(0, 0)).toBe(1)
+  await set(store, 'c', text(MEBI))
+  expect(digest.count(0, 0)).toBe(2)
+  const asked = store.digest('*').then((whole) => whole.count(0, 0))
+  while (waiting.length > 0)
+    await new Promise((resolve) => setImmediate(resolve, waiting.shift()!()))
+  expect(await asked).toBe(3)
 })
 
 test('a digest that begins during a large commit is right though that commit fails', async () => {

@@ -108,7 +108,8 @@ export class UniqueMembers implements Uniqueness {
       if (!guards.has(decide)) {
         guards.set(decide, this.#guard({ call, isDeleted: (path) => isDeleted(path, at) }, decide))
       }
-      return { ...write, decide: guards.get(decide)! }
+      const prepare = write.prepare && this.#releasing(call, write.prepare)
+      return { ...write, prepare, decide: guards.get(decide)! }
     })
     return this.#submitWhenCurrent(concerned, () => submit(guarded)).finally(() =>
       this.#release(call),
@@ -158,6 +159,19 @@ export class UniqueMembers implements Uniqueness {
         throw error
       } finally {
         this.#deciding = undefined
+      }
+    }
+  }
+
+  /** Releases the call's claims if a preparation throws, since that undoes the whole call too. */
+  #releasing(call: Call, prepare: NonNullable<Write['prepare']>): Write['prepare'] {
+    const release = (): void => this.#release(call)
+    return function* (held, path) {
+      try {
+        yield* prepare(held, path)
+      } catch (error) {
+        release()
+        throw error
       }
     }
   }

@@ -46,7 +46,7 @@ export function addNodeHeader(app: FastifyInstance, id: string): void {
 
 declare module 'fastify' {
   interface FastifyInstance {
-    /** Missing in an application's own Fastify, which logs such errors itself. */
+    /** Logs the error of a streamed response. An application's own Fastify lacks this, and logs by itself. */
     logCutOff?(error: unknown, request: FastifyRequest): void
   }
 }

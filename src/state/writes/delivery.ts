@@ -117,7 +117,9 @@ async function deliverBatch(
       continue
     }
     const own = outcomes.slice(at, (at += each.deliveries.length))
-    results.push(each.failure() ?? resultOf(own, writes[n]!.path))
+    // Ignore a refusal from an earlier attempt of the commit, if the last attempt has settled the write.
+    const failure = own[0]?.outcome === 'left' ? each.failure() : undefined
+    results.push(failure ?? resultOf(own, writes[n]!.path))
   }
   return results
 }
@@ -190,7 +192,7 @@ async function prepare(
   isBaseStored: boolean,
 ): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
-  const refused = (error?: SkerryError) => (failure = error)
+  const refused = (error: SkerryError) => (failure = error)
   try {
     const request = requestOf(write)
     const plan = await (isBaseStored ? planner.planInTurns(request, turns) : planner.plan(request))
@@ -205,12 +207,10 @@ async function prepare(
 }
 
 /** Wraps a write's `decide` callback: if it throws, the error goes to `refused` and nothing is written. */
-function guarded(decide: Decide, refused: (error?: SkerryError) => void): Decide {
+function guarded(decide: Decide, refused: (error: SkerryError) => void): Decide {
   if (decide === DELETE) return decide
   return (seen) => {
     try {
-      // Forget the refusal of an earlier attempt, since the entry may have changed.
-      refused()
       return decide(seen)
     } catch (error) {
       refused(refusalOf(error))

@@ -1,10 +1,10 @@
 import type { Steps, Turns } from '../../core/turns.ts'
 import type { Write } from '../../store/store.ts'
 
-/** The times that a request may leave its commit. Then it stays, so that other writes to its entry can't starve it. */
+/** Limits how often a request leaves its commit, so that other writes to its entry can't starve it. */
 const MAX_POSTPONEMENTS = 3
 
-/** The steps of a preparation that run inside the commit. Leaving it would cost more than such short work. */
+/** Run this many steps of a preparation inside the commit, since leaving would cost more than such short work. */
 const STEPS_IN_COMMIT = 32
 
 /** Rolls a request back, and carries the rest of its preparation out of the commit. */

@@ -17,7 +17,8 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #env: Env
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** Resolves once the trees include the last large commit. */
+  /** The rest of the hashing of the last large commit. `#caughtUp` resolves at its end. */
+  #behind: Steps<void> | undefined
   #caughtUp = Promise.resolve()
 
   constructor(engine: Pick<StoreEngine, 'walk'>, env: Env) {
@@ -45,16 +46,23 @@ export class Digests {
 
   /**
    * Writes a commit and updates the hash trees. A large commit is hashed afterwards in slices, so that small writes
-   * need not wait. The next large commit does wait, which bounds the memory.
+   * need not wait. The next large commit first finishes that hashing, which bounds the memory.
    * @param write stores the commit; it must call `apply` at the moment the commit becomes visible
    */
-  follow(group: Group, write: (apply: () => void) => Promise<void>): Promise<void> {
+  async follow(
+    group: Group,
+    turns: Turns,
+    write: (apply: () => void) => Promise<void>,
+  ): Promise<void> {
     if (group.changes.length <= CHANGES_AT_ONCE && group.characters <= CHARACTERS_AT_ONCE) {
       return write(() => atOnce(hashing(group, [...this.#digests])))
     }
-    const turns = new Turns(this.#env)
-    const apply = () => void (this.#caughtUp = turns.run(hashing(group, [...this.#digests])))
-    return this.#caughtUp.then(() => write(apply))
+    if (this.#behind) await turns.run(this.#behind)
+    const later = new Turns(this.#env)
+    return write(() => {
+      this.#behind = hashing(group, [...this.#digests])
+      this.#caughtUp = later.run(this.#behind)
+    })
   }
 
   async #build(key: string, digest: Digest): Promise<Digest> {

@@ -54,7 +54,7 @@ export class Snapshots {
     return this.current
   }
 
-  /** True if cursors have used up their time in this event-loop turn, so a new one reads nothing yet. */
+  /** True if cursors have used up their time in this event-loop turn, so a new cursor reads nothing yet. */
   get isTurnSpent(): boolean {
     return (this.#turnReadMs ?? 0) >= TURN_MS
   }
