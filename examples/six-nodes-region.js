@@ -24,6 +24,7 @@ async function start(self) {
     replicationFactor: 3,
     // One copy here and one in each of the two other regions.
     replicationStrategy: { otherRegionReplicas: 2 },
+    replicaTimeoutMs: 5000,
     retryIntervalMs: 25,
     engine: await open('hints'),
     transport: new HttpTransport(),

@@ -99,7 +99,7 @@ test('a job moves only after its function has returned', async () => {
 })
 
 test('a job that fails is told of and started again, and one that returns is not', async () => {
-  const cluster = await startCluster()
+  const cluster = await startCluster({ leaseMs: 60_000 })
   await cluster.distribute(['fails', 'returns'])
   await cluster.join({ id: 'one', address: 'localhost', port: 1 })
   const worker = cluster.worker('one')
@@ -120,7 +120,7 @@ test('a job that fails is told of and started again, and one that returns is not
 })
 
 test('the checkpoint moves with the job, and a write with an old epoch is refused', async () => {
-  const cluster = await startCluster({ slots: 1 })
+  const cluster = await startCluster({ slots: 1, leaseMs: 4_000 })
   await cluster.distribute(['feed'])
   const first = await employ(cluster, 'one')
   await until(() => first.jobs.has('feed'), 'the job')

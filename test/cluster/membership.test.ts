@@ -163,9 +163,15 @@ test('the registry of another node takes keys in batches, and passes on a lastin
   expect(await registry.removeKeys(keys)).toBe(41_025)
 
   await expect.poll(async () => (await registry.head()).recovering).toBe(false)
-  await registry.openSession('s', 'a')
-  const { granted } = (await registry.claim('s', 99, [0])) as { granted: [never] }
-  expect(await registry.saveCheckpoint('s', granted[0], { key: 'k', text: '7' })).toBe('done')
+  let sessions = 0
+  // Use a new session for each try: one that never beats is soon fenced.
+  const saved = async () => {
+    const session = `s${++sessions}`
+    await registry.openSession(session, 'a')
+    const { granted } = (await registry.claim(session, 99, [0])) as { granted: [never] }
+    return registry.saveCheckpoint(session, granted[0], { key: 'k', text: '7' })
+  }
+  await expect.poll(saved).toBe('done')
   expect([await registry.checkpoint('k'), await registry.checkpoint('l')]).toEqual(['7', undefined])
 
   const other = await runningNode({ id: 'b', cluster: { ...CALM, registry: seat.url } })

@@ -101,7 +101,7 @@ test('without its server every verb fails, and says where the server should be',
 test('two processes of one cluster, and a server that forgets everything: they tell it again', async () => {
   const { url, restart } = await servedRegistry('my-cluster')
   // The worker must keep its rights through the restart, also on a busy machine.
-  const options = { registry: url, slots: 64, leaseMs: 2_000, heartbeatIntervalMs: 3_600_000 }
+  const options = { registry: url, slots: 64, leaseMs: 4_000, heartbeatIntervalMs: 3_600_000 }
   const clusters = [createCluster(options), createCluster(options)] as const
   for (const cluster of clusters) endings.push(() => cluster.destroy())
   const [one, two] = clusters

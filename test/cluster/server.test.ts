@@ -130,9 +130,8 @@ test('a node that stops is out of the ring at once, long before the next heartbe
 })
 
 test('a node serves its state while the registry is out of reach, and joins when it is back', async () => {
-  const first = await runningNode({ id: 'a', cluster: QUICK })
-  const { url } = first
-  await first.close()
+  const port = await freePort()
+  const url = `http://127.0.0.1:${port}`
   const b = await runningNode({ id: 'b', cluster: { ...QUICK, registry: url } })
   expect(await failure(await fetch(new URL('/_skerry/cluster/members', b.url)))).toEqual({
     status: 503,
@@ -140,7 +139,7 @@ test('a node serves its state while the registry is out of reach, and joins when
   })
   await b.state.text.set('here', '1')
   expect(b.status().cluster).toMatchObject({ state: 'joining' })
-  await runningNode({ id: 'a', port: Number(new URL(url).port), cluster: QUICK })
+  await runningNode({ id: 'a', port, cluster: QUICK })
   await expect.poll(() => b.status().cluster?.state, PATIENCE).toBe('joined')
   expect(await idsSeenBy(b)).toEqual(['a', 'b'])
 })

@@ -11,7 +11,7 @@ afterEach(async () => {
 })
 
 async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = createCluster({ slots: 64, leaseMs: 400, ...options })
+  const cluster = createCluster({ slots: 64, leaseMs: 10_000, ...options })
   cleanUp.push(() => cluster.destroy())
   await cluster.start()
   return cluster

@@ -32,7 +32,11 @@ const inProcess: Start<Node> = (id, registry) =>
       ...{ name: 'c', zone: id, slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 250 },
       ...(registry !== undefined && { registry }),
     },
-    events: { replicationFactor: 3, replicationStrategy: { otherZoneReplicas: 2 } },
+    events: {
+      replicationFactor: 3,
+      replicationStrategy: { otherZoneReplicas: 2 },
+      replicaTimeoutMs: 5_000,
+    },
   })
 
 async function three<Started extends Node>(

@@ -15,7 +15,12 @@ async function nodesOf(ids: readonly string[], replicationFactor: number) {
   const data = scratchDir()
   const start = async (id: string): Promise<Server> => {
     const options: ServerOptions = {
-      ...{ id, port: ports.get(id)!, data: join(data, id), events: { replicationFactor } },
+      ...{
+        id,
+        port: ports.get(id)!,
+        data: join(data, id),
+        events: { replicationFactor, replicaTimeoutMs: 5_000 },
+      },
       cluster: { ...TIMING, ...(id !== ids[0] && { registry }) },
     }
     const node = await createServer(options)

@@ -20,6 +20,7 @@ const PATIENCE = { timeout: 30_000, interval: 20 }
 const EVENTS = {
   replicationFactor: 3,
   replicationStrategy: { otherZoneReplicas: 2 },
+  replicaTimeoutMs: 5_000,
   retryIntervalMs: 100,
   sweepIntervalMs: 0,
 }

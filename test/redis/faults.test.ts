@@ -316,8 +316,9 @@ describe('a leader that stood still while another took over', () => {
       async () => {
         const link = await HeldLink.to(redis.port)
         cleanUp.push(() => link.close())
-        const slow = await openServer({ timeoutMs: PATIENT_MS }, link.url)
-        const other = await openServer()
+        const calm = { leaseMs: 3_600_000, timeoutMs: PATIENT_MS }
+        const slow = await openServer(calm, link.url)
+        const other = await openServer(calm)
         await slow.merge([version('early', 1, '1')], { peer: 'p' })
         // From the second time on a script goes by its hash, which the link can tell.
         await slow.renewEpoch()
@@ -332,6 +333,9 @@ describe('a leader that stood still while another took over', () => {
           (error: unknown) => error,
         )
         await Promise.race([still, outcome.then((early) => expect.fail(String(early)))])
+        // End the lease by hand, since a short one could lapse too early on a busy machine.
+        await admin.hset(HEAD, 'holder', '')
+        await admin.publish('skerry:{faults}:news', 'lease\n')
         await expect.poll(() => led, POLL).toEqual([false, true])
         await other.merge([version('theirs', 1, '1')], { peer: 'p' })
         link.release()

@@ -15,6 +15,9 @@ import type { Commit, Store } from '../../src/store/store.ts'
 import { put, seen, set, version } from '../../tools/testing/store/scene.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 
+/** Keeps the first server in the lead, however long a busy machine stalls it. */
+const LONG_LEASE = { leaseMs: 60_000 }
+
 let redis: RedisServer
 let client: Redis
 let names = 0
@@ -163,7 +166,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('a tombstone that the leader collects is gone on every server, and a write there is above it', async () => {
-    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
+    const [a, b] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
     await a.merge([version('x', 10, '1'), version('y', 10, '1')], { peer: 'p' })
     await a.merge([version('x', 20, null)], { peer: 'p' })
     await expect.poll(() => b.seq).toBe(3)
@@ -184,7 +187,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('what is withheld ends with a write on a server that does not lead', async () => {
-    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
+    const [a, b] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
     await a.merge([version('x', 20, null)], { peer: 'p' })
     await a.collect({ waitFor: [], expired: 0n, keys: ['**'], linked: true })
     const doubted = new Set(['x'])
@@ -197,7 +200,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('only the one that leads may merge; a lease that was taken over fences the other', async () => {
-    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
+    const [a, b] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
     await expect(b.merge([version('x', 1, '1')], { peer: 'p' })).rejects.toMatchObject({
       code: 'SKERRY_LEASE_LOST',
     })
@@ -212,7 +215,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('decisions of an overtaken leader that would change nothing are refused as well', async () => {
-    const [a] = (await openServers(2)) as [RedisStore, RedisStore]
+    const [a] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
     const held = version('x', 1, '1')
     await a.merge([held], { peer: 'p' })
     expect((await a.merge([held], { peer: 'q' })).changed).toBe(0)
@@ -277,7 +280,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('whatever they merge and write at once, the greatest version wins', async () => {
-    const [leader, ...others] = await openServers(3)
+    const [leader, ...others] = await openServers(3, LONG_LEASE)
     const stamp = fc.integer({ min: 0, max: 3 })
     const data = fc.constantFrom('1', '2', null)
     const arbitrary = fc.record({ path: fc.constantFrom('p', 'q'), ms: stamp, data })

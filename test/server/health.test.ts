@@ -6,6 +6,7 @@ import { LAG_INTERVAL_MS, LagWatch } from '../../src/server/health/lag.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { directory } from './directory.ts'
 import { failure, runningNode } from './running.ts'
+import { freePort } from '../free-port.ts'
 
 test('a node says that it lives, that it is ready, and how it is', async () => {
   const { url, id } = await runningNode({ keys: ['users/*'] })
@@ -77,10 +78,8 @@ test('an error nobody foresaw is logged, not told, and harms nothing', async () 
 })
 
 test('a new node is ready once it has had all from its leader, and then without it too', async () => {
-  const office = await runningNode()
-  // A node that has ended has no address.
-  const { url: leader } = office
-  await office.close()
+  const port = await freePort()
+  const leader = `http://127.0.0.1:${port}`
   const options = { data: await directory(), port: 0, waitForSync: true, leader }
   const shop = await createServer(options)
   await shop.listen()
@@ -88,7 +87,7 @@ test('a new node is ready once it has had all from its leader, and then without 
   const early = await fetch(`${shop.url}/readyz`)
   expect(await failure(early)).toEqual({ status: 503, code: 'SKERRY_NOT_SYNCED' })
 
-  const back = await runningNode({ port: Number(new URL(leader).port) })
+  const back = await runningNode({ port })
   await expect.poll(() => ready(shop), { timeout: 30_000 }).toBe(200)
   await shop.close()
   await back.close()

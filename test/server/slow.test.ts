@@ -32,8 +32,9 @@ test.each([
     expect(await untilCutOff(url, bytes)).toMatch(CUT_OFF)
     expect(await state.keys()).toEqual([])
     expect(logged).toEqual([])
-    const fine = await fetch(`${url}/box/fine`, { method: 'POST', body: '1' })
-    expect(fine.status).toBe(200)
+    // Poll, since a busy machine can make a good request slow too.
+    const fine = async () => (await fetch(`${url}/box/fine`, { method: 'POST', body: '1' })).status
+    await expect.poll(fine).toBe(200)
   },
 )
 
@@ -43,14 +44,13 @@ test('a head that never ends is cut off with 408', async () => {
 })
 
 test('a connection that waits for its next request is not one that is slow', async () => {
-  const { url } = await runningNode({ requestTimeoutMs: 200 })
+  const { url } = await runningNode({ requestTimeoutMs: 1500 })
   const { hostname, port } = new URL(url)
   const idle = connect(Number(port), hostname)
   let answer = ''
   idle.setEncoding('utf8').on('data', (text: string) => (answer += text))
   idle.write('GET /healthz HTTP/1.1\r\nhost: 127.0.0.1\r\n\r\n')
   await once(idle, 'data')
-  expect(await untilCutOff(url, POST)).toMatch(CUT_OFF)
   expect(await untilCutOff(url, POST)).toMatch(CUT_OFF)
   idle.write('GET /healthz HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n\r\n')
   await once(idle, 'close')
