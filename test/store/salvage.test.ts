@@ -1,10 +1,11 @@
+// @module-tag backup
 import { cp, readdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { allOf } from '../../src/store/engine.ts'
 import type { Held } from '../../src/store/held.ts'
 import { heldKey } from '../../src/store/layout.ts'
-import { checkSqlite } from '../../src/store/sqlite/check.ts'
+import { checkSqlite } from '../../src/features/backup/server/database.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { salvage } from '../../src/store/sqlite/salvage.ts'
 import { PAGE_BYTES } from '../../src/store/sqlite/schema.ts'

@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises'
 import { skerryError } from '../../../core/errors.ts'
 import { pathOfHeldKey } from '../../../store/layout.ts'
-import { checkSqlite } from '../../../store/sqlite/check.ts'
 import { isOldData } from '../../../store/conversion/building.ts'
+import { checkSqlite } from './database.ts'
 import { partsOf } from './directory.ts'
 
 /** The damage in one database of a data directory. */
