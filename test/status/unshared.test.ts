@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { Unshared } from '../../src/features/status/server/unshared.ts'
 import type { Commit } from '../../src/store/entry-store.ts'
 import { connected } from '../client/connected.ts'
+import { isCollected } from '../garbage.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -41,4 +42,21 @@ test('entries count once though one recount is asked for during another', async 
     .poll(() => visit.mock.settledResults.map(({ type }) => type))
     .toEqual(Array(3).fill('fulfilled'))
   expect(unshared.status()).toMatchObject([{ below: 'drafts', count: 1 }])
+})
+
+test('a commit during a recount is counted afterwards, and its data is not kept until then', async () => {
+  const { store } = await runningNode()
+  const watch = vi.spyOn(store, 'watch')
+  let finish: (seq: number) => void = () => undefined
+  vi.spyOn(store, 'visit').mockReturnValueOnce(new Promise((resolve) => (finish = resolve)))
+  const unshared = new Unshared(store, ['sales/*'])
+  unshared.start((error) => expect.fail(String(error)))
+  const announce = () => {
+    const entry = { path: 'drafts/1', data: '"large"' }
+    watch.mock.calls[0]![0]({ seq: 1, changes: [{ entry, after: entry }] } as unknown as Commit)
+    return new WeakRef(entry)
+  }
+  expect(await isCollected(announce())).toBe(true)
+  finish(0)
+  await expect.poll(() => unshared.status()).toMatchObject([{ below: 'drafts', count: 1 }])
 })

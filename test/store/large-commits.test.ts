@@ -1,11 +1,14 @@
 import { expect, test, vi } from 'vitest'
+import { Turns } from '../../src/core/turns.ts'
 import { Digest } from '../../src/store/digest.ts'
+import { Digests } from '../../src/store/feed/digests.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { type Commit, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { merge, put, set, version } from '../../tools/testing/store/scene.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
+import { isCollected } from '../garbage.ts'
 import { GatedEngine } from './gate.ts'
 
 const MEBI = 1024 * 1024
@@ -104,6 +107,20 @@ test('a small write does not wait for the hashing of a large commit, and the nex
   while (waiting.length > 0)
     await new Promise((resolve) => setImmediate(resolve, waiting.shift()!()))
   expect(await asked).toBe(3)
+})
+
+test('a large commit is not kept in memory once it is hashed', async () => {
+  const env = new VirtualEnv()
+  const digests = new Digests(new MemoryEngine(), env)
+  const follow = async () => {
+    const group = { changes: [], characters: 2 * MEBI, collected: [], records: [] }
+    await digests.follow(group as never, new Turns(env), async (apply) => apply())
+    return new WeakRef(group)
+  }
+  const group = await follow()
+  await digests.of('*')
+  expect(await isCollected(group)).toBe(true)
+  expect((await digests.of('*')).count(0, 0)).toBe(0)
 })
 
 test('a digest that begins during a large commit is right though that commit fails', async () => {

@@ -87,6 +87,7 @@ export class CommitQueue {
     // Requests made in the same turn as the first one share its group.
     await Promise.resolve()
     while (this.#waiting.length > 0) await this.#commit()
+    this.#underWay = []
     this.#draining = undefined
   }
 

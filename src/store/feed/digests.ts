@@ -60,8 +60,11 @@ export class Digests {
     if (this.#behind) await turns.run(this.#behind)
     const later = new Turns(this.#env)
     return write(() => {
-      this.#behind = hashing(group, [...this.#digests])
-      this.#caughtUp = later.run(this.#behind)
+      const steps = (this.#behind = hashing(group, [...this.#digests]))
+      // Drop the generator at its end, since V8 keeps its arguments alive.
+      this.#caughtUp = later.run(steps).then(() => {
+        if (this.#behind === steps) this.#behind = undefined
+      })
     })
   }
 

@@ -18,14 +18,22 @@ export interface UnsharedEntries {
   readonly nearest?: string
 }
 
+/** The effect of a commit on the counts. It holds none of the commit's data, which may be large. */
+interface Effect {
+  readonly seq: number
+  readonly rewound: boolean
+  /** The unreplicated paths that came (1) or went (-1); undefined if the commit does not list them. */
+  readonly paths: (readonly [path: string, change: number])[] | undefined
+}
+
 /** Counts the entries that this node does not replicate. Scans once at startup, then updates on each commit. */
 export class Unshared {
   readonly #store: EntryStore
   readonly #keys: readonly string[]
   readonly #groups = new Map<string, { count: number; path: string }>()
   #unwatch: () => void = () => undefined
-  /** Commits buffered during the full scan for unreplicated entries; undefined while no scan is running. */
-  #missed: Commit[] | undefined
+  /** The effects of the commits during a full scan; undefined while no scan is running. */
+  #missed: Effect[] | undefined
   #failed: (error: unknown) => void = () => undefined
 
   constructor(store: EntryStore, keys: readonly string[]) {
@@ -40,7 +48,7 @@ export class Unshared {
   start(failed: (error: unknown) => void): void {
     if (this.#keys.includes(EVERYTHING)) return
     this.#failed = failed
-    this.#unwatch = this.#store.watch((commit) => this.#follow(commit))
+    this.#unwatch = this.#store.watch((commit) => this.#follow(this.#effectOf(commit)))
     this.#count().catch(failed)
   }
 
@@ -59,32 +67,42 @@ export class Unshared {
   }
 
   async #count(): Promise<void> {
-    const missed: Commit[] = (this.#missed = [])
+    const missed: Effect[] = (this.#missed = [])
     this.#groups.clear()
     let upTo: number
     try {
-      upTo = await this.#store.visit(EVERYTHING, ({ path }) => this.#add(path, 1))
+      upTo = await this.#store.visit(EVERYTHING, ({ path }) => {
+        if (!this.#isShared(path)) this.#add(path, 1)
+      })
     } finally {
       this.#missed = undefined
     }
-    for (const commit of missed) if (commit.seq > upTo || commit.rewound) this.#follow(commit)
+    for (const effect of missed) if (effect.seq > upTo || effect.rewound) this.#follow(effect)
   }
 
-  #follow(commit: Commit): void {
-    const { changes, deleted = [], rewound } = commit
-    if (this.#missed) return void this.#missed.push(commit)
-    // A range delete does not list its entries, so count again.
-    if (rewound || deleted.length > 0) return void this.#count().catch(this.#failed)
+  #effectOf({ seq, changes, deleted = [], rewound }: Commit): Effect {
+    if (rewound || deleted.length > 0) return { seq, rewound: rewound === true, paths: undefined }
+    const paths: Effect['paths'] = []
     for (const { entry, before, after, range } of changes) {
       // The tombstones of a range delete come later. The recount has already left their entries out.
       const change =
         Number(after !== undefined) - Number(before !== undefined && range === undefined)
-      if (change !== 0) this.#add(entry.path, change)
+      if (change !== 0 && !this.#isShared(entry.path)) paths.push([entry.path, change])
     }
+    return { seq, rewound: false, paths }
+  }
+
+  #follow(effect: Effect): void {
+    if (this.#missed) this.#missed.push(effect)
+    else if (effect.paths === undefined) this.#count().catch(this.#failed)
+    else for (const [path, change] of effect.paths) this.#add(path, change)
+  }
+
+  #isShared(path: string): boolean {
+    return this.#keys.some((key) => matches(key, path))
   }
 
   #add(path: string, change: number): void {
-    if (this.#keys.some((key) => matches(key, path))) return
     const [first] = path.split('/') as [string]
     const below = this.#groups.has(first) || this.#groups.size < MAX_GROUPS ? first : ''
     const group = this.#groups.get(below) ?? { count: 0, path }
