@@ -108,8 +108,10 @@ export class UniqueMembers implements Uniqueness {
       if (!guards.has(decide)) {
         guards.set(decide, this.#guard({ call, isDeleted: (path) => isDeleted(path, at) }, decide))
       }
-      const prepare = write.prepare && this.#releasing(call, write.prepare)
-      return { ...write, prepare, decide: guards.get(decide)! }
+      const guard = guards.get(decide)!
+      // Add no member to the many deletes of a glob, since such a spread is much slower.
+      if (write.prepare === undefined) return { ...write, decide: guard }
+      return { ...write, decide: guard, prepare: this.#releasing(call, write.prepare) }
     })
     return this.#submitWhenCurrent(concerned, () => submit(guarded)).finally(() =>
       this.#release(call),
