@@ -109,7 +109,7 @@ export class LocalStore implements port.Store {
     this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
     this.#queue = new CommitQueue(env, {
-      begin: () => this.#begin(engine.maxLoadedCharacters),
+      begin: () => this.#begin(),
       commit: (group, turns) => this.#commit(group, turns),
       admit: (group) => this.disk.admit(group),
     })
@@ -386,9 +386,9 @@ export class LocalStore implements port.Store {
     })
   }
 
-  #begin(maxLoadedCharacters: number | undefined): Group {
+  #begin(): Group {
     const context = {
-      maxLoadedCharacters,
+      maxLoadedCharacters: this.#engine.maxLoadedCharacters,
       epoch: this.epoch,
       clock: this.#clock,
       tallyScope: () => this.#ledger.tallyScope(this),

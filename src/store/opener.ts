@@ -14,7 +14,7 @@ export interface StoreNode {
 
 /** The settings of a store on the local disk or in memory. */
 export interface LocalStoreOptions extends StoreNode {
-  /** Size limit of the read cache, in characters of paths and data. Default 33,554,432. */
+  /** Size limit of the read cache, in characters of paths and data. Default 33,554,432, less on a small heap. */
   readonly cacheCharacters?: number
   /** Maximum tombstones that a glob delete writes per commit. Default 500. */
   readonly deletesPerStep?: number

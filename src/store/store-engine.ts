@@ -41,7 +41,7 @@ export type Walk = Order & {
 /** A store's interface to its disk: a key-value {@link Engine} for metadata, plus one indexed record per path. */
 export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
-  readonly maxLoadedCharacters?: number
+  readonly maxLoadedCharacters?: number | undefined
   held(path: string): Held | undefined
   /** Returns a generator that builds the path-hash index if it is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): Steps<void> | undefined

@@ -6,6 +6,7 @@ import { Joining } from '../../src/core/joined.ts'
 import { untilDone } from '../../src/core/once.ts'
 import { PeriodicTask } from '../../src/core/periodic-task.ts'
 import { serial } from '../../src/core/serial.ts'
+import { isCollected } from '../garbage.ts'
 import { endsStep, isSteps, Turns } from '../../src/core/turns.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
 import { passTime } from '../rules/time.ts'
@@ -99,4 +100,10 @@ test('joined texts are sent at 64 Ki characters, and the next message starts emp
   const joining = new Joining(send)
   const isEmpty = ['x'.repeat(65_535), 'x', 'x'].map((text) => (joining.add(text), joining.isEmpty))
   expect([isEmpty, send.mock.calls.length]).toEqual([[false, true, false], 1])
+})
+
+test('a serial queue does not keep the result of its last task', async () => {
+  const inOrder = serial()
+  expect(await isCollected(await inOrder(() => ({})).then((made) => new WeakRef(made)))).toBe(true)
+  expect(await inOrder(() => 1)).toBe(1)
 })

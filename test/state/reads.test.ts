@@ -251,3 +251,16 @@ test('reads wait while the disk is opened anew', async () => {
   end()
   await Promise.all(reads)
 })
+
+test('a scan holds back only the entries that a readList filter compares', async () => {
+  const filters = { 'top/*': { readList: <T>(_path: string, all: T[]) => all.slice(0, 1) } }
+  const { state, store } = await scene({ filters })
+  for (const path of ['a/1', 'top/1', 'top/2', 'z/1']) await state.set(path, '1')
+  const seen: string[] = []
+  const visit = store.visit.bind(store)
+  vi.spyOn(store, 'visit').mockImplementation((...all) =>
+    visit(...all).finally(() => seen.push('all are read')),
+  )
+  await state.parts.search.scan('**', ({ path }) => seen.push(path))
+  expect(seen).toEqual(['a/1', 'z/1', 'all are read', 'top/2'])
+})

@@ -71,12 +71,14 @@ export class Search {
   /** Visits each entry of a path or glob. The user's read filters may first hide or change an entry. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
-    if (reader?.comparesEntries === true) {
-      const { entries } = await this.#store.list(pattern)
-      return new Turns(this.#env).each(await reader.all(entries.sort(newestFirst)), visitor)
-    }
-    const show = reader === undefined ? visitor : (entry: Entry) => reader.visit(entry, visitor)
-    await this.#store.visit(pattern, show, new Turns(this.#env))
+    const turns = new Turns(this.#env)
+    if (reader === undefined) return void (await this.#store.visit(pattern, visitor, turns))
+    // Hold only the entries that a `readList` filter must see together, or a scan of `**` would load the whole store.
+    const listed: Entry[] = []
+    const show = (entry: Entry) =>
+      reader.isListed(entry) ? void listed.push(entry) : reader.visit(entry, visitor)
+    await this.#store.visit(pattern, show, turns)
+    await turns.each(await reader.all(listed.sort(newestFirst)), visitor)
   }
 
   /** Returns the secondary indexes; undefined if the glob has a read filter, which may alter indexed values. */

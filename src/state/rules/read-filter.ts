@@ -31,6 +31,11 @@ export class ReadFilter {
     this.comparesEntries = reads.readList.all.some(({ filter }) => filter.readList !== undefined)
   }
 
+  /** True if a `readList` filter decides on this entry. */
+  isListed({ path }: Entry): boolean {
+    return this.comparesEntries && this.#readList.of(path)?.filter.readList !== undefined
+  }
+
   /** Applies the `read` filter, and calls `visitor` unless the entry is hidden. Asynchronous for large entries. */
   visit(entry: Entry, visitor: (shown: Entry) => void): void | Promise<void> {
     const pass = (shown: Entry | undefined): void => shown && visitor(shown)

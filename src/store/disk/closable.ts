@@ -12,6 +12,7 @@ export function closable(engine: StoreEngine): ClosableEngine {
   }
   return {
     durable: engine.durable,
+    maxLoadedCharacters: engine.maxLoadedCharacters,
     assertOpen: open,
     get: (key) => open().get(key),
     held: (path) => open().held(path),

@@ -13,7 +13,7 @@ import { ClockCache } from './cache.ts'
 import type { HashedEntry, HashedPage, OrderedPage, OrderedReads } from '../replication.ts'
 import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
-/** The most characters of paths and data that the cache holds, by default. */
+/** The most characters of paths and data that the cache holds by default. A small heap lowers it to a sixteenth. */
 const CACHE_CHARACTERS = 32 * 1024 * 1024
 
 /** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
@@ -33,7 +33,7 @@ export class Reader implements OrderedReads, CreationIndex {
     engine: ClosableEngine,
     hash: Hash,
     ranges: RangeDeletes,
-    characters = CACHE_CHARACTERS,
+    characters = Math.min(CACHE_CHARACTERS, (engine.maxLoadedCharacters ?? Infinity) / 2),
   ) {
     this.#engine = engine
     this.#hash = hash
