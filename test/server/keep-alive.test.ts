@@ -36,6 +36,19 @@ test.each<[string, (socket: ReturnType<typeof scriptedSocket>) => unknown, boole
   expect(counts).toEqual(isDropped ? [1, 1] : [2, 0])
 })
 
+test.each([
+  ['is spared until the node reads again', 0, [0, 0, 1]],
+  ['is dropped if it leaves answers unread', 9, [2, 3, 4]],
+])('a silent client whose socket the node has paused %s', (_, bufferedAmount, drops) => {
+  const env = new VirtualEnv()
+  const socket = Object.assign(scriptedSocket(), { isPaused: true, bufferedAmount })
+  new Heartbeat(env).follow(socket)
+  const dropsAfter = (ms: number) => (env.advance(ms), socket.terminate.mock.calls.length)
+  const whilePaused = dropsAfter(90_000)
+  Object.assign(socket, { isPaused: false })
+  expect([whilePaused, dropsAfter(30_000), dropsAfter(30_000)]).toEqual(drops)
+})
+
 test('sockets share a timer until the last one closes, and one that is closing gets no ping', () => {
   const env = new VirtualEnv()
   const [closed, closing, open] = [scriptedSocket(), scriptedSocket(), scriptedSocket()]

@@ -47,9 +47,12 @@ export class Heartbeat extends Ticker {
     const markAlive = (): void => void (isAlive = true)
     socket.on('pong', markAlive).on('message', markAlive)
     this.add(socket, () => {
+      // Spare a client that the node keeps waiting: its pongs are not read meanwhile.
+      const isKeptWaiting = socket.isPaused && socket.bufferedAmount === 0
       // On a slow connection the ping may still be queued, so a shrinking buffer counts as alive.
-      if (!isAlive && socket.bufferedAmount >= bufferedBytes) return socket.terminate()
-      isAlive = false
+      if (!isAlive && !isKeptWaiting && socket.bufferedAmount >= bufferedBytes)
+        return socket.terminate()
+      isAlive = isKeptWaiting
       bufferedBytes = socket.bufferedAmount
       if (socket.readyState === socket.OPEN) socket.ping()
     })
