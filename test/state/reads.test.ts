@@ -264,3 +264,15 @@ test('a scan holds back only the entries that a readList filter compares', async
   await state.parts.search.scan('**', ({ path }) => seen.push(path))
   expect(seen).toEqual(['a/1', 'z/1', 'all are read', 'top/2'])
 })
+
+test('a readList filter makes only the globs that it overlaps load whole', async () => {
+  const filters = {
+    'top/*': { readList: () => [] },
+    '*/*': { read: <T>(_path: string, entry: T) => entry },
+  }
+  const { state } = await scene({ filters })
+  const comparing = ['top/1', 'top/*', '*/1', '**', 'users/*'].filter(
+    (pattern) => state.parts.rules.reader(pattern)!.comparesEntries,
+  )
+  expect(comparing).toEqual(['top/1', 'top/*', '*/1', '**'])
+})

@@ -20,15 +20,19 @@ export class ReadFilter {
   readonly #read: RuleMatcher
   readonly #readList: RuleMatcher
   readonly #hooks: Hooks
-  /** True if any filter works on whole lists (`readList`). An entry's visibility may then depend on other entries. */
+  /** True if a `readList` filter overlaps the pattern. An entry's visibility may then depend on other entries. */
   readonly comparesEntries: boolean
 
-  constructor(pattern: string, reads: { read: RuleMatcher; readList: RuleMatcher }, hooks: Hooks) {
+  constructor(
+    pattern: string,
+    reads: { read: RuleMatcher; readList: RuleMatcher; comparesEntries: boolean },
+    hooks: Hooks,
+  ) {
     this.#pattern = pattern
     this.#read = reads.read
     this.#readList = reads.readList
     this.#hooks = hooks
-    this.comparesEntries = reads.readList.all.some(({ filter }) => filter.readList !== undefined)
+    this.comparesEntries = reads.comparesEntries
   }
 
   /** True if a `readList` filter decides on this entry. */

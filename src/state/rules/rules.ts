@@ -193,8 +193,9 @@ export class Rules {
       rules.all.some(
         (rule) => rule.filter[kind] !== undefined && intersect(rule.pattern, pattern) !== undefined,
       )
-    if (!touches(read, 'read') && !touches(readList, 'readList')) return undefined
-    return new ReadFilter(pattern, { read, readList }, this.#hooks)
+    const comparesEntries = touches(readList, 'readList')
+    if (!comparesEntries && !touches(read, 'read')) return undefined
+    return new ReadFilter(pattern, { read, readList, comparesEntries }, this.#hooks)
   }
 
   /**
