@@ -1,12 +1,16 @@
 import { randomInt } from 'node:crypto'
 import { createServer } from 'node:net'
+import { availableParallelism } from 'node:os'
 
-/** Stay below the ports that the system hands out, so that no other test is given one between this look and its use. */
+/** Stay below the ports that the system hands out, so that none is taken between its check and its use. */
 const FIRST = 20_000
 
-/** Give each of 16 workers ports of its own, to take in turn. So an unbound port is never given out twice. */
-const OF_WORKER = 640
-const first = FIRST + (Number(process.env['VITEST_POOL_ID'] ?? 0) % 16) * OF_WORKER
+const PORTS = 10_000
+
+/** Give each worker of a run its own ports, to take in turn. So two tests never get the same unbound port. */
+const WORKERS = availableParallelism() + 5
+const OF_WORKER = Math.floor(PORTS / WORKERS)
+const first = FIRST + (Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS) * OF_WORKER
 let next = randomInt(OF_WORKER)
 
 /** A port that nobody listens on. */

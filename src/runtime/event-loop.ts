@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { TURN_MS } from '../core/turns.ts'
 
-/** Rest after a turn this long, so that small writes can reach the disk and get their answers. */
+/** Pause after any turn that took this long, so that small writes can reach the disk and get their answers. */
 const LONG_TURN_MS = 50
 const REST_MS = 5
 

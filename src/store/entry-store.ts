@@ -36,7 +36,7 @@ export interface Write {
   readonly by?: Writer | undefined
   /**
    * The path to write, or a function that generates it from a timestamp. The store retries the function while its path
-   * is taken, and counts that in `collisions`. A call without that count only asks for an example.
+   * is taken, and counts that in `collisions`. Without `collisions`, the caller only wants a sample path.
    */
   readonly path: string | ((stamp: bigint, collisions?: number) => string)
   readonly decide: Decide

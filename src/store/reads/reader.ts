@@ -13,7 +13,7 @@ import { ClockCache } from './cache.ts'
 import type { HashedEntry, HashedPage, OrderedPage, OrderedReads } from '../replication.ts'
 import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
-/** The most characters of paths and data that the cache holds by default. A small heap lowers it to a sixteenth. */
+/** The default limit of the cache, in characters of paths and data. It also takes at most a sixteenth of the heap. */
 const CACHE_CHARACTERS = 32 * 1024 * 1024
 
 /** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
