@@ -33,15 +33,15 @@ export const COSTLY = [
   'test/offline/tills.test.ts',
   // Rare events in the life of a fleet.
   'test/operator/move.test.ts',
-  'test/cli/{fleet,foreign}.test.ts',
+  'test/cli/{cut-off,fleet,foreign}.test.ts',
   'test/members/mixed-fleet.test.ts',
-  'test/cluster/{together,redis-kinds,released}.test.ts',
+  'test/cluster/{nodes,together,redis-kinds,released}.test.ts',
   'test/events/{damage,nodes,verdict}.test.ts',
   'test/faults/{disk,io-errors,older,runbook}.test.ts',
   'test/operation/troubles.test.ts',
-  'test/redis/{faults,servers,store-kinds}.test.ts',
+  'test/redis/{faults,operation,servers,store-kinds}.test.ts',
   'test/released/opening.test.ts',
-  'test/store/{conversion,sqlite-faults}.test.ts',
+  'test/store/{conversion,old-data,sqlite-faults}.test.ts',
   // Go peers, and the defects of earlier libraries.
   'test/browser/ooo-client.test.ts',
   'test/cluster/pantheon.test.ts',
@@ -55,9 +55,9 @@ export const COSTLY = [
   'test/cli/{addresses,bench,demo,demo-endings,service,tls}.test.ts',
   'test/app/browser.test.ts',
   'test/cluster/example.test.ts',
-  'test/dashboard/{data,fleet,races,tasks,work}.test.ts',
+  'test/dashboard/{data,fleet,races,search,tasks,work}.test.ts',
   'test/events/six-nodes.test.ts',
-  'test/guides/fleets.test.ts',
+  'test/guides/{fleets,guides}.test.ts',
 ]
 
 export const GLOBAL_SETUP = ['./test/outside-calls.ts', './test/released/builds.ts']
