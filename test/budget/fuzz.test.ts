@@ -128,7 +128,7 @@ test(
     }
     const statuses = new Map<number, number>()
     const bystander = await startBystander(node.url)
-    // Let this process and its peers stand for other machines: they take no core from the node.
+    // Lower the priority of this process and the peers, so that they take no processor time from the node.
     if (IS_BY_HAND) setPriority(constants.priority.PRIORITY_LOW)
     const longest = { turnMs: 0, readMs: 0, writeMs: 0 }
     for (let sent = 0; sent < REQUESTS;) {

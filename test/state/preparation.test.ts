@@ -96,7 +96,7 @@ test('a patch whose entry changes again and again is applied inside the commit i
   all.hooks.filtering = () => void changes.push(all.change())
   const patched = await PATCHES['alone']!(all)
   await Promise.all(changes)
-  // The filter runs in the plan, after each of three postponements, and in the commit.
+  // Expect five filter calls: one before the commit, one for each of three retries, and one inside the commit.
   expect(changes).toHaveLength(5)
   expect(patched).toMatchObject({
     result: { entry: { data: expect.stringContaining('"by":4') as string } },

@@ -117,7 +117,7 @@ async function deliverBatch(
       continue
     }
     const own = outcomes.slice(at, (at += each.deliveries.length))
-    // Ignore a refusal from an earlier attempt of the commit, if the last attempt has settled the write.
+    // Report a refusal only if the write was left out: the commit may have been retried with success.
     const failure = own[0]?.outcome === 'left' ? each.failure() : undefined
     results.push(failure ?? resultOf(own, writes[n]!.path))
   }

@@ -17,7 +17,7 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #env: Env
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** The rest of the hashing of the last large commit. `#caughtUp` resolves at its end. */
+  /** Adds the last large commit to the digests, in steps. `#caughtUp` resolves when these are done. */
   #behind: Steps<void> | undefined
   #caughtUp = Promise.resolve()
 
@@ -61,7 +61,7 @@ export class Digests {
     const later = new Turns(this.#env)
     return write(() => {
       const steps = (this.#behind = hashing(group, [...this.#digests]))
-      // Drop the generator at its end, since V8 keeps its arguments alive.
+      // Drop the finished generator, or V8 would keep the whole commit in memory.
       this.#caughtUp = later.run(steps).then(() => {
         if (this.#behind === steps) this.#behind = undefined
       })

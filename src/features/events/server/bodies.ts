@@ -66,14 +66,14 @@ export function* readingBatch(body: string, generateKey: KeyGenerator): Steps<Ba
   return events
 }
 
-/** An element of an array, a line, or a member of an object. */
+/** Holds the JSON text of one array element, NDJSON line or object member. */
 interface Item {
   readonly text: string
   readonly line?: number
   readonly name?: string | undefined
 }
 
-/** Yields the elements or members of a valid JSON array or object. Yields undefined within a long one, for a pause. */
+/** Splits a valid JSON array or object into its parts. Yields undefined inside a long part, to let the caller pause. */
 function* partsOf(json: string): Iterable<Item | undefined> {
   const open = skipSpace(json, 0)
   for (let at = skipSpace(json, open + 1); json[at] !== ']' && json[at] !== '}';) {
