@@ -188,7 +188,7 @@ test('what is written after reading is newer than what was read, however slow th
   }
 })
 
-// Retry, since a stall of the machine makes one leg of the line longer, and no client can measure that.
+// Retry: a stall of the machine delays one direction only, which skews the client's clock estimate.
 test(
   'over a line on which messages take 300 ms, what is written or deleted 200 ms after another write wins',
   { retry: 2 },

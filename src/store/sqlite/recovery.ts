@@ -78,7 +78,7 @@ export class RecoveringEngine {
         await this.session.checkpoint()
     }
     await written.finally(() => {
-      // Let the writes that have waited for this one go first, or they would wait for its checkpoint too.
+      // Delay the checkpoint by one turn, so that queued writes go before it.
       if (this.session.logBytes > LOG_BYTES) setImmediate(() => void this.#inTurn(checkpoint))
     })
   }

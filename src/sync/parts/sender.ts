@@ -130,7 +130,7 @@ export class PartSender {
   }
 
   async #uploadText(text: string): Promise<Uploaded> {
-    // Give encoding and hashing a slice each, apart from the commit that has woken the link.
+    // Encode and hash in separate turns of the event loop, since each is slow for a large value.
     await this.#env.nextSlice?.(false)
     const bytes = pack(text)
     await this.#env.nextSlice?.(false)

@@ -86,7 +86,7 @@ export class Repair {
     if (digest.count(0, 0) === 0) await this.#copy(digest)
     let parents: readonly number[] = []
     for (let level = 0; level <= DIGEST_LEVELS; level++) {
-      // Wait until the digest includes the large commits of the copy or the last level.
+      // Wait until the digest includes the entries merged so far. Large commits are hashed late.
       await this.#link.store.digest(this.#target.paths)
       const differing = await this.#compare(digest, level, parents)
       if (level === 0) this.#total = differing[0]?.[1] ?? 0

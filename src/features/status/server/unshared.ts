@@ -18,7 +18,7 @@ export interface UnsharedEntries {
   readonly nearest?: string
 }
 
-/** The effect of a commit on the counts. It holds none of the commit's data, which may be large. */
+/** Says how a commit changes the counts. Holds none of the commit's data, which may be large. */
 interface Effect {
   readonly seq: number
   readonly rewound: boolean
