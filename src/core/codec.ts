@@ -16,15 +16,16 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
 /**
- * The encoder returns views of one shared buffer. Once that buffer has this size, small results are copied out of it.
+ * The encoder returns views of one shared buffer. Once that buffer has this size, results are copied out of it.
  * Otherwise each would keep the whole buffer in memory.
  */
 const SHARED_BYTES_MAX = 64 * 1024
 
 export function pack(value: Packable): Uint8Array {
   const packed = packr.pack(value)
-  const { byteLength } = packed.buffer
-  if (byteLength < SHARED_BYTES_MAX || packed.byteLength > byteLength / 2) return packed
+  if (packed.buffer.byteLength < SHARED_BYTES_MAX) return packed
+  // Give the space back: the encoder replaces a full buffer by a new one of up to six times the longest text.
+  packr.position -= packed.length
   // The copy must be a Buffer too: the Redis client accepts no other byte arrays.
   return Uint8Array.prototype.slice.call(packed)
 }

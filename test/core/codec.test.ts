@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   entryFault,
   entryTuple,
@@ -75,6 +75,17 @@ describe('packing', () => {
     const small = pack('a')
     expect(small.buffer.byteLength).toBeLessThan(64 * 1024)
     expect(Buffer.isBuffer(small)).toBe(true)
+  })
+
+  test('long values reuse one buffer, and none overwrites an earlier result', () => {
+    const texts = [...'abcdefghijklmnopqrst'].map((letter) => letter.repeat(1024 * 1024))
+    pack(texts[0])
+    const copy = vi.spyOn(Buffer.prototype, 'copy')
+    onTestFinished(() => copy.mockRestore())
+    const packed = texts.map(pack)
+    // The encoder copies its buffer whenever it takes a new one.
+    expect(copy).not.toHaveBeenCalled()
+    expect(packed.every((bytes, at) => unpack(bytes) === texts[at])).toBe(true)
   })
 })
 
