@@ -1,11 +1,13 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
+import { matches } from '../../src/core/path.ts'
 import { Query } from '../../src/core/query/query.ts'
 import { invalidRange } from '../../src/core/query/words.ts'
 import { Backlog } from '../../src/state/live/backlog.ts'
 import { differenceOf } from '../../src/state/live/difference.ts'
 import { dataPatch } from '../../src/state/live/patch.ts'
+import { Patterns } from '../../src/state/live/patterns.ts'
 import { ReplayBuffer } from '../../src/state/live/replay.ts'
 import { Router } from '../../src/state/live/router.ts'
 import type { View } from '../../src/state/live/view.ts'
@@ -252,6 +254,21 @@ test('a change is routed to the queries that it matches, until they are removed'
   expect([routed('a/1', 1), routed('a/1', 2), routed('b/1', 2)]).toEqual([[0], [0, 2, 3], []])
   for (const at of [0, 0, 3]) router.delete(views[at]!)
   expect([routed('a/1', 1), routed('a/1', 2)]).toEqual([[], [2]])
+})
+
+test('the patterns that match a path are those that a test of each finds', () => {
+  const pathOf = (...names: string[]) =>
+    fc.array(fc.constantFrom(...names), { minLength: 1, maxLength: 3 }).map((all) => all.join('/'))
+  const items = fc.array(fc.record({ pattern: pathOf('a', 'ab', '*') }))
+  const check = fc.property(items, items, pathOf('a', 'ab', 'b'), (kept, gone, path) => {
+    const patterns = new Patterns()
+    for (const item of [...gone, ...kept]) patterns.add(item)
+    for (const item of gone) patterns.delete(item)
+    const found = patterns.matching(path).map((item) => kept.indexOf(item))
+    const matching = kept.flatMap(({ pattern }, at) => (matches(pattern, path) ? at : []))
+    expect(found.sort()).toEqual(matching.sort())
+  })
+  fc.assert(check, { numRuns: 1000 })
 })
 
 test('a job that throws rejects, and the next one runs', async () => {

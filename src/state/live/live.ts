@@ -15,6 +15,7 @@ import type { Rules } from '../rules/rules.ts'
 import { Backlog, stepOf, weightOf } from './backlog.ts'
 import { type Contents, EntryContents, lengthOf, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
+import { Patterns } from './patterns.ts'
 import { Router } from './router.ts'
 import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
 import { View } from './view.ts'
@@ -51,6 +52,8 @@ export class Live {
   readonly #byGlob = new Map<string, View>()
   /** The live views that may lag behind a commit: those with a query or a read filter, and globs beyond the limit. */
   readonly #byQuery = new Map<string, View>()
+  /** The views of `#byPath` and `#byGlob`. */
+  readonly #direct = new Patterns<View>()
   readonly #backlog: Backlog
   readonly #router = new Router()
   /** The last pending load of each queue. Live queries on one glob load one at a time, and share a time slice. */
@@ -127,6 +130,7 @@ export class Live {
     // The router tests stored values, but a read filter may show other values.
     const isFiltered = this.#rules.reader(pattern) !== undefined
     if (this.#byQuery.has(view.name)) this.#router.add(view, isFiltered ? undefined : query)
+    else this.#direct.add(view)
     // No change is missed: the view follows the feed from now on, and the loaded entries are at least as new.
     void this.#load(view)
     return view
@@ -242,6 +246,7 @@ export class Live {
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     this.#router.delete(view)
+    this.#direct.delete(view)
     if (this.#isOpen(view)) this.#mapOf(view).delete(view.name)
   }
 
@@ -258,11 +263,7 @@ export class Live {
     for (const { entry, before, after } of changes) {
       // A deferred version leaves the visible entry unchanged.
       if (before === after) continue
-      const { path } = entry
-      const exact = this.#byPath.get(path)
-      if (exact !== undefined) note(touched, exact, path, after)
-      for (const [glob, view] of this.#byGlob)
-        if (matches(glob, path)) note(touched, view, path, after)
+      for (const view of this.#direct.matching(entry.path)) note(touched, view, entry.path, after)
     }
     for (const [view, noted] of touched) atOnce(this.#update(view, view.change(seq, noted)))
   }

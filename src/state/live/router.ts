@@ -1,13 +1,13 @@
 import type { Entry } from '../../core/entry.ts'
-import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { Key } from '../../core/query/key.ts'
 import { isEquality, type Query } from '../../core/query/query.ts'
+import { Patterns } from './patterns.ts'
 import type { View } from './view.ts'
 
 /** A lookup table for live queries of the form `field = value` on one glob. Maps each value to its queries. */
 interface Table {
-  readonly glob: string
+  readonly pattern: string
   /** The JSON field that the queries test for equality; undefined for the queries without such a test. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
@@ -16,6 +16,7 @@ interface Table {
 /** Finds the live queries that an entry matches. Queries are indexed by their equality conditions, for speed. */
 export class Router {
   readonly #tables = new Map<string, Table>()
+  readonly #patterns = new Patterns<Table>()
   readonly #routes = new Map<
     View,
     { query?: Query | undefined; name: string; keys: readonly Key[] }
@@ -23,8 +24,8 @@ export class Router {
 
   /** Subscribes a live view to changes that may match `query`. Without a query, it gets all changes of its glob. */
   add(view: View, query: Query | undefined): void {
-    const glob = view.pattern
-    const nameOf = (member = ''): string => `${glob}\n${member}`
+    const { pattern } = view
+    const nameOf = (member = ''): string => `${pattern}\n${member}`
     const viewCount = (member: string, [key]: readonly Key[]): number =>
       this.#tables.get(nameOf(member))?.views.get(key)?.size ?? 0
     // Choose the most selective condition: in `{ open: true, customer: 7 }`, the value that fewer views share.
@@ -33,8 +34,9 @@ export class Router {
       .sort((a, b) => viewCount(a.member, a.operands) - viewCount(b.member, b.operands))
     const { member, operands: keys = [undefined] } = clause ?? {}
     const name = nameOf(member)
-    const table: Table = this.#tables.get(name) ?? { glob, member, views: new Map() }
+    const table: Table = this.#tables.get(name) ?? { pattern, member, views: new Map() }
     this.#tables.set(name, table)
+    this.#patterns.add(table)
     for (const key of keys)
       table.views.set(key, (table.views.get(key) ?? new Set<View>()).add(view))
     this.#routes.set(view, { query, name, keys })
@@ -44,19 +46,21 @@ export class Router {
     const route = this.#routes.get(view)
     if (route === undefined) return
     this.#routes.delete(view)
-    const { views } = this.#tables.get(route.name)!
+    const table = this.#tables.get(route.name)!
+    const { views } = table
     for (const key of route.keys) {
       views.get(key)?.delete(view)
       if (views.get(key)?.size === 0) views.delete(key)
     }
-    if (views.size === 0) this.#tables.delete(route.name)
+    if (views.size > 0) return
+    this.#tables.delete(route.name)
+    this.#patterns.delete(table)
   }
 
   /** Visits the live views whose query matches the entry. Lets the caller pause after each view. */
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
-    for (const { glob, member, views } of this.#tables.values()) {
-      if (!matches(glob, entry.path)) continue
+    for (const { member, views } of this.#patterns.matching(entry.path)) {
       for (const view of views.get(member === undefined ? undefined : fields(member)) ?? []) {
         if (this.#routes.get(view)!.query?.accepts(entry, fields) !== false) visitor(view)
         yield

@@ -92,28 +92,35 @@ export class Timeline {
 
   /** Removes entries. Returns their positions highest first, so that a patch can remove them one after another. */
   remove(entries: readonly Entry[]): number[] {
-    const positions = entries.map((entry) => this.position(entry)).sort((a, b) => b - a)
+    const list = this.#entries
+    const places = entries.map((entry) => this.#search(entry)).sort((a, b) => a - b)
+    const positions = places.map((at) => list.length - 1 - at)
     for (const { path } of entries) this.#byPath.delete(path)
-    if (entries.length <= FEW) {
-      for (const entry of entries) this.#entries.splice(this.#search(entry), 1)
-    } else {
-      this.#entries = this.#entries.filter(({ path }) => this.#byPath.has(path))
+    if (places.length <= FEW) for (const at of places.toReversed()) list.splice(at, 1)
+    else {
+      for (let at = places[0]!, gone = 0; at < list.length; at++) {
+        if (at === places[gone]) gone++
+        else list[at - gone] = list[at]!
+      }
+      list.length -= places.length
     }
     return positions
   }
 
   /** Adds entries and returns their list positions. The result is sorted by position, for building a JSON Patch. */
   add(entries: readonly Entry[]): { entry: Entry; position: number }[] {
-    for (const entry of entries) this.#byPath.set(entry.path, entry)
-    if (entries.length <= FEW) {
-      for (const entry of entries) this.#entries.splice(this.#search(entry), 0, entry)
-    } else {
-      // The sort finds two ordered runs, and merges them.
-      this.#entries = this.#entries.concat([...entries].sort(this.#reversed)).sort(this.#reversed)
+    const list = this.#entries
+    const sorted = entries.toSorted(this.#reversed)
+    const places = sorted.map((entry, before) => this.#search(entry) + before)
+    for (const entry of sorted) this.#byPath.set(entry.path, entry)
+    if (sorted.length <= FEW) places.forEach((at, n) => list.splice(at, 0, sorted[n]!))
+    else {
+      for (const entry of sorted) list.push(entry)
+      for (let at = list.length - 1, left = sorted.length; left > 0; at--) {
+        list[at] = at === places[left - 1] ? sorted[--left]! : list[at - left]!
+      }
     }
-    return entries
-      .map((entry) => ({ entry, position: this.position(entry) }))
-      .sort((a, b) => a.position - b.position)
+    return sorted.map((entry, n) => ({ entry, position: list.length - 1 - places[n]! })).reverse()
   }
 
   /** Finds the array index of the entry, or its insertion point, by binary search. */

@@ -1,0 +1,28 @@
+import { literalPrefix, matches } from '../../core/path.ts'
+
+/** A set of items that each have a path or glob. Finds those that match a path without testing all of them. */
+export class Patterns<Item extends { readonly pattern: string }> {
+  /** The items by the text before their first `*`. */
+  readonly #byPrefix = new Map<string, Set<Item>>()
+
+  add(item: Item): void {
+    const prefix = literalPrefix(item.pattern)
+    this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set<Item>()).add(item))
+  }
+
+  delete(item: Item): void {
+    const prefix = literalPrefix(item.pattern)
+    const items = this.#byPrefix.get(prefix)
+    if (items?.delete(item) && items.size === 0) this.#byPrefix.delete(prefix)
+  }
+
+  matching(path: string): Item[] {
+    const found: Item[] = []
+    for (let end = 0; ; end = path.indexOf('/', end) + 1 || path.length) {
+      for (const item of this.#byPrefix.get(path.slice(0, end)) ?? []) {
+        if (matches(item.pattern, path)) found.push(item)
+      }
+      if (end === path.length) return found
+    }
+  }
+}
