@@ -79,7 +79,7 @@ describe('packing', () => {
 
   test('long values reuse one buffer, and none overwrites an earlier result', () => {
     const texts = [...'abcdefghijklmnopqrst'].map((letter) => letter.repeat(1024 * 1024))
-    pack(texts[0])
+    pack(texts[0]!)
     const copy = vi.spyOn(Buffer.prototype, 'copy')
     onTestFinished(() => copy.mockRestore())
     const packed = texts.map(pack)

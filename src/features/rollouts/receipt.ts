@@ -2,6 +2,7 @@ import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { scanData } from '../../core/json-scan.ts'
+import { memberJson } from '../../core/query/fields.ts'
 import {
   MAX_ERROR_CHARACTERS,
   MAX_VERSION_CHARACTERS,
@@ -20,7 +21,7 @@ export function versionOf(entry: Entry, hash: Hash): SettingVersion {
 }
 
 function labelOf({ data }: Entry): string | undefined {
-  const member = data?.trimStart().startsWith('{') ? jsonMembers(data).get('version') : undefined
+  const member = memberJson(data ?? '', ['version'])
   if (member === undefined || !/^["\d]/.test(member)) return undefined
   return String(JSON.parse(member))
 }
