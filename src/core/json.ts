@@ -1,6 +1,6 @@
 import { messageOf, skerryError } from './errors.ts'
 import { LONG_RUN, runEnd, scanJson } from './json-scan.ts'
-import { atOnce, STEP_CHARACTERS, type Steps } from './turns.ts'
+import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
 // stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
@@ -39,6 +39,11 @@ export function splitMembers(text: string): Map<string, string> {
 
 /** Splits a valid JSON object into its members, without checking it. Stops after `most` names. */
 export function membersIn(text: string, most = Infinity): Map<string, string> {
+  return atOnce(splittingMembers(text, most))
+}
+
+/** The same as {@link membersIn}, in steps. */
+export function* splittingMembers(text: string, most = Infinity): Steps<Map<string, string>> {
   const members = new Map<string, string>()
   let at = skipSpace(text, skipSpace(text, 0) + 1)
   while (text[at] === '"' && members.size < most) {
@@ -47,7 +52,7 @@ export function membersIn(text: string, most = Infinity): Map<string, string> {
     const start = valueStart(text, nameEnd)
     const end = valueEnd(text, start)
     members.set(name, text.slice(start, end))
-    at = nextPart(text, end)
+    if (endsStep(at, (at = nextPart(text, end)))) yield
   }
   return members
 }
@@ -83,12 +88,17 @@ export function splitElements(text: string): string[] {
 
 /** Splits a valid JSON array into its elements, without checking it. */
 export function elementsIn(text: string): string[] {
+  return atOnce(splittingElements(text))
+}
+
+/** The same as {@link elementsIn}, in steps. */
+export function* splittingElements(text: string): Steps<string[]> {
   const elements: string[] = []
   let at = skipSpace(text, skipSpace(text, 0) + 1)
   while (text[at] !== ']') {
     const end = valueEnd(text, at)
     elements.push(text.slice(at, end))
-    at = nextPart(text, end)
+    if (endsStep(at, (at = nextPart(text, end)))) yield
   }
   return elements
 }
@@ -311,6 +321,7 @@ export function* parsing(
     const start = nameEnd === at ? at : valueStart(text, nameEnd)
     const child = text[start] === '{' ? {} : text[start] === '[' ? [] : undefined
     const end = child === undefined ? valueEnd(text, start) : start + 1
+    if (endsStep(at, end)) yield
     const value = child ?? scalarOf(text.slice(start, end))
     if (Array.isArray(parent)) parent.push(value)
     else setMember(parent, nameIn(text, at, nameEnd), value)

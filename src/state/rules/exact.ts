@@ -1,4 +1,4 @@
-import { joinMembers, jsonKind, parsing, splitElements, splitMembers } from '../../core/json.ts'
+import { jsonKind, parsing, splittingElements, splittingMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
 /** The nesting depth to which a filter's result is compared with its input, to keep the text of unchanged parts. */
@@ -7,8 +7,8 @@ const MAX_DEPTH = 8
 /** The nesting depth to which a value is serialised in steps. `JSON.stringify` does the rest, and detects cycles. */
 const MAX_PRINTED_DEPTH = 128
 
-/** The number of JSON members and array elements to process before yielding to the event loop. */
-const PARTS_IN_STEP = 128
+/** The length of the JSON that is printed between two chances to yield to the event loop. */
+const PIECE_CHARACTERS = 8 * 1024
 
 /**
  * Prints a filter's result as JSON. Unchanged parts keep their original text, so that numbers keep their exact digits.
@@ -27,28 +27,22 @@ function* withOriginalText(text: string, after: string, depth: number): Steps<st
   if (normal === after) return text
   const kind = jsonKind(after)
   if (normal === text || depth === MAX_DEPTH || kind !== jsonKind(text)) return after
-  yield
+  const parts = new Parts()
   if (kind === 'object') {
-    const before = splitMembers(text)
-    yield
-    const members = splitMembers(after)
-    for (const [name, value] of members) {
-      const old = before.get(name)
-      if (old !== undefined)
-        yield void members.set(name, yield* withOriginalText(old, value, depth + 1))
+    const before = yield* splittingMembers(text)
+    for (const [name, value] of yield* splittingMembers(after)) {
+      const restated = yield* withOriginalText(before.get(name) ?? value, value, depth + 1)
+      if (parts.add(`${JSON.stringify(name)}:${restated}`)) yield
     }
-    return joinMembers(members)
+    return `{${parts.text}}`
   }
   if (kind !== 'array') return after
-  const before = splitElements(text)
-  yield
-  const elements = splitElements(after)
+  const [before, elements] = [yield* splittingElements(text), yield* splittingElements(after)]
   if (elements.length !== before.length) return after
   for (const [at, old] of before.entries()) {
-    elements[at] = yield* withOriginalText(old, elements[at]!, depth + 1)
-    if (at % PARTS_IN_STEP === 0) yield
+    if (parts.add(yield* withOriginalText(old, elements[at]!, depth + 1))) yield
   }
-  return `[${elements.join(',')}]`
+  return `[${parts.text}]`
 }
 
 /** Serialises `value` like `JSON.stringify`. Yields periodically if the value's original JSON `text` is long. */
@@ -60,15 +54,36 @@ function* printing(value: unknown, depth: number): Steps<string | undefined> {
   if (depth === MAX_PRINTED_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
   yield
   const names = Array.isArray(value) ? undefined : Object.keys(value)
-  const parts: string[] = []
+  const parts = new Parts()
   for (let at = 0; at < (names ?? (value as unknown[])).length; at++) {
-    if (at % PARTS_IN_STEP === PARTS_IN_STEP - 1) yield
     const part: unknown = Reflect.get(value, names?.[at] ?? at)
     const text = typeof part === 'object' ? yield* printing(part, depth + 1) : JSON.stringify(part)
-    if (names === undefined) parts.push(text ?? 'null')
-    else if (text !== undefined) parts.push(`${JSON.stringify(names[at])}:${text}`)
+    if (names !== undefined && text === undefined) continue
+    if (parts.add(names ? `${JSON.stringify(names[at])}:${text}` : (text ?? 'null'))) yield
   }
-  return names === undefined ? `[${parts.join(',')}]` : `{${parts.join(',')}}`
+  return names === undefined ? `[${parts.text}]` : `{${parts.text}}`
+}
+
+/** Joins members or elements piece by piece, since many small strings that stay alive slow the garbage collector. */
+class Parts {
+  #joined = ''
+  #piece: string[] = []
+  #characters = 0
+
+  get text(): string {
+    const isJoined = this.#joined !== '' && this.#piece.length > 0
+    return `${this.#joined}${isJoined ? ',' : ''}${this.#piece.join()}`
+  }
+
+  /** Adds a part, and returns true if it is time to pause. */
+  add(part: string): boolean {
+    this.#piece.push(part)
+    if ((this.#characters += part.length + 1) < PIECE_CHARACTERS) return false
+    this.#joined = this.text
+    this.#piece = []
+    this.#characters = 0
+    return true
+  }
 }
 
 function isPlainContainer(value: unknown): value is object {
