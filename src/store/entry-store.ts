@@ -157,6 +157,12 @@ export interface Commit {
   readonly rewound?: true
 }
 
+/**
+ * Follows the commits of a store.
+ * @param delay holds back the answers to this commit's writes until `work` has ended. Later commits go on meanwhile.
+ */
+export type CommitListener = (commit: Commit, delay?: (work: Promise<void>) => void) => void
+
 /** A summary of the changes of a bulk commit. */
 export interface Bulk {
   /** Paths and globs that together match every path changed by the bulk commit. */
@@ -225,7 +231,7 @@ export interface EntryStore {
    */
   deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]>
   /** Calls the listener with each commit, in order. Returns a function that unsubscribes. */
-  watch(listener: (commit: Commit) => void): () => void
+  watch(listener: CommitListener): () => void
   /** A page of the changes after `seq`, oldest first. Superseded changes of a path may be omitted. */
   changesAfter(seq: number, limit: number): Promise<FeedPage>
   /** Wall time in nanoseconds, corrected by the clocks of other nodes. */

@@ -10,7 +10,7 @@ import { backupBytes } from './disk/backup.ts'
 import { closable, type ClosableEngine } from './disk/closable.ts'
 import { CommitQueue, type Submit } from './commit/queue.ts'
 import { deletedIn, isBulk, summarizing } from './feed/bulk.ts'
-import type { Bulk } from './entry-store.ts'
+import type { Bulk, CommitListener } from './entry-store.ts'
 import { deliver } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
 import { Digests } from './feed/digests.ts'
@@ -208,7 +208,7 @@ export class LocalStore implements port.Store {
     return merge(entries, source, { ...parts, damage: this.disk.damage })
   }
 
-  watch(listener: (commit: port.Commit) => void): () => void {
+  watch(listener: CommitListener): () => void {
     return this.#feed.watch(listener)
   }
 
@@ -442,7 +442,7 @@ export class LocalStore implements port.Store {
     this.#deferred.follow(group)
     const commit = { changes: group.changes, seq: this.#seq, ...deletedIn(group) }
     if (bulk) return this.#feed.announce({ ...commit, bulk })
-    if (commit.changes.length > 0 || commit.deleted) this.#feed.publish(commit)
+    if (commit.changes.length > 0 || commit.deleted) this.#feed.publish(commit, group.delay)
     return undefined
   }
 }

@@ -24,9 +24,9 @@ test('a patch is refused once its work is four times the largest entry', () => {
 test('up to 20,000 changed members are compared', () => {
   const object = (length: number, value: number) =>
     `{${Array.from({ length }, (_, n) => `"${n}":${value}`).join()}}`
-  expect(differenceOf(object(20_000, 1), object(20_000, 2))?.[1].size).toBe(20_000)
-  expect(differenceOf(object(1, 1), object(20_001, 2))).toBeUndefined()
-  expect(differenceOf(object(20_001, 1), object(1, 2))).toBeUndefined()
+  expect(atOnce(differenceOf(object(20_000, 1), object(20_000, 2)))?.[1].size).toBe(20_000)
+  expect(atOnce(differenceOf(object(1, 1), object(20_001, 2)))).toBeUndefined()
+  expect(atOnce(differenceOf(object(20_001, 1), object(1, 2)))).toBeUndefined()
 })
 
 test.each([

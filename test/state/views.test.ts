@@ -4,6 +4,7 @@ import { Watcher } from '../../sim/watcher.ts'
 import { matches } from '../../src/core/path.ts'
 import { Query } from '../../src/core/query/query.ts'
 import { invalidRange } from '../../src/core/query/words.ts'
+import { atOnce } from '../../src/core/turns.ts'
 import { Backlog } from '../../src/state/live/backlog.ts'
 import { differenceOf } from '../../src/state/live/difference.ts'
 import { dataPatch } from '../../src/state/live/patch.ts'
@@ -304,7 +305,7 @@ test('the difference of two objects has every changed member, even of names that
       .join()}}`
   const check = fc.property(members, members, members, members, (head, one, two, tail) => {
     const [before, after] = [text(head, one, tail), text(head, two, tail)]
-    const [old, changed] = differenceOf(before, after)!
+    const [old, changed] = atOnce(differenceOf(before, after))!
     const patched = JSON.parse(before) as Record<string, unknown>
     for (const name of old.keys()) delete patched[name]
     for (const [name, value] of changed) patched[name] = JSON.parse(value)
@@ -315,7 +316,10 @@ test('the difference of two objects has every changed member, even of names that
 
 test('only the members between the common start and end of two objects are compared', () => {
   const text = (n: number) => `{"a":1,"b":${n},"c":3}`
-  expect(differenceOf(text(1), text(22))).toEqual([new Map([['b', '1']]), new Map([['b', '22']])])
+  expect(atOnce(differenceOf(text(1), text(22)))).toEqual([
+    new Map([['b', '1']]),
+    new Map([['b', '22']]),
+  ])
 })
 
 test.each([

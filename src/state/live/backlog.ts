@@ -3,7 +3,13 @@ import type { Env } from '../../core/env.ts'
 import { type Steps, Turns } from '../../core/turns.ts'
 import type { Change } from '../../store/entry-store.ts'
 
-/** Runs jobs in order. A job starts synchronously, and yields to the event loop after each time slice. */
+/** The weight from which a job waits for a time slice of its own, so that it does not lengthen its commit. */
+export const HEAVY = 512 * 1024
+
+/** The weight of a change apart from its entries. */
+const CHANGE_WEIGHT = 200
+
+/** Runs jobs in order. A light job starts synchronously. All yield to the event loop after each time slice. */
 export class Backlog {
   /** The total size of the data that unfinished jobs must process, in characters. */
   weight = 0
@@ -14,6 +20,11 @@ export class Backlog {
     this.#env = env
   }
 
+  /** The weight of the jobs behind the running one. */
+  get waiting(): number {
+    return this.weight - (this.#jobs[0]?.weight ?? 0)
+  }
+
   /** Queues a job. Its `steps` must not throw; `weight` is the size of its data in characters. */
   add(steps: Iterable<unknown>, weight: number): void {
     this.weight += weight
@@ -21,7 +32,7 @@ export class Backlog {
   }
 
   /** Queues a generator behind the jobs already waiting, and resolves to the generator's return value. */
-  run<T>(steps: Steps<T>): Promise<T> {
+  run<T>(steps: Steps<T>, weight = 0): Promise<T> {
     return new Promise((resolve, reject: (error: Error) => void) => {
       function* job(): Steps<void> {
         try {
@@ -30,11 +41,12 @@ export class Backlog {
           reject(error as Error)
         }
       }
-      this.add(job(), 0)
+      this.add(job(), weight)
     })
   }
 
   async #run(): Promise<void> {
+    if (this.weight >= HEAVY) await this.#env.nextSlice?.(false)
     const turns = new Turns(this.#env)
     for (let [job] = this.#jobs; job !== undefined; [job] = this.#jobs) {
       const steps = job.steps[Symbol.iterator]()
@@ -46,7 +58,7 @@ export class Backlog {
 
 /** Sums the sizes of a commit's new entries and of the entries that they replace, in characters. */
 export function weightOf(changes: readonly Change[]): number {
-  let weight = 0
+  let weight = CHANGE_WEIGHT * changes.length
   for (const { entry, before } of changes) weight += sizeOf(entry) + (before ? sizeOf(before) : 0)
   return weight
 }

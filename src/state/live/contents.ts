@@ -1,8 +1,8 @@
 import { type Entry, entryJson, MISSING_ENTRY_JSON } from '../../core/entry.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
-import type { Steps } from '../../core/turns.ts'
+import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 import { Timeline } from '../reads/timeline.ts'
-import { entryPatch, operation, removal } from './patch.ts'
+import { type Difference, differing, entryPatch, operation, removal } from './patch.ts'
 
 /** The size of the chunks in which a long list is sent to a subscriber. */
 const PART_CHARACTERS = 256 * 1024
@@ -13,18 +13,34 @@ const FRAME_CHARACTERS = 90
 /** The new visible entry at each changed path; undefined if the entry was removed. */
 export type Changes = ReadonlyMap<string, Entry | undefined>
 
+/** The differences in the data of long entries, by path. */
+export type Compared = ReadonlyMap<string, readonly Difference[]> | undefined
+
+/** Compares long entries with their next versions in steps, since {@link Contents.apply} can't pause. */
+export function* comparingLong(contents: Contents, changes: Changes): Steps<Compared> {
+  let compared: Map<string, Difference[]> | undefined
+  for (const [path, after] of changes) {
+    const before = after && contents.get(path)
+    if (before === undefined || lengthOf(before) + lengthOf(after) < STEP_CHARACTERS) continue
+    compared ??= new Map()
+    yield void compared.set(path, yield* differing(before.data!, after!.data!))
+  }
+  return compared
+}
+
 /** Signals that a live view lacks the entries to apply a change, and must be read from the store again. */
 export class ReloadNeeded extends Error {}
 
 export interface Contents {
   /** The approximate length of the watched data as JSON text, in characters. */
   readonly characters: number
+  get(path: string): Entry | undefined
   /**
    * Applies a non-empty set of changes to the watched data.
    * @returns the resulting JSON Patch operations: empty if nothing visible changed, undefined if subscribers need a
    * snapshot
    */
-  apply(changes: Changes): string[] | undefined
+  apply(changes: Changes, compared?: Compared): string[] | undefined
   /** Removes the entries that match the glob. Returns false if nothing visible changed. */
   delete(glob: string): boolean
   /** Serializes the watched data as it was when the generator started. Returns the pieces of one JSON text. */
@@ -43,12 +59,16 @@ export class EntryContents implements Contents {
     return lengthOf(this.#entry)
   }
 
-  apply(changes: Changes): string[] | undefined {
+  get(): Entry | undefined {
+    return this.#entry
+  }
+
+  apply(changes: Changes, compared?: Compared): string[] | undefined {
     const before = this.#entry
     // The view of one entry gets changes of that path only.
     const [after] = changes.values()
     this.#entry = after
-    if (before !== undefined && after !== undefined) return entryPatch('', before, after)
+    if (before && after) return entryPatch('', before, after, compared?.get(after.path))
     return before === after ? [] : undefined
   }
 
@@ -73,7 +93,11 @@ export class ListContents implements Contents {
     this.reset(timeline, characters)
   }
 
-  apply(changes: Changes): string[] {
+  get(path: string): Entry | undefined {
+    return this.timeline.get(path)
+  }
+
+  apply(changes: Changes, compared?: Compared): string[] {
     const { timeline } = this
     const removed: Entry[] = []
     const added: Entry[] = []
@@ -94,7 +118,8 @@ export class ListContents implements Contents {
     }
     for (const { before, after } of replaced) {
       timeline.replace(after)
-      operations.push(...entryPatch(`/${timeline.position(after)}`, before, after))
+      const pointer = `/${timeline.position(after)}`
+      operations.push(...entryPatch(pointer, before, after, compared?.get(after.path)))
     }
     return operations
   }

@@ -1,4 +1,5 @@
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../../core/json.ts'
+import { endsStep, type Steps } from '../../core/turns.ts'
 
 /** The largest block of characters compared at once in the search for a common prefix or suffix. */
 const CHUNK = 64 * 1024
@@ -13,26 +14,29 @@ type Members = ReadonlyMap<string, string>
  * For typical long objects, this is ten times faster than extracting all fields.
  * @returns undefined if too many fields would have to be compared
  */
-export function differenceOf(before: string, after: string): [Members, Members] | undefined {
-  const whole = (): [Members, Members] | undefined => {
-    const [one, two] = [before, after].map((text) =>
-      membersBetween(text, firstMember(text), Infinity),
-    )
-    return one && two && [one.members, two.members]
-  }
+export function* differenceOf(
+  before: string,
+  after: string,
+): Steps<[Members, Members] | undefined> {
   const shorter = Math.min(before.length, after.length)
   const start = commonLength(before, after, shorter)
-  const from = memberAt(before, start)
-  if (from === undefined) return whole()
+  const from = yield* memberAt(before, start)
+  if (from === undefined) return yield* allMembers(before, after)
   const end = commonLength(before, after, shorter - start, true)
-  const one = membersBetween(before, from, before.length - end)
-  const two = membersBetween(after, from, after.length - end)
+  const one = yield* membersBetween(before, from, before.length - end)
+  const two = one && (yield* membersBetween(after, from, after.length - end))
   if (one === undefined || two === undefined) return undefined
   // A name may occur again outside of the range, and the last occurrence counts.
   const names = new Set([...one.members.keys(), ...two.members.keys()])
   const isAligned = before.length - one.end === after.length - two.end
-  if (!isAligned || !isOnlyInRange(after, names, [from, two.end])) return whole()
-  return [one.members, two.members]
+  const suffices = isAligned && (yield* isOnlyInRange(after, names, [from, two.end]))
+  return suffices ? [one.members, two.members] : yield* allMembers(before, after)
+}
+
+function* allMembers(before: string, after: string): Steps<[Members, Members] | undefined> {
+  const one = yield* membersBetween(before, firstMember(before), Infinity)
+  const two = one && (yield* membersBetween(after, firstMember(after), Infinity))
+  return two && [one!.members, two.members]
 }
 
 /** Measures the common prefix of two texts up to `most` characters, or with `fromEnd` their common suffix. */
@@ -47,12 +51,13 @@ function commonLength(a: string, b: string, most: number, fromEnd = false): numb
 }
 
 /** Finds the last field of a JSON object that starts before the offset `shared`. Returns its offset, if any. */
-function memberAt(text: string, shared: number): number | undefined {
+function* memberAt(text: string, shared: number): Steps<number | undefined> {
   let found: number | undefined
   let at = firstMember(text)
   while (at < shared && text[at] !== '}') {
     found = at
     at = nextPart(text, memberEnd(text, at))
+    if (endsStep(found, at)) yield
   }
   return found
 }
@@ -66,11 +71,11 @@ function memberEnd(text: string, at: number): number {
 }
 
 /** Reads a JSON object's members between two offsets. Returns undefined if they are too many to compare. */
-function membersBetween(
+function* membersBetween(
   text: string,
   from: number,
   to: number,
-): { members: Map<string, string>; end: number } | undefined {
+): Steps<{ members: Map<string, string>; end: number } | undefined> {
   const members = new Map<string, string>()
   let at = from
   while (at < to && text[at] !== '}') {
@@ -79,23 +84,23 @@ function membersBetween(
     const valueAt = valueStart(text, nameEnd)
     const end = valueEnd(text, valueAt)
     members.set(nameIn(text, at, nameEnd), text.slice(valueAt, end))
-    at = nextPart(text, end)
+    if (endsStep(at, (at = nextPart(text, end)))) yield
   }
   return { members, end: at }
 }
 
 /** True if the JSON object's members with the given names all lie between the text offsets `from` and `to`. */
-function isOnlyInRange(
+function* isOnlyInRange(
   text: string,
   names: ReadonlySet<string>,
   [from, to]: [number, number],
-): boolean {
+): Steps<boolean> {
   let at = firstMember(text)
   while (text[at] !== '}') {
     if (at === from) at = to
     if (text[at] === '}') break
     if (names.has(nameIn(text, at, stringEnd(text, at)))) return false
-    at = nextPart(text, memberEnd(text, at))
+    if (endsStep(at, (at = nextPart(text, memberEnd(text, at))))) yield
   }
   return true
 }

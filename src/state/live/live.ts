@@ -5,14 +5,14 @@ import { intersect, isGlob, matches } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
-import type { Commit, EntryStore } from '../../store/entry-store.ts'
+import type { Commit, CommitListener, EntryStore } from '../../store/entry-store.ts'
 import type { StateOptions } from '../options.ts'
 import { listName } from '../reads/range.ts'
 import { caughtUp, type Search } from '../reads/search.ts'
 import { Selection } from '../reads/selection.ts'
 import { Timeline } from '../reads/timeline.ts'
 import type { Rules } from '../rules/rules.ts'
-import { Backlog, stepOf, weightOf } from './backlog.ts'
+import { Backlog, HEAVY, stepOf, weightOf } from './backlog.ts'
 import { type Contents, EntryContents, lengthOf, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
 import { Patterns } from './patterns.ts'
@@ -55,6 +55,10 @@ export class Live {
   /** The views of `#byPath` and `#byGlob`. */
   readonly #direct = new Patterns<View>()
   readonly #backlog: Backlog
+  /** Runs the heavy updates of direct views. The writes wait for them, which bounds this queue. */
+  readonly #heavy: Backlog
+  /** The last unfinished update of each direct view that is behind. */
+  readonly #behind = new Map<View, Promise<unknown>>()
   readonly #router = new Router()
   /** The last pending load of each queue. Live queries on one glob load one at a time, and share a time slice. */
   readonly #loadQueues = new Map<string, Promise<Turns>>()
@@ -69,13 +73,14 @@ export class Live {
   constructor({ store, env, maxWatchedCharacters }: StateOptions, rules: Rules, search: Search) {
     this.#maxCharacters = maxWatchedCharacters ?? Infinity
     this.#backlog = new Backlog(env)
+    this.#heavy = new Backlog(env)
     this.#search = search
     this.#store = store
     this.#rules = rules
     this.#env = env
     // The suffix keeps versions of other runs and nodes from matching.
     this.#versionSuffix = env.hash(store.run).slice(0, 8)
-    this.#unwatch = store.watch((commit) => this.#commit(commit))
+    this.#unwatch = store.watch(this.#commit)
   }
 
   get size(): number {
@@ -216,7 +221,9 @@ export class Live {
         ? await contentsOf(view, await turns.run(filter.initial(entries)), turns)
         : await contentsOf(view, entries, turns, characters)
       const filling = view.fill(seq, contents, filter)
-      isFilled = filter || view.query ? await this.#backlog.run(filling) : atOnce(filling)
+      isFilled = await (filter || view.query
+        ? this.#backlog.run(filling)
+        : this.#inOrder(view, filling))
     }
   }
 
@@ -250,14 +257,19 @@ export class Live {
     if (this.#isOpen(view)) this.#mapOf(view).delete(view.name)
   }
 
-  #commit(commit: Commit): void {
+  readonly #commit: CommitListener = (commit, delay) => {
     if (commit.late) return
     if (this.#byQuery.size > 0) this.#enqueue(commit)
     if (this.#byPath.size + this.#byGlob.size === 0) return
     const { changes, seq, deleted, rewound, bulk } = commit
+    const weight = delay ? weightOf(changes) : 0
+    const run = (view: View, steps: Steps<void>): void => {
+      const updating = this.#inOrder(view, steps, weight)
+      if (updating) delay?.(updating)
+    }
     if (rewound || deleted || bulk) {
       for (const view of [...this.#byPath.values(), ...this.#byGlob.values()])
-        atOnce(this.#applyWithoutPaths(view, commit))
+        run(view, this.#applyWithoutPaths(view, commit))
     }
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
@@ -265,12 +277,22 @@ export class Live {
       if (before === after) continue
       for (const view of this.#direct.matching(entry.path)) note(touched, view, entry.path, after)
     }
-    for (const [view, noted] of touched) atOnce(this.#update(view, view.change(seq, noted)))
+    for (const [view, noted] of touched) run(view, this.#update(view, view.change(seq, noted)))
+  }
+
+  /** Runs an update of a direct view at once, unless it is heavy or the view is behind. */
+  #inOrder<T>(view: View, steps: Steps<T>, weight = 0): T | Promise<T> {
+    if (weight < HEAVY && !this.#behind.has(view)) return atOnce(steps)
+    const done: Promise<T> = this.#heavy.run(steps, weight).finally(() => {
+      if (this.#behind.get(view) === done) this.#behind.delete(view)
+    })
+    this.#behind.set(view, done)
+    return done
   }
 
   #enqueue(commit: Commit): void {
     if (this.#isOverrun) return
-    if (this.#backlog.weight <= MAX_BACKLOG) {
+    if (this.#backlog.waiting <= MAX_BACKLOG) {
       return this.#backlog.add(this.#route(commit), weightOf(commit.changes))
     }
     this.#isOverrun = true

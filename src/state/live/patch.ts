@@ -1,4 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
 import { differenceOf } from './difference.ts'
 
 // JSON Patch (RFC 6902), built as text so that numbers keep their exact digits.
@@ -12,6 +13,9 @@ const MAX_DEPTH = 4
 /** JSON field names that could cause prototype pollution. JSON Patch libraries reject patches that use them. */
 const REFUSED_NAMES: ReadonlySet<string> = new Set(['__proto__', 'constructor', 'prototype'])
 
+/** An operation of a JSON Patch, with a pointer into the data of an entry. A removal has no value. */
+export type Difference = readonly [pointer: string, op?: 'add' | 'replace', value?: string]
+
 export function operation(op: 'add' | 'replace', pointer: string, value: string): string {
   return `{"op":"${op}","path":${JSON.stringify(pointer)},"value":${value}}`
 }
@@ -21,7 +25,12 @@ export function removal(pointer: string): string {
 }
 
 /** Returns the JSON Patch operations from one version of an entry to another; none if readers see no difference. */
-export function entryPatch(pointer: string, before: Entry, after: Entry): string[] {
+export function entryPatch(
+  pointer: string,
+  before: Entry,
+  after: Entry,
+  known?: readonly Difference[],
+): string[] {
   const operations: string[] = []
   if (before.created !== after.created) {
     operations.push(operation('replace', `${pointer}/created`, `${after.created}`))
@@ -30,36 +39,49 @@ export function entryPatch(pointer: string, before: Entry, after: Entry): string
     operations.push(operation('replace', `${pointer}/updated`, `${after.updated}`))
   }
   if (before.data !== after.data) {
-    operations.push(...dataPatch(`${pointer}/data`, before.data!, after.data!))
+    operations.push(...dataPatch(`${pointer}/data`, before.data!, after.data!, known))
   }
   return operations
 }
 
 /** Returns JSON Patch operations from `before` to `after`: a diff or a single `replace`, whichever is shorter. */
-export function dataPatch(pointer: string, before: string, after: string): string[] {
+export function dataPatch(
+  pointer: string,
+  before: string,
+  after: string,
+  known?: readonly Difference[],
+): string[] {
   const whole = operation('replace', pointer, after)
   if (after.length < SMALL_DATA) return [whole]
-  const differences = valuePatch(pointer, before, after, MAX_DEPTH)
-  const length = differences.reduce((sum, text) => sum + text.length, 0)
-  return length < whole.length ? differences : [whole]
+  const operations = (known ?? atOnce(differing(before, after))).map(([at, op, value]) =>
+    op === undefined ? removal(pointer + at) : operation(op, pointer + at, value!),
+  )
+  const length = operations.reduce((sum, text) => sum + text.length, 0)
+  return length < whole.length ? operations : [whole]
 }
 
-function valuePatch(pointer: string, before: string, after: string, depth: number): string[] {
-  const whole = () => [operation('replace', pointer, after)]
+/** Lists the differences between two JSON values, in steps. */
+export function* differing(
+  before: string,
+  after: string,
+  pointer = '',
+  depth = MAX_DEPTH,
+): Steps<Difference[]> {
+  const whole: Difference[] = [[pointer, 'replace', after]]
   const areObjects = depth > 0 && /^\s*\{/.test(before) && /^\s*\{/.test(after)
-  const [old, changed] = (areObjects && differenceOf(before, after)) || []
-  if (old === undefined || changed === undefined) return whole()
-  const operations: string[] = []
+  const [old, changed] = (areObjects && (yield* differenceOf(before, after))) || []
+  if (old === undefined || changed === undefined) return whole
+  const differences: Difference[] = []
   const removed = [...old.keys()].filter((name) => !changed.has(name))
   for (const name of [...removed, ...changed.keys()]) {
     const [from, to] = [old.get(name), changed.get(name)]
     if (from === to) continue
-    if (REFUSED_NAMES.has(name)) return whole()
+    if (REFUSED_NAMES.has(name)) return whole
     // Escapes the name for a JSON Pointer (RFC 6901).
     const at = `${pointer}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
-    if (to === undefined) operations.push(removal(at))
-    else if (from === undefined) operations.push(operation('add', at, to))
-    else operations.push(...valuePatch(at, from, to, depth - 1))
+    if (to === undefined) differences.push([at])
+    else if (from === undefined) differences.push([at, 'add', to])
+    else yield void differences.push(...(yield* differing(from, to, at, depth - 1)))
   }
-  return operations
+  return differences
 }

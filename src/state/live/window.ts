@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { Place, Query } from '../../core/query/query.ts'
 import { Timeline } from '../reads/timeline.ts'
-import { type Changes, ListContents, ReloadNeeded } from './contents.ts'
+import { type Changes, type Compared, ListContents, ReloadNeeded } from './contents.ts'
 
 /** The result of a live query, with spare entries beyond its limit. Throws {@link ReloadNeeded} if they run out. */
 export class Window extends ListContents {
@@ -14,7 +14,6 @@ export class Window extends ListContents {
   #last: Place | undefined
 
   /**
-   * @param held the query's matches in order, each with its sort key
    * @param held the query's matching entries in sorted order, each as returned by {@link admitted}
    */
   constructor(query: Query, held: Timeline, capacity = Infinity, last?: Place) {
@@ -25,14 +24,14 @@ export class Window extends ListContents {
     this.#last = last
   }
 
-  override apply(changes: Changes): string[] {
+  override apply(changes: Changes, compared?: Compared): string[] {
     const { limit, compare } = this.#query
     const taken = new Map<string, Entry | undefined>()
     for (const [path, after] of changes) {
       const entry = after && admitted(this.#query, after)
       taken.set(path, entry && this.#last && compare(entry, this.#last) > 0 ? undefined : entry)
     }
-    return super.apply(limit === Infinity ? taken : this.#shift(taken))
+    return super.apply(limit === Infinity ? taken : this.#shift(taken), compared)
   }
 
   override delete(glob: string): boolean {

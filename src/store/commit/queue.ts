@@ -97,9 +97,10 @@ export class CommitQueue {
     const accepted = (this.#underWay = await turns.run(this.#gather(group)))
     try {
       if (!group.isEmpty) await this.#target.commit(group, turns)
+      const delay = group.delays.length > 0 ? Promise.all(group.delays) : undefined
       for (const request of accepted) {
         if (request.isDone?.() === false) this.#waiting.unshift(request)
-        else request.resolve(request.result as never)
+        else request.resolve((delay?.then(() => request.result) ?? request.result) as never)
       }
     } catch (error) {
       const known = error instanceof SkerryError

@@ -37,6 +37,9 @@ export class Staging {
   loaded = 0
   /** The total size of the entries that this group commit had read before the current request began. */
   protected loadedBefore = 0
+  /** The work of listeners that the answers to this commit's requests wait for. */
+  readonly delays: Promise<void>[] = []
+  readonly delay = (work: Promise<void>): void => void this.delays.push(work)
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
   protected by: Writer | undefined

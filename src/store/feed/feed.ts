@@ -1,6 +1,7 @@
 import { sizeOf } from '../../core/entry.ts'
 import { type Env, throwLater } from '../../core/env.ts'
 import type { Steps } from '../../core/turns.ts'
+import type { CommitListener } from '../entry-store.ts'
 import type { SequencedEntry } from '../replication.ts'
 import { type Change, type Commit, type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
@@ -11,12 +12,10 @@ const RECENT_CHARACTERS = 16 * 1024 * 1024
 /** The number of changes per batch when a very large commit is passed to listeners in batches. */
 const PART_CHANGES = 1000
 
-type Listener = (commit: Commit) => void
-
 /** Passes each commit to its listeners, and keeps the newest changes in memory for peers. */
 export class Feed {
   readonly #env: Pick<Env, 'setTimer'>
-  readonly #listeners = new Set<Listener>()
+  readonly #listeners = new Set<CommitListener>()
   /** Ring buffer of recent changes, indexed by `seq % RECENT_CHANGES`. */
   readonly #recent = new Array<SequencedEntry | undefined>(RECENT_CHANGES)
   /** The newest buffered sequence number of each path. Updated lazily, when the feed is read. */
@@ -39,17 +38,21 @@ export class Feed {
     return this.#first
   }
 
-  watch(listener: Listener): () => void {
+  watch(listener: CommitListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  publish(commit: Commit, listeners = [...this.#listeners]): void {
+  publish(
+    commit: Commit,
+    delay?: Parameters<CommitListener>[1],
+    listeners = [...this.#listeners],
+  ): void {
     // A future-dated version keeps its old number when it becomes visible, so peers don't get it again.
     for (const change of commit.changes) if (change.seq > this.#last) this.#remember(change)
     for (const listener of listeners) {
       try {
-        if (this.#listeners.has(listener)) listener(commit)
+        if (this.#listeners.has(listener)) listener(commit, delay)
       } catch (error) {
         // A failing listener affects neither the commit nor other listeners.
         throwLater(this.#env, error)
@@ -61,14 +64,18 @@ export class Feed {
   announce({ changes, ...commit }: Commit): Steps<void> {
     const listeners = [...this.#listeners]
     this.restart(commit.seq)
-    this.publish({ ...commit, changes: [] }, listeners)
+    this.publish({ ...commit, changes: [] }, undefined, listeners)
     return this.#publishingParts(changes, commit.seq, listeners)
   }
 
-  *#publishingParts(all: readonly Change[], seq: number, listeners: Listener[]): Steps<void> {
+  *#publishingParts(all: readonly Change[], seq: number, listeners: CommitListener[]): Steps<void> {
     for (let at = 0; at < all.length; at += PART_CHANGES) {
       yield
-      this.publish({ changes: all.slice(at, at + PART_CHANGES), seq, late: true }, listeners)
+      this.publish(
+        { changes: all.slice(at, at + PART_CHANGES), seq, late: true },
+        undefined,
+        listeners,
+      )
     }
   }
 
