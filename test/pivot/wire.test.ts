@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { isForGo } from '../../src/features/pivot/protocol/wire.ts'
 
@@ -11,4 +12,24 @@ test.each([
   ['a large exponent', '[1E+309]', false],
 ])('Go nodes get only numbers that fit a float64: %s', (_, data, fits) => {
   expect(isForGo({ path: 'users/a', created: 1n, updated: 0n, origin: '', data })).toBe(fits)
+})
+
+test('a number fits exactly if JSON.parse finds it finite, however deep it lies', () => {
+  const fits = (data: string) => isForGo({ path: 'a', created: 1n, updated: 0n, origin: '', data })
+  const number = fc
+    .tuple(
+      fc.constantFrom('', '-'),
+      fc.constantFrom('0', '1', '2', '999999999', '1000000000', '9'.repeat(309)),
+      fc.constantFrom('', '.5', `.${'0'.repeat(400)}1`),
+      fc.constantFrom('', 'e100', 'E+299', 'e300', 'e308', 'e0309', 'e-999', 'e1000'),
+    )
+    .map((parts) => parts.join(''))
+  fc.assert(
+    fc.property(fc.array(number, { maxLength: 2 }), (numbers) => {
+      const data = `{"\\"1e999":[${numbers.join(' ,')}],"b":"1e999"}`
+      expect(fits(data)).toBe(numbers.every((text) => Number.isFinite(Number(text))))
+    }),
+    { numRuns: 2000 },
+  )
+  expect(fits(`${'['.repeat(100_000)}1e999${']'.repeat(100_000)}`)).toBe(false)
 })

@@ -8,6 +8,7 @@ import {
   jsonMembers,
   parseInt64,
   splitMembers,
+  stringEnd,
 } from '../../../core/json.ts'
 import { scanningEntry } from '../../../core/json-scan.ts'
 import { atOnce, type Steps } from '../../../core/turns.ts'
@@ -35,14 +36,20 @@ export function pivotJson(entry: Entry): string {
 const LONG_EXPONENT = /[eE](?<=\d.)\+?\d{3}/
 const LONG_DIGITS = 309
 
+/** Matches a number without its sign, unless it is plainly below 10^308. */
+const LARGE_NUMBER = /(?<![\d.])(?!\d{1,9}(?:\.\d+)?(?:[eE]\+?[0-2]?\d?\d)?[^\d.eE])\d[\d.eE+-]*/g
+
 /**
  * True if a Go server can accept the entry: its path uses only the allowed characters, and no number overflows a
  * float64.
  */
 export function isForGo({ path, data }: Entry): boolean {
   if (!isNarrow(path)) return false
-  if (data === null || !(hasLongDigits(data) || LONG_EXPONENT.test(data))) return true
-  return !hasInfinity(JSON.parse(data))
+  return data === null || !mayOverflow(data) || !hasInfinity(data)
+}
+
+function mayOverflow(text: string): boolean {
+  return hasLongDigits(text) || LONG_EXPONENT.test(text)
 }
 
 /**
@@ -59,9 +66,17 @@ function hasLongDigits(text: string): boolean {
   return false
 }
 
-function hasInfinity(value: unknown): boolean {
-  if (typeof value === 'number') return !Number.isFinite(value)
-  return typeof value === 'object' && value !== null && Object.values(value).some(hasInfinity)
+/** Tests the numbers of valid JSON without parsing it, since this runs inside each commit. */
+function hasInfinity(json: string): boolean {
+  for (let at = 0; at < json.length;) {
+    const quote = json.indexOf('"', at)
+    const unquoted = json.slice(at, quote === -1 ? undefined : quote)
+    for (const [number] of mayOverflow(unquoted) ? unquoted.matchAll(LARGE_NUMBER) : []) {
+      if (Number(number) === Infinity) return true
+    }
+    at = quote === -1 ? json.length : stringEnd(json, quote)
+  }
+  return false
 }
 
 export interface Listed {
