@@ -39,11 +39,6 @@ export function splitMembers(text: string): Map<string, string> {
 
 /** Splits a valid JSON object into its members, without checking it. Stops after `most` names. */
 export function membersIn(text: string, most = Infinity): Map<string, string> {
-  return atOnce(splittingMembers(text, most))
-}
-
-/** The same as {@link membersIn}, in steps. */
-export function* splittingMembers(text: string, most = Infinity): Steps<Map<string, string>> {
   const members = new Map<string, string>()
   let at = skipSpace(text, skipSpace(text, 0) + 1)
   while (text[at] === '"' && members.size < most) {
@@ -52,7 +47,7 @@ export function* splittingMembers(text: string, most = Infinity): Steps<Map<stri
     const start = valueStart(text, nameEnd)
     const end = valueEnd(text, start)
     members.set(name, text.slice(start, end))
-    if (endsStep(at, (at = nextPart(text, end)))) yield
+    at = nextPart(text, end)
   }
   return members
 }
@@ -88,19 +83,26 @@ export function splitElements(text: string): string[] {
 
 /** Splits a valid JSON array into its elements, without checking it. */
 export function elementsIn(text: string): string[] {
-  return atOnce(splittingElements(text))
-}
-
-/** The same as {@link elementsIn}, in steps. */
-export function* splittingElements(text: string): Steps<string[]> {
   const elements: string[] = []
   let at = skipSpace(text, skipSpace(text, 0) + 1)
   while (text[at] !== ']') {
     const end = valueEnd(text, at)
     elements.push(text.slice(at, end))
-    if (endsStep(at, (at = nextPart(text, end)))) yield
+    at = nextPart(text, end)
   }
   return elements
+}
+
+/** Cuts a valid JSON object or array into its members or elements, one at a time. An element's name is empty. */
+export function* partsIn(text: string): Generator<[name: string, value: string], void> {
+  const open = skipSpace(text, 0)
+  for (let at = skipSpace(text, open + 1); text[at] !== ']' && text[at] !== '}';) {
+    const nameEnd = text[open] === '{' ? stringEnd(text, at) : at
+    const start = nameEnd === at ? at : valueStart(text, nameEnd)
+    const end = valueEnd(text, start)
+    yield [nameEnd === at ? '' : nameIn(text, at, nameEnd), text.slice(start, end)]
+    at = nextPart(text, end)
+  }
 }
 
 /** The JSON text of an object with these members. */
@@ -321,7 +323,8 @@ export function* parsing(
     const start = nameEnd === at ? at : valueStart(text, nameEnd)
     const child = text[start] === '{' ? {} : text[start] === '[' ? [] : undefined
     const end = child === undefined ? valueEnd(text, start) : start + 1
-    if (endsStep(at, end)) yield
+    // Count a long value as many steps, since a commit runs only a few.
+    for (let step = at; step < end && endsStep(step, end); step += STEP_CHARACTERS) yield
     const value = child ?? scalarOf(text.slice(start, end))
     if (Array.isArray(parent)) parent.push(value)
     else setMember(parent, nameIn(text, at, nameEnd), value)

@@ -4,8 +4,10 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { scanningData, scanningJson } from '../../src/core/json-scan.ts'
 import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
+import { memberJson } from '../../src/core/query/fields.ts'
 import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
 import { textOf } from '../../src/runtime/utf8.ts'
+import { differing } from '../../src/state/live/patch.ts'
 import { restating } from '../../src/state/rules/exact.ts'
 import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
 import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
@@ -33,6 +35,9 @@ test.each<[string, () => Steps<unknown>]>([
   ['a scan', () => scanningData(WIDE)],
   ['parsing', () => parsing(LONG)],
   ['a comparison', () => comparing(WIDE, ` ${WIDE}`)],
+  ['a difference', () => differing(WIDE, WIDE.replace(/1\}$/, '2}'))],
+  ['a filter’s result', () => restating(WIDE, { m0: 2 })],
+  ['parsing one string', () => parsing(`"${'x'.repeat(200_000)}"`)],
   ['a merge into many members', () => mergeData(WIDE, '{"a":1}')],
   ['a merge into many elements', () => mergeData(LONG, '{"7":1}')],
   ['a merge patch of many members', () => applyMergePatch('{}', WIDE)],
@@ -72,6 +77,17 @@ test('long strings, numbers and blanks are judged as JSON.parse judges them', ()
     }),
     { numRuns: 2000 },
   )
+})
+
+test('a member is found in long data as in short data', () => {
+  const name = fc.constantFrom('a', 'ba', '\\u0061', 'b')
+  const member = fc.tuple(name, fc.constantFrom('1', '2', '"a"', '{"a":3}', '{"b":{"a":4}}'))
+  const path = fc.constantFrom(['a'], ['b', 'a'], [''])
+  const check = fc.property(fc.array(member, { maxLength: 4 }), path, (all, names) => {
+    const text = `{${all.map(([one, value]) => `"${one}":${value}`).join()}}`
+    expect(memberJson(text + ' '.repeat(40_000), names)).toBe(memberJson(text, names))
+  })
+  fc.assert(check, { numRuns: 1000 })
 })
 
 test('long bodies are decoded as short ones are', () => {
@@ -154,6 +170,36 @@ test('a filter’s result is printed in steps as JSON.stringify prints it', () =
   const cycle: unknown[] = []
   cycle.push(cycle)
   expect(() => atOnce(restating(long, cycle))).toThrow(TypeError)
+})
+
+test('long data keeps the same original text as short data', () => {
+  const scalar = fc.constantFrom('1', '1.0', '12345678901234567891', '"\\u00e9"', '1e999', 'null')
+  const { json } = fc.letrec<{ json: string }>((tie) => {
+    const member = fc.tuple(fc.constantFrom('a', 'b', '2', '1'), tie('json'))
+    const objects = fc.array(member, { maxLength: 3 })
+    return {
+      json: fc.oneof(
+        { maxDepth: 3 },
+        scalar,
+        fc.array(tie('json'), { maxLength: 3 }).map((all) => `[ ${all.join()}]`),
+        objects.map((all) => `{ ${all.map(([name, value]) => `"${name}":${value}`).join()}}`),
+      ),
+    }
+  })
+  const filters = fc.constantFrom<(value: object) => unknown>(
+    (value) => value,
+    (value) => Object.assign(value, { 1: 7 }),
+    (value) => Object.fromEntries(Object.entries(value).reverse()),
+    (value) => Object.fromEntries(Object.entries(value).slice(0, -1)),
+    (value) => Object.values(value).slice(0, -1),
+  )
+  const check = fc.property(json, filters, (text, filter) => {
+    const restated = (data: string) =>
+      atOnce(restating(data, filter(Object(JSON.parse(text)) as object)))
+    const blanks = ' '.repeat(40_000)
+    expect(restated(text.replace(' ', blanks)).replace(blanks, ' ')).toBe(restated(text))
+  })
+  fc.assert(check, { numRuns: 1000 })
 })
 
 test('a filter gets long data once, and unchanged numbers keep their digits', async () => {

@@ -39,7 +39,8 @@ export interface Editor extends Stamped {
 }
 
 /** The counter increments of one offline client that a node has confirmed, keyed by the counter's field name. */
-export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
+export type Receipts = Pick<ReadonlyMap<string, Receipt>, 'get'>
+type Receipt = Pick<Tally, 'serial' | 'steps'>
 
 /**
  * The id of an offline client's subtotal in a CRDT counter. It is fixed, so that every node adds to the same subtotal.
@@ -156,7 +157,11 @@ export function sumUpTo(
  * Adds an offline client's confirmed increments (`receipts`) to the stored version `held`. They may be missing there if
  * the client sent them to another node.
  */
-export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
+export function withReceipts(
+  held: Version,
+  author: Signature,
+  receipts: Iterable<readonly [string, Receipt]>,
+): Version {
   const members = new Map<string, Member>()
   for (const [name, receipt] of receipts) {
     members.set(name, { tallies: talliesOf({ author, slot: CLIENT_SLOT }, receipt) })

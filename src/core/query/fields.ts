@@ -1,5 +1,6 @@
 import type { Entry } from '../entry.ts'
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
+import { STEP_CHARACTERS } from '../turns.ts'
 import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
@@ -23,8 +24,9 @@ export function memberJson(data: string, names: readonly string[]): string | und
     for (const name of names) {
       if (data[from] !== '{') return undefined
       let at = skipSpace(data, from + 1)
+      const last = data.length < STEP_CHARACTERS ? Infinity : lastPlaceOf(data, name)
       from = -1
-      while (data[at] === '"') {
+      while (data[at] === '"' && at <= last) {
         const nameEnd = stringEnd(data, at)
         const start = valueStart(data, nameEnd)
         const end = valueEnd(data, start)
@@ -41,6 +43,15 @@ export function memberJson(data: string, names: readonly string[]): string | und
     return undefined
   }
   return from === -1 ? undefined : data.slice(from, to)
+}
+
+/** Bounds the offset of a member's name by a search, which is far faster than a walk over all members. */
+function lastPlaceOf(data: string, name: string): number {
+  // An escape could hide the name.
+  if (data.includes('\\')) return Infinity
+  let last = -1
+  for (let at = 0; (at = data.indexOf(`${name}"`, at + 1)) !== -1;) last = at
+  return last
 }
 
 /** Converts a member's JSON text to the value that queries compare. Invalid JSON counts as a missing member. */

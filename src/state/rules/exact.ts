@@ -1,4 +1,4 @@
-import { jsonKind, parsing, splittingElements, splittingMembers } from '../../core/json.ts'
+import { jsonKind, parsing, partsIn } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
 /** The nesting depth to which a filter's result is compared with its input, to keep the text of unchanged parts. */
@@ -9,6 +9,9 @@ const MAX_PRINTED_DEPTH = 128
 
 /** The length of the JSON that is printed between two chances to yield to the event loop. */
 const PIECE_CHARACTERS = 8 * 1024
+
+/** Matches the names that JavaScript moves to the front of an object. */
+const INDEX = /^(0|[1-9]\d{0,9})$/
 
 /**
  * Prints a filter's result as JSON. Unchanged parts keep their original text, so that numbers keep their exact digits.
@@ -23,26 +26,48 @@ export function* restating(text: string, value: unknown): Steps<string> {
 
 function* withOriginalText(text: string, after: string, depth: number): Steps<string> {
   if (text === after) return text
-  const normal = yield* printingLike(text, yield* parsing(text))
-  if (normal === after) return text
   const kind = jsonKind(after)
-  if (normal === text || depth === MAX_DEPTH || kind !== jsonKind(text)) return after
+  const isSplit = depth < MAX_DEPTH && kind === jsonKind(text) && ['object', 'array'].includes(kind)
+  // Compare long values part by part only, since parsing them again would take much memory.
+  if (!isSplit || text.length < STEP_CHARACTERS) {
+    const normal = yield* printingLike(text, yield* parsing(text))
+    if (normal === after) return text
+    if (normal === text || !isSplit) return after
+  }
+  return yield* (kind === 'object' ? withOriginalMembers : withOriginalElements)(text, after, depth)
+}
+
+function* withOriginalMembers(text: string, after: string, depth: number): Steps<string> {
+  const before = new Map<string, string>()
+  for (const [name, value] of partsIn(text)) {
+    if (before.set(name, value).size % 128 === 0 || value.length > PIECE_CHARACTERS) yield
+  }
+  const order = [...before.keys()].filter((name) => !INDEX.test(name)).values()
   const parts = new Parts()
-  if (kind === 'object') {
-    const before = yield* splittingMembers(text)
-    for (const [name, value] of yield* splittingMembers(after)) {
-      const restated = yield* withOriginalText(before.get(name) ?? value, value, depth + 1)
-      if (parts.add(`${JSON.stringify(name)}:${restated}`)) yield
-    }
-    return `{${parts.text}}`
+  let [isSame, count] = [true, 0]
+  for (const [name, value] of partsIn(after)) {
+    const old = before.get(name)
+    const restated = yield* withOriginalText(old ?? value, value, depth + 1)
+    isSame &&= restated === old && (INDEX.test(name) || name === order.next().value)
+    count++
+    if (parts.add(`${JSON.stringify(name)}:${restated}`)) yield
   }
-  if (kind !== 'array') return after
-  const [before, elements] = [yield* splittingElements(text), yield* splittingElements(after)]
-  if (elements.length !== before.length) return after
-  for (const [at, old] of before.entries()) {
-    if (parts.add(yield* withOriginalText(old, elements[at]!, depth + 1))) yield
+  return isSame && count === before.size ? text : `{${parts.text}}`
+}
+
+function* withOriginalElements(text: string, after: string, depth: number): Steps<string> {
+  const before = partsIn(text)
+  const parts = new Parts()
+  let isSame = true
+  for (const [, value] of partsIn(after)) {
+    const old = before.next().value?.[1]
+    if (old === undefined) return after
+    const restated = yield* withOriginalText(old, value, depth + 1)
+    isSame &&= restated === old
+    if (parts.add(restated)) yield
   }
-  return `[${parts.text}]`
+  if (!before.next().done) return after
+  return isSame ? text : `[${parts.text}]`
 }
 
 /** Serialises `value` like `JSON.stringify`. Yields periodically if the value's original JSON `text` is long. */

@@ -1,12 +1,12 @@
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { joinMembers } from '../../core/json.ts'
+import { joinMembers, partsIn } from '../../core/json.ts'
 import type { Steps } from '../../core/turns.ts'
 import { amountText, boundedAmountOf } from '../../core/members/amount.ts'
 import { clientTally, type Receipts } from '../../core/members/edit.ts'
 import { versionIn } from '../../core/members/entries.ts'
 import { lastStamp, type Step, STEPS_UNCONFIRMED, type Tally } from '../../core/members/tally.ts'
-import { valuesOf } from '../../core/members/version.ts'
+import { isObject } from '../../core/members/version.ts'
 
 // A node answers an offline client's addition with the client's tallies of that entry, and the client sends them back
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
@@ -41,11 +41,16 @@ export function receiptsJson(entry: Entry, origin: string): string {
 export function* readingReceipts(json: string): Steps<Map<string, Receipts>> {
   if (json.length > MAX_CHARACTERS) invalid()
   const all = new Map<string, Receipts>()
-  for (const [path, members] of valuesOf(json)) {
+  const membersOf = (text: string) => (isObject(text) ? partsIn(text) : [])
+  for (const [path, members] of membersOf(json)) {
     yield
-    const receipts = new Map<string, ReturnType<typeof readReceipt>>()
-    for (const [name, text] of valuesOf(members)) yield void receipts.set(name, readReceipt(text))
-    all.set(path, receipts)
+    // Keep only the texts after checking them, since parsed receipts take 25 times the memory.
+    const texts = new Map<string, string>()
+    for (const [name, text] of membersOf(members)) {
+      readReceipt(text)
+      yield void texts.set(name, text)
+    }
+    all.set(path, { get: (name) => (texts.has(name) ? readReceipt(texts.get(name)!) : undefined) })
   }
   return all
 }

@@ -63,10 +63,11 @@ export function deliveredEntry(
   const edit = held && editOf(delivery, held)
   if (held === undefined || edit === undefined) return whole(decide(visible(held)))
   // Ignore receipts with a future timestamp, just as writes with one are refused.
-  const timely = [...(receipts ?? [])].filter(
-    ([name, tally]) => edit.has(name) && !context.clock.isAhead(tally.serial),
-  )
-  const version = withReceipts(versionIn(held.entry), hand, new Map(timely))
+  const timely = [...edit.keys()].flatMap((name) => {
+    const receipt = receipts?.get(name)
+    return receipt && !context.clock.isAhead(receipt.serial) ? [[name, receipt] as const] : []
+  })
+  const version = withReceipts(versionIn(held.entry), hand, timely)
   if (hasChange(version, hand.origin, stamp)) return 'known'
   // Filters see the data with the receipts applied, so a forged receipt can't bypass them.
   const before = dataOf(version)!
