@@ -26,8 +26,8 @@ export function pack(value: Packable): Uint8Array {
   if (packed.buffer.byteLength < SHARED_BYTES_MAX) return packed
   // Give the space back: the encoder replaces a full buffer by a new one of up to six times the longest text.
   packr.position -= packed.length
-  // The copy must be a Buffer too: the Redis client accepts no other byte arrays.
-  return Uint8Array.prototype.slice.call(packed)
+  // Copy into a Buffer too: the Redis client accepts no other byte arrays, and short ones come from a pool.
+  return (packed.constructor as Uint8ArrayConstructor).from(packed)
 }
 
 /**

@@ -151,7 +151,6 @@ export function isSubtree(pattern: string): boolean {
 /** True if the path matches the pattern. `*` matches one segment, and a final `**` one or more. */
 export function matches(pattern: string, path: string): boolean {
   if (pattern === EVERYTHING || pattern === path) return true
-  if (!isGlob(pattern)) return false
   let p = 0
   let s = 0
   while (p < pattern.length) {

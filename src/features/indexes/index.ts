@@ -142,7 +142,8 @@ export class Index {
       if (before === after || !matches(pattern, path)) continue
       // Looking the old row up is faster than reading a long entry.
       const isLong = (before?.data?.length ?? 0) > STEP_CHARACTERS
-      if (!isLong && skipsSame && before && after && rows.isSame(before, after)) continue
+      const mayBeSame = !isLong && skipsSame && (after?.data?.length ?? 0) <= STEP_CHARACTERS
+      if (mayBeSame && before && after && rows.isSame(before, after)) continue
       const old = hasBefore && !isLong ? (before ? rows.rowOf(before) : null) : undefined
       updates.push({ path, row: after && rows.rowOf(after), old })
       this.#changedDuringBuild?.add(path)

@@ -191,8 +191,9 @@ export class Rows {
       if (old) tree.write(writer.reset().key(oldKey).key(path).endKey(), true)
       if (row) tree.write(writer.reset().key(key).key(path).endKey().time(row.created), false)
       const member = this.#members[at]!
-      if (!this.duplicates.has(member)) continue
-      if (isClaimable(oldKey)) changed.push([member, oldKey])
+      const duplicates = this.duplicates.get(member)
+      if (duplicates === undefined) continue
+      if (duplicates.has(oldKey)) changed.push([member, oldKey])
       if (isClaimable(key)) changed.push([member, key])
     }
   }

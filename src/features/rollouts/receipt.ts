@@ -13,11 +13,18 @@ import {
 import type { Applied } from '../../core/rollout.ts'
 import type { RolloutState } from './rollout.ts'
 
+/** Caches the version of each entry, since one request asks for it several times and a setting may be long. */
+const versions = new WeakMap<Entry, SettingVersion>()
+
 export function versionOf(entry: Entry, hash: Hash): SettingVersion {
+  const known = versions.get(entry)
+  if (known !== undefined) return known
   const stamp = String(stampOf(entry))
   // The id covers the data too, since a merge of members may change the data but not the stamp.
   const id = hash(`${stamp} ${entry.data}`).slice(0, 16)
-  return { id, name: oneLine(labelOf(entry) ?? stamp, MAX_VERSION_CHARACTERS) }
+  const version = { id, name: oneLine(labelOf(entry) ?? stamp, MAX_VERSION_CHARACTERS) }
+  versions.set(entry, version)
+  return version
 }
 
 function labelOf({ data }: Entry): string | undefined {
@@ -33,7 +40,8 @@ function labelOf({ data }: Entry): string | undefined {
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
-  if ([present.name, labelOf(entry), String(stampOf(entry))].includes(name)) return present
+  if (name === present.name || name === String(stampOf(entry)) || name === labelOf(entry))
+    return present
   return { id: '', name: oneLine(name, MAX_VERSION_CHARACTERS) }
 }
 

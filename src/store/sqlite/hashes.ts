@@ -1,4 +1,4 @@
-import { DIGEST_LEVELS, pathHash } from '../digest.ts'
+import { DIGEST_FANOUT, DIGEST_LEVELS, pathHash } from '../digest.ts'
 import { SCAN_CHUNK } from '../engine.ts'
 import type { Order } from '../store-engine.ts'
 import type { Connection, Row } from './driver.ts'
@@ -11,27 +11,33 @@ type HashOrder = Extract<Order, { by: 'hash' }>
  * insert would write a random page. Each scan first indexes the rows added since the previous scan.
  */
 export class HashIndex {
-  /** Row ids for each leaf of the hash tree. Ids of deleted rows are not removed. */
-  readonly #leaves = new Map<number, number[]>()
-  #lastId = 0
-  size = 0;
+  /** The indexed row ids, from position 1 on. Ids of deleted rows are not removed. */
+  readonly #ids = [0]
+  /** Chains the positions of each leaf, newest first. An array for each leaf would slow the garbage collector. */
+  readonly #earlier = [0]
+  #newest: Int32Array | undefined
+
+  get size(): number {
+    return this.#ids.length - 1
+  }
 
   /** Yields the rows in a range of path hashes, in hash order. Yields undefined when the caller should pause. */
   *rows(connection: Connection, { hash, from, to }: HashOrder): Generator<Row | undefined, void> {
     const added = connection.rows(
       'SELECT id, path FROM versions WHERE id > ? ORDER BY id',
-      this.#lastId,
+      this.#ids.at(-1)!,
     )
     let count = 0
     for (const [id, path] of added) {
       // Another walk may have gone ahead during a pause.
-      if (Number(id) > this.#lastId) this.#add(Number(id), leafOf(pathHash(String(path), hash)))
+      if (Number(id) > this.#ids.at(-1)!)
+        this.#add(Number(id), leafOf(pathHash(String(path), hash)))
       if (++count % SCAN_CHUNK === 0) yield undefined
     }
     for (let leaf = leafOf(from), last = leafOf(to); leaf <= last; leaf++) {
       const found: [hash: string, row: Row][] = []
-      for (const id of this.#leaves.get(leaf) ?? []) {
-        const row = connection.get(`${SELECT} WHERE id = ?`, id)
+      for (let at = this.#newest?.[leaf] ?? 0; at > 0; at = this.#earlier[at]!) {
+        const row = connection.get(`${SELECT} WHERE id = ?`, this.#ids[at]!)
         if (row !== undefined) found.push([pathHash(String(row[0]), hash), row])
       }
       found.sort(([a], [b]) => (a < b ? -1 : 1))
@@ -40,11 +46,9 @@ export class HashIndex {
   }
 
   #add(id: number, leaf: number): void {
-    const ids = this.#leaves.get(leaf)
-    if (ids === undefined) this.#leaves.set(leaf, [id])
-    else ids.push(id)
-    this.#lastId = id
-    this.size++
+    this.#newest ??= new Int32Array(DIGEST_FANOUT ** DIGEST_LEVELS)
+    this.#earlier.push(this.#newest[leaf]!)
+    this.#newest[leaf] = this.#ids.push(id) - 1
   }
 }
 

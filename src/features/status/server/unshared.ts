@@ -1,4 +1,4 @@
-import { EVERYTHING, literalPrefix, matches } from '../../../core/path.ts'
+import { covers, EVERYTHING, literalPrefix, matches } from '../../../core/path.ts'
 import type { Commit, EntryStore } from '../../../store/entry-store.ts'
 
 /** Limit on the groups of unreplicated entries in the status. Further entries go into one unnamed group. */
@@ -81,7 +81,9 @@ export class Unshared {
   }
 
   #effectOf({ seq, changes, deleted = [], rewound }: Commit): Effect {
-    if (rewound || deleted.length > 0) return { seq, rewound: rewound === true, paths: undefined }
+    const isShared = (glob: string) => this.#keys.some((key) => covers(key, glob))
+    if (rewound || !deleted.every(isShared))
+      return { seq, rewound: rewound === true, paths: undefined }
     const paths: Effect['paths'] = []
     for (const { entry, before, after, range } of changes) {
       // The tombstones of a range delete come later. The recount has already left their entries out.
@@ -103,7 +105,7 @@ export class Unshared {
   }
 
   #add(path: string, change: number): void {
-    const [first] = path.split('/') as [string]
+    const [first] = path.split('/', 1) as [string]
     const below = this.#groups.has(first) || this.#groups.size < MAX_GROUPS ? first : ''
     const group = this.#groups.get(below) ?? { count: 0, path }
     this.#groups.set(below, { count: Math.max(0, group.count + change), path: group.path })
