@@ -13,6 +13,7 @@ import {
 import type { Place, Query } from '../../core/query/query.ts'
 import { Tally } from '../../core/query/tally.ts'
 import { invalidRange } from '../../core/query/words.ts'
+import { Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import { firstKeys, type KeyRange } from './keys.ts'
 import { queryOf, type Range } from './range.ts'
@@ -84,7 +85,9 @@ export class Queries {
     const reader = this.#rules.reader(glob)
     let piece: Entry[] = []
     let characters = 0
+    const turns = new Turns(this.#search.env)
     for (const { path, created } of places) {
+      if (turns.isOver) await turns.next()
       const entry = await this.#store.read(path)
       let shown = reader ? undefined : entry
       if (entry && reader) await reader.visit(entry, (filtered) => (shown = filtered))

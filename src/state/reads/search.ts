@@ -25,13 +25,13 @@ const CATCH_UP_MS = 1000
 /** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */
 export class Search {
   readonly #store: EntryStore
-  readonly #env: Env
+  readonly env: Env
   readonly #rules: Rules
   readonly #indexes: SecondaryIndexes | undefined
 
   constructor({ store, env, indexes }: StateOptions, rules: Rules) {
     this.#store = store
-    this.#env = env
+    this.env = env
     this.#rules = rules
     this.#indexes = indexes
   }
@@ -71,7 +71,7 @@ export class Search {
   /** Visits each entry of a path or glob. The user's read filters may first hide or change an entry. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
-    const turns = new Turns(this.#env)
+    const turns = new Turns(this.env)
     if (reader === undefined) return void (await this.#store.visit(pattern, visitor, turns))
     // Hold only the entries that a `readList` filter must see together, or a scan of `**` would load the whole store.
     const listed: Entry[] = []
@@ -95,7 +95,7 @@ export class Search {
     const { creations, disk } = this.#store
     if (disk?.reopening) await disk.reopening
     const reader = this.#rules.reader(glob)
-    const turns = new Turns(this.#env)
+    const turns = new Turns(this.env)
     for await (const entry of creations!.entries(glob, creationRangeOf(query))) {
       // Entries with equal creation times come in any order, so read all that tie with the last one.
       if (selection.hasMore && entry.created !== selection.last!.created) break

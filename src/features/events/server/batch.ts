@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { messageOf, skerryError, SkerryError } from '../../../core/errors.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import { BATCH_CHARACTERS_MAX } from '../put/batch.ts'
 import type { PutResult } from '../put/write.ts'
 import type { Coordinator } from '../coordinator.ts'
@@ -60,7 +60,7 @@ async function putInTurns(
 ): Promise<PromiseSettledResult<PutResult>[]> {
   const parts: Promise<PromiseSettledResult<PutResult>[]>[] = []
   for (let at = 0; at < events.length; at += EVENTS_IN_TURN) {
-    if (at > 0) await nextTurn()
+    if (at > 0) await machineEnv.nextSlice?.(false)
     const some = events.slice(at, at + EVENTS_IN_TURN)
     const part = coordinator.putTexts(some, level)
     // A closed coordinator rejects. That error is thrown below, once all parts have started.
