@@ -18,6 +18,8 @@ export interface DiskOptions {
   readonly scanMs: readonly [low: number, high: number]
   /** The maximum number of records that a scan of the simulated disk returns in one chunk. */
   readonly chunk: number
+  /** True makes some entries count as long, so that their commits go in stages and are overtaken. Default false. */
+  readonly hasLong?: boolean
   /**
    * Maximum number of recent writes that a simulated power cut can lose. A copy of the disk is kept for each of them,
    * so a lower number is faster. Default 8.
@@ -49,6 +51,9 @@ const WHOLE_RATE = 0.3
 
 /** Maximum number of recent writes lost in a power cut by a disk that ignores fsync. */
 const MAX_TAIL = 8
+
+/** The length that some disks claim for half of their entries, so that requests for those count as heavy. */
+const LONG = 2 * 1024 * 1024
 
 interface Health {
   trouble: Trouble | undefined
@@ -135,6 +140,7 @@ export class Disk {
       durable: true,
       get: (key) => whole(this.#contents.get(key), key),
       held: (path) => whole(this.#contents.held(path), heldKey(path)),
+      lengthOf: (path) => (this.#options.hasLong && /[0-4]$/.test(path) ? LONG : 0),
       unchecked: (path) => this.#contents.held(path),
       scan: ({ damaged, ...range }) =>
         this.#read(process, this.#contents.scan(range), ([key, value]) => {

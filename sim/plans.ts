@@ -51,11 +51,12 @@ function randomSize(random: Random, topology: Topology): number {
 
 function randomDisk(random: Random): DiskOptions {
   if (random.chance(0.5)) return FAST_DISK
-  return {
+  const disk: DiskOptions = {
     writeMs: [0.5, random.pick([1, 5, 40])],
     scanMs: [0, random.pick([1, 10])],
     chunk: random.pick([1, 3, 20]),
   }
+  return { ...disk, hasLong: disk.chunk === 3 }
 }
 
 function randomNetwork(random: Random): NetworkOptions {

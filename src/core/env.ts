@@ -24,6 +24,8 @@ export interface Env {
   setTimer(delayMs: number, callback: () => void): CancelTimer
   /** Resolves when sliced work may go on; urgent work goes first. Default: a timer without delay. */
   readonly nextSlice?: (isUrgent: boolean) => Promise<void>
+  /** Lets sliced work stand back for a small write. `isLate` is true if the write waits behind a long commit. */
+  readonly awaitWrite?: (write: Promise<unknown>, isLate: boolean) => void
   /** The next random number, at least 0 and less than 1. */
   random(): number
   /** SHA-256 of the UTF-8 bytes of `text`, as 64 lower-case hex digits. */

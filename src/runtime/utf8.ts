@@ -3,6 +3,13 @@ import { isAscii, isUtf8, transcode } from 'node:buffer'
 /** The size from which UTF-8 is decoded by ICU, which is three times as fast as V8 on non-ASCII text. */
 export const TRANSCODED_BYTES = 256 * 1024
 
+/** Encodes a long text as UTF-8, into memory that belongs to the result alone. */
+export function bytesOf(text: string): Buffer {
+  const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(text))
+  bytes.write(text)
+  return bytes
+}
+
 /** Decodes UTF-8 with the same result as `Buffer.toString`, but faster for large non-ASCII text. */
 export function textOf(bytes: Buffer): string {
   if (bytes.length < TRANSCODED_BYTES || isAscii(bytes) || !isUtf8(bytes)) return bytes.toString()

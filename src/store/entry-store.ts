@@ -158,10 +158,12 @@ export interface Commit {
 }
 
 /**
- * Follows the commits of a store.
- * @param delay holds back the answers to this commit's writes until `work` has ended. Later commits go on meanwhile.
+ * Holds back the answers to a commit's writes until `work` has ended. Later commits go on meanwhile.
+ * @param paths limits this to the writes of these paths, and replaces their earlier delay. Default: all writes.
  */
-export type CommitListener = (commit: Commit, delay?: (work: Promise<void>) => void) => void
+export type Delay = (work: Promise<void>, paths?: Iterable<string>) => void
+
+export type CommitListener = (commit: Commit, delay?: Delay) => void
 
 /** A summary of the changes of a bulk commit. */
 export interface Bulk {
@@ -209,6 +211,8 @@ export interface EntryStore {
   read(path: string): Promise<Entry | undefined>
   /** Reads an entry synchronously. Only local stores offer this. Throws while the database is being reopened. */
   readNow?(path: string): Entry | undefined
+  /** Estimates the length of a long entry without reading it. Returns 0 for a short one, and if it is not known. */
+  lengthOf?(path: string): number
   /** Lists the visible entries that match a path or glob, in no particular order. */
   list(pattern: string): Promise<Listing>
   /**
@@ -219,21 +223,29 @@ export interface EntryStore {
   visit(pattern: string, visitor: (entry: Entry) => unknown, turns?: Turns): Promise<number>
   /**
    * Applies the writes atomically. Each write has a `decide` callback, which determines what to store at its path.
+   * @param characters the size of the new data. If it is given, later writes may overtake these.
    * @throws SKERRY_WRITE_FAILED if the disk failed; then nothing was written
    * @throws any error thrown by a write's callback; then nothing was written
    */
-  write(writes: readonly Write[]): Promise<Written[]>
+  write(writes: readonly Write[], characters?: number): Promise<Written[]>
   /** Deletes all matches of a glob atomically, and resolves to their number. If `allow` throws, nothing is deleted. */
   deleteAll?(glob: string, allow: (path: string) => void, by?: Writer): Promise<number>
   /**
    * Applies an offline client's writes with the client's timestamps and id; the newest version of a path wins. Clients
    * send in timestamp order. A duplicate write changes nothing, and has the outcome `known`.
+   * @param characters the size of the new data. Default 0.
    */
-  deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]>
+  deliver(
+    origin: string,
+    deliveries: readonly Delivery[],
+    characters?: number,
+  ): Promise<Delivered[]>
   /** Calls the listener with each commit, in order. Returns a function that unsubscribes. */
   watch(listener: CommitListener): () => void
   /** A page of the changes after `seq`, oldest first. Superseded changes of a path may be omitted. */
   changesAfter(seq: number, limit: number): Promise<FeedPage>
+  /** Takes a timestamp that no write of this store gets. Only local stores offer this. */
+  nextStamp?(): bigint
   /** Wall time in nanoseconds, corrected by the clocks of other nodes. */
   time(): bigint
 }

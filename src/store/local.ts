@@ -8,7 +8,8 @@ import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
 import { closable, type ClosableEngine } from './disk/closable.ts'
-import { CommitQueue, type Submit } from './commit/queue.ts'
+import { Loads, type Submit } from './commit/loads.ts'
+import { CommitQueue } from './commit/queue.ts'
 import { deletedIn, isBulk, summarizing } from './feed/bulk.ts'
 import type { Bulk, CommitListener } from './entry-store.ts'
 import { deliver } from './feed/delivery.ts'
@@ -21,22 +22,19 @@ import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
 import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
-import { Collection, takeHorizonsOver } from './tombstones/collection.ts'
-import type { Horizons } from './tombstones/horizons.ts'
-import { endsWithEpoch, type PeerLedger } from './epochs/peer-ledger.ts'
+import { BEHIND_MERGES, Collection, takeHorizonsOver } from './tombstones/collection.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
+import { ReadAhead } from './reads/ahead.ts'
 import { Reader } from './reads/reader.ts'
 import { Expansions } from './deletes/expansions.ts'
 import { RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
 import { restamp } from './clock/restamp.ts'
 import { WriteTimes } from './clock/write-times.ts'
-import type { CollectionRule } from './replication.ts'
 import * as port from './store.ts'
 import type { StoreEngine } from './store-engine.ts'
 import type { LocalStoreOptions } from './opener.ts'
-import type { WithheldVersions } from './withheld/withheld.ts'
 
 /** A store whose storage engine belongs to a single process. The data is in memory or in an embedded database. */
 export class LocalStore implements port.Store {
@@ -46,21 +44,23 @@ export class LocalStore implements port.Store {
   readonly #engine: ClosableEngine
   readonly #clock: HybridClock
   readonly #writeTimes: WriteTimes
-  readonly #ledger: PeerLedger
+  readonly #ledger: Opened['ledger']
   readonly #feed: Feed
   readonly #digests: Digests
   readonly #ranges: RangeDeletes
   readonly #expansions: Expansions
-  readonly #queue: CommitQueue
+  readonly #loads: Loads
+  readonly #ahead = new ReadAhead()
   readonly disk: Disk
   readonly pages: Reader
   readonly #deferred: DeferredVersions
-  readonly #horizons: Horizons
-  readonly #withheld: WithheldVersions
+  readonly #horizons: Opened['horizons']
+  readonly #withheld: Opened['withheld']
   readonly #archive: Archive
   readonly creations: Reader
+  readonly lengthOf: (path: string) => number
   readonly #knowledge: Knowledge
-  readonly #submit: Submit = (run) => this.#queue.submit(run)
+  readonly #submit: Submit = (run, load) => this.#loads.submit(run, load)
   #identity: identities.Identity
   #seq: number
 
@@ -94,7 +94,7 @@ export class LocalStore implements port.Store {
 
   constructor(engine: StoreEngine, env: Env, options: LocalStoreOptions, opened: Opened) {
     this.#env = env
-    this.#engine = closable(engine)
+    this.#engine = this.#ahead.around(closable(engine))
     this.#identity = opened.identity
     this.#ledger = opened.ledger
     this.#horizons = opened.horizons
@@ -108,21 +108,22 @@ export class LocalStore implements port.Store {
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
     this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
-    this.#queue = new CommitQueue(env, {
+    const queue = new CommitQueue(env, {
       begin: () => this.#begin(),
       commit: (group, turns) => this.#commit(group, turns),
       admit: (group) => this.disk.admit(group),
     })
+    engine.watchChores?.((chore) => queue.schedule(chore))
     this.#expansions = new Expansions(env, this, this.#submit, this.#ranges)
-    this.disk = new Disk(env, engine, this.#queue, (loss) => this.#mend(loss))
-    this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, this.#submit)
-    const { ledger } = opened
-    const archived = { engine: this.#engine, ledger, time: () => this.#clock.time() }
+    this.disk = new Disk(env, engine, queue, (loss) => this.#mend(loss))
+    const parts = { engine: this.#engine, pages: this.pages, ahead: this.#ahead, queue }
+    const submit = <T>(run: (group: Group) => T) => queue.submit(run)
+    this.#deferred = new DeferredVersions(env, parts.engine, this.#clock, submit)
+    const archived = { engine: parts.engine, ledger: opened.ledger, time: () => this.#clock.time() }
     this.#archive = new Archive(archived, options.history ?? NO_HISTORY, opened.archived)
-    this.#knowledge = {
-      nodeId: opened.identity.nodeId,
-      acknowledged: (path, seq) => ledger.wasAcknowledged(path, seq),
-    }
+    this.#loads = new Loads({ ...parts, archive: this.#archive })
+    this.lengthOf = this.#engine.lengthOf
+    this.#knowledge = { nodeId: this.nodeId, acknowledged: this.wasAcknowledged.bind(this) }
   }
 
   get nodeId(): string {
@@ -173,8 +174,7 @@ export class LocalStore implements port.Store {
 
   async list(pattern: string): Promise<port.Listing> {
     const entries: Entry[] = []
-    const seq = await this.visit(pattern, (entry) => entries.push(entry))
-    return { seq, entries }
+    return { seq: await this.visit(pattern, (entry) => entries.push(entry)), entries }
   }
 
   async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
@@ -186,9 +186,10 @@ export class LocalStore implements port.Store {
     return seq
   }
 
-  write(writes: readonly port.Write[]): Promise<port.Written[]> {
-    if (this.#expansions.areLarge(writes)) return this.#expansions.write(writes)
-    return this.#submit((group) => group.writeAll(writes))
+  write(writes: readonly port.Write[], characters?: number): Promise<port.Written[]> {
+    const load = characters === undefined ? undefined : { items: () => writes, characters }
+    if (this.#expansions.areLarge(writes)) return this.#expansions.write(writes, load)
+    return this.#submit((group) => group.writeAll(writes), load)
   }
 
   deleteAll(glob: string, allow: AllowDelete, by?: port.Writer): Promise<number> {
@@ -196,15 +197,16 @@ export class LocalStore implements port.Store {
     return deleteGlob({ ...parts, submit: this.#submit }, glob, allow, by)
   }
 
-  deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
+  deliver(origin: string, deliveries: readonly port.Delivery[], characters = 0) {
     const parts = { engine: this.#engine, clock: this.#clock }
     const run = (group: Group, some = deliveries) => deliver(group, origin, some, parts)
-    if (!this.#expansions.areLarge(deliveries)) return this.#submit(run)
-    return this.#expansions.deliver(origin, deliveries, run)
+    const load = { items: () => deliveries, characters, sender: origin }
+    if (!this.#expansions.areLarge(deliveries)) return this.#submit(run, load)
+    return this.#expansions.deliver(origin, deliveries, run, load)
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
-    const parts = { queue: this.#queue, pages: this.pages, ledger: this.#ledger }
+    const parts = { loads: this.#loads, pages: this.pages, ledger: this.#ledger }
     return merge(entries, source, { ...parts, damage: this.disk.damage })
   }
 
@@ -215,9 +217,7 @@ export class LocalStore implements port.Store {
   async changesAfter(seq: number, limit: number): Promise<port.FeedPage> {
     this.#engine.assertOpen()
     const page = this.#feed.after(seq, limit) ?? (await this.pages.changes(seq, this.#seq, limit))
-    if (this.#ranges.pending.length === 0) return page
-    const changes = page.changes.filter(({ entry }) => !this.pages.isDeleted(entry.path))
-    return { ...page, changes }
+    return this.pages.withoutDeleted(page)
   }
 
   async digest(key: string): Promise<Digest> {
@@ -237,7 +237,8 @@ export class LocalStore implements port.Store {
   }
 
   saveCheckpoints(checkpoints: readonly port.Checkpoint[]): Promise<void> {
-    return this.#submit((group) => this.#ledger.keepCheckpoints(group, checkpoints))
+    const load = { sender: checkpoints[0]?.peer }
+    return this.#submit((group) => this.#ledger.keepCheckpoints(group, checkpoints), load)
   }
 
   acknowledged(peer: string, key: string): port.Acknowledgement | undefined {
@@ -278,9 +279,10 @@ export class LocalStore implements port.Store {
     return this.#submit((group) => this.#renew(group, true))
   }
 
-  async collect(rule: CollectionRule): Promise<number> {
+  async collect(rule: port.CollectionRule): Promise<number> {
     const parts = { engine: this.#engine, ledger: this.#ledger, horizons: this.#horizons }
-    const collected = await new Collection({ ...parts, submit: this.#submit }).run(rule)
+    const submit = <T>(run: (group: Group) => T) => this.#submit(run, BEHIND_MERGES)
+    const collected = await new Collection({ ...parts, submit }).run(rule)
     await this.#archive.end(rule.expired, this.#submit)
     return collected
   }
@@ -293,7 +295,7 @@ export class LocalStore implements port.Store {
     return this.#submit((group) => {
       takeHorizonsOver(group, this.#horizons, horizons)
       for (const { stamp } of horizons) this.#clock.observe(stamp)
-    })
+    }, BEHIND_MERGES)
   }
 
   withheld(limit: number, after?: string): Promise<port.Withheld[]> {
@@ -310,6 +312,10 @@ export class LocalStore implements port.Store {
 
   time(): bigint {
     return this.#clock.time()
+  }
+
+  nextStamp(): bigint {
+    return this.#clock.next()
   }
 
   correctClock(offsetNs: bigint): void {
@@ -331,8 +337,7 @@ export class LocalStore implements port.Store {
   }
 
   async aside(limit: number): Promise<Entry[]> {
-    const paths = await this.#deferred.list(limit)
-    return paths.flatMap((path) => this.pages.get(path)?.entry ?? [])
+    return (await this.#deferred.list(limit)).flatMap((path) => this.pages.get(path)?.entry ?? [])
   }
 
   overruled(limit: number): Promise<Entry[]> {
@@ -366,6 +371,7 @@ export class LocalStore implements port.Store {
   /** Recovers from damaged or lost data: gives the change feed a new id, so that peers resend missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
+    this.#ahead.clear()
     this.generation++
     if (loss !== undefined) this.pages.clearCache()
     await this.#submit((group) => this.#renew(group, loss !== undefined))
@@ -377,13 +383,8 @@ export class LocalStore implements port.Store {
     const identity = begin(this.#env, this.#identity, group.seq + 1)
     group.epoch = identity.epoch
     group.keep({ key: layout.IDENTITY_KEY, value: identities.packIdentity(identity) })
-    const unsaved = group.kept(layout.KIND.checkpoint).filter(endsWithEpoch)
-    for (const key of [...this.#ledger.checkpointKeys(), ...unsaved]) group.keep({ key })
-    group.afterwards(() => {
-      this.#identity = identity
-      this.#ledger.raiseFloor(identity.acknowledgedTo)
-      this.#ledger.clearCheckpoints()
-    })
+    this.#ledger.endEpoch(group, identity.acknowledgedTo)
+    group.afterwards(() => (this.#identity = identity))
   }
 
   #begin(): Group {

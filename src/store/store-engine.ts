@@ -4,6 +4,9 @@ import type { CreationRange } from './creation-index.ts'
 import type { DamageListener, Engine, EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
 
+/** The length from which the data of an entry takes milliseconds to read or copy. */
+export const LONG_CHARACTERS = 256 * 1024
+
 /** An operation that sets or removes a path's record. A transaction has at most one per path. */
 export interface HeldStep {
   readonly path: string
@@ -43,6 +46,12 @@ export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
   readonly maxLoadedCharacters?: number | undefined
   held(path: string): Held | undefined
+  /** Estimates the length of a long entry without reading it. Returns 0 for a short one, and if it is not known. */
+  lengthOf?(path: string): number
+  /** Tells the size of a record in bytes without reading it; 0 if there is none. */
+  sizeOf?(key: string): number
+  /** Lets `listener` choose when the engine's maintenance runs, since writes wait for it. Default: in the next turn. */
+  watchChores?(listener: (chore: () => Promise<void>) => void): void
   /** Returns a generator that builds the path-hash index if it is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): Steps<void> | undefined
   /** Streams the stored records that `walk` selects, in chunks. Reads a snapshot taken at the time of the call. */

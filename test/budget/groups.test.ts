@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Watcher } from '../../sim/watcher.ts'
 import { tombstone } from '../../src/core/entry.ts'
 import type { StateChange } from '../../src/state/rules/filters.ts'
 import { State } from '../../src/state/state.ts'
@@ -7,6 +8,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import type { Commit, Write } from '../../src/store/store.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { HurriedEnv } from './hurried.ts'
@@ -167,3 +169,48 @@ test('heavy deletes of a peer take several commits, and the last one has the che
   ])
   expect(await state.keys()).toEqual(['box/0'])
 })
+
+test('a long change of a watched list delays the answers to its own writes only', async () => {
+  let resume!: () => void
+  const paused = new Promise<void>((resolve) => (resume = resolve))
+  const env = Object.assign(new VirtualEnv(), { nextSlice: () => paused })
+  const state = new State({ store: await LocalStore.open(new MemoryEngine(), env), env })
+  const long = (n: number) => `{"text":"${'x'.repeat(200_000)}","n":${n}}`
+  await state.set('box/a', long(1))
+  const [box, other] = [new Watcher(), new Watcher()]
+  state.watch('box/*', box)
+  state.watch('other/*', other)
+  await expect.poll(() => box.texts.length + other.texts.length).toBe(2)
+  const answered: number[] = []
+  const write = (path: string, data: string) =>
+    state.set(path, data).then(() => answered.push(box.texts.length))
+  const writes = [write('box/a', long(2))]
+  await expect.poll(async () => (await state.get('box/a'))?.data === long(2)).toBe(true)
+  // These two share a commit.
+  writes.push(write('box/b', '1'))
+  await state.set('other/a', '1')
+  expect([answered, box.texts.length, other.texts.length]).toEqual([[], 1, 2])
+  resume()
+  await Promise.all(writes)
+  expect([answered[0]! >= 2, answered[1]]).toEqual([true, 3])
+  expect(box.texts[1]).toContain('{"op":"replace","path":"/0/data/n","value":2}')
+  expect(box.copy).toMatchObject([{ path: 'box/b' }, { data: { n: 2 } }])
+})
+
+test.each(['set', 'push'] as const)(
+  'the filter of a batch with many short writes runs once for each, before the commit: %s',
+  async (op) => {
+    const env = new VirtualEnv()
+    const store = await LocalStore.open(new MemoryEngine(), env)
+    const write = vi.spyOn(store, 'write')
+    const filtered: [path: string, commits: number][] = []
+    const filter = { write: (path: string) => void filtered.push([path, write.mock.calls.length]) }
+    const state = new State({ store, env, filters: { 'box/*': filter } })
+    const data = `"${'x'.repeat(1000)}"`
+    const results = await state.batch(
+      pathsOf(300).map((path) => ({ op, path: op === 'set' ? path : 'box/*', data })),
+    )
+    expect(filtered).toEqual(results.map((result) => ['entry' in result && result.entry.path, 0]))
+    expect(await state.keys()).toHaveLength(300)
+  },
+)

@@ -20,6 +20,8 @@ const set = (name: string, email: unknown) =>
 test('a batch that leaves its commit for a long filter holds no value meanwhile', async () => {
   const env = new VirtualEnv()
   const store = await LocalStore.open(new MemoryEngine(), env)
+  // Give a push its path only in the commit, as a store on Redis does.
+  Object.assign(store, { nextStamp: undefined })
   const indexes = new Indexes({ store, env, unique })
   const state = new State({
     store,

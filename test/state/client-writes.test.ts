@@ -25,13 +25,19 @@ test.each<[string, string, object[]]>([
 test('each write of a delivery gets its author, its outbox and the receipts of its path', () => {
   const by = { may: () => true }
   const json = JSON.stringify([{ kind: 'delete', path: 'b', stamp: 1 }, batch(1)])
-  expect(readDelivery(json, by, '{"a":{"n":"2 5:0"}}')).toEqual([
+  const items = readDelivery(json, by, '{"a":{"n":"2 5:0"}}')
+  const { receipts } = items.flat()[1]!
+  expect([receipts!.get('n'), receipts!.get('m')]).toEqual([
+    { serial: 7n, steps: [[5n, 0n]] },
+    undefined,
+  ])
+  expect(items).toEqual([
     { kind: 'delete', path: 'b', data: '', stamp: 1n, by },
     [
       {
         ...{ kind: 'set', path: 'a', data: '1', stamp: 1n, by },
         place: { outbox: `client.${CLIENT}`, span: [0n, 1n] },
-        receipts: new Map([['n', { serial: 7n, steps: [[5n, 0n]] }]]),
+        receipts,
       },
     ],
   ])
@@ -91,12 +97,12 @@ test.each([
   )
 })
 
-test('a delivery reaches the store in parts of 2 Mi characters, and a long patch after what it needs', async () => {
+test('a delivery reaches the store in parts of 1 Mi characters, and a long patch after what it needs', async () => {
   const { state, store, write } = await delivering()
   const deliver = vi.spyOn(store, 'deliver')
   const long = (length: number) => `{"text":"${'x'.repeat(length)}"}`
   await state.deliver(CLIENT, [
-    ...[...'abcd'].map((path) => write('set', path, long(800_000))),
+    ...[...'abcd'].map((path) => write('set', path, long(400_000))),
     write('set', 'e'),
     write('patch', 'e', long(40_000)),
     write('patch', 'e'),

@@ -141,7 +141,10 @@ describe('a store whose disk', () => {
       'cut',
     ])
     expect([before, await store.digest('**')].map((digest) => digest.count(0, 0))).toEqual([1, 0])
-    expect([commits.mock.calls, settle.mock.calls]).toMatchObject([[[{ rewound: true }]], [[]]])
+    expect([commits.mock.calls, settle.mock.calls]).toMatchObject([
+      [[{ rewound: true }, undefined]],
+      [[]],
+    ])
   })
 
   test('has lost its identity and clock rebuilds them from its own visible entries', async () => {
@@ -283,16 +286,16 @@ test('the history of many paths is cleared in several steps', async () => {
   expect([await store.clearHistory('*'), await kept(store, '99')]).toEqual([600, []])
 })
 
-test('a collection removes at most 1,000 tombstones, and none that was written since it looked', async () => {
+test('a collection removes at most 500 tombstones, and none that was written since it looked', async () => {
   const { store } = await scene()
   await store.merge(
-    Array.from({ length: 1002 }, (_, n) => version(`a/${n}`, 1n, null)),
+    Array.from({ length: 502 }, (_, n) => version(`a/${n}`, 1n, null)),
     { peer: 'b' },
   )
   const rule = { keys: [], linked: false, waitFor: [], expired: 2n ** 62n }
-  expect(await store.collect(rule)).toBe(1000)
-  const stays = async (path: string) => path === 'a/1001' && !(await set(store, path))
-  expect([await store.collect({ ...rule, stays }), (await store.read('a/1001'))?.data]).toEqual([
+  expect(await store.collect(rule)).toBe(500)
+  const stays = async (path: string) => path === 'a/501' && !(await set(store, path))
+  expect([await store.collect({ ...rule, stays }), (await store.read('a/501'))?.data]).toEqual([
     1,
     '1',
   ])

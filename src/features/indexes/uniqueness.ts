@@ -57,12 +57,16 @@ export class UniqueMembers implements Uniqueness {
     this.#unique = unique
   }
 
-  write(writes: readonly Write[]): Promise<Written[]> {
-    return this.#submit(writes, (guarded) => this.#store.write(guarded))
+  write(writes: readonly Write[], characters?: number): Promise<Written[]> {
+    return this.#submit(writes, (guarded) => this.#store.write(guarded, characters))
   }
 
-  deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]> {
-    return this.#submit(deliveries, (guarded) => this.#store.deliver(origin, guarded))
+  deliver(
+    origin: string,
+    deliveries: readonly Delivery[],
+    characters?: number,
+  ): Promise<Delivered[]> {
+    return this.#submit(deliveries, (guarded) => this.#store.deliver(origin, guarded, characters))
   }
 
   claim(path: string, data: string): void {

@@ -54,9 +54,14 @@ export class Trials {
       hash: this.#hash(data),
       base,
     })
-    await this.#store.write(
-      nodes.map((node) => ({ path: trialPath(path, node), decide: () => data })),
-    )
+    await this.#writeFor(nodes, path, data)
+  }
+
+  /** Writes or deletes each node's entry separately, since all together may be too large for one commit. */
+  async #writeFor(nodes: readonly string[], path: string, data: string | null): Promise<void> {
+    const write = (node: string) =>
+      this.#store.write([{ path: trialPath(path, node), decide: () => data }], data?.length ?? 0)
+    await Promise.all(nodes.map(write))
   }
 
   async takeBack(path: string, reason: string): Promise<void> {
@@ -98,9 +103,7 @@ export class Trials {
   async #end(path: string, outcome: Omit<Trial, 'nodes'>): Promise<void> {
     const plan = this.#plans.get(path)!
     const { nodes } = plan.trial
-    await this.#store.write(
-      nodes.map((node) => ({ path: trialPath(path, node), decide: () => null })),
-    )
+    await this.#writeFor(nodes, path, null)
     await this.#plans.save(path, { ...plan, trial: { nodes, ...outcome } })
   }
 }

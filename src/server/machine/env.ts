@@ -2,7 +2,7 @@ import { hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
-import { nextSlice } from '../../runtime/event-loop.ts'
+import { awaitWrite, nextSlice } from '../../runtime/event-loop.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -35,6 +35,7 @@ export const machineEnv: Env = {
     return () => clearTimeout(timer)
   },
   nextSlice,
+  awaitWrite,
   random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
   hash: (text) => hash('sha256', text, 'hex'),
 }
@@ -50,6 +51,7 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
     sleptMs: () => env.sleptMs?.() ?? 0,
     uptime: () => env.uptime?.(),
     ...(env.nextSlice && { nextSlice: env.nextSlice }),
+    ...(env.awaitWrite && { awaitWrite: env.awaitWrite }),
     random: () => env.random(),
     hash: env.hash,
     setTimer: (delayMs, callback) =>

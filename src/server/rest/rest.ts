@@ -165,8 +165,10 @@ function performed(
   const options = raw.url!.includes('?') ? commitAskedBy(request) : undefined
   const done = server.capacity.write(
     () => clientOf(principal, request.ip),
-    // A plain delete needs no memory reservation: the store removes a glob's entries a few at a time.
-    asked.op === 'delete' && options?.commit === undefined ? { weight: 0 } : loadOf(state, asked),
+    // A plain delete by glob needs no memory reservation: the store removes a glob's entries a few at a time.
+    asked.op === 'delete' && isGlob(asked.path) && options?.commit === undefined
+      ? { weight: 0 }
+      : loadOf(state, asked),
     (turns) => state.perform(asked, options, turns),
   )
   if (principal === EVERYONE) return done

@@ -184,10 +184,12 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       const commit = commitOf(request, performer)
       const by = writerIn(performer)
       const asked = { op, path, by }
-      const perform = () => state.perform(asked, commit)
+      const perform = (turns?: Turns) => state.perform(asked, commit, turns)
+      const isLight =
+        isPlain(request) && (isGlob(path) || performer.capacity.isLight(loadOf(state, asked)))
       const remove = () =>
-        isPlain(request) ? turnEnd().then(perform) : writeAll(performer, [asked], perform)
-      const done = isGlob(path) ? order.runAlone(remove) : order.run(path, remove, isPlain(request))
+        isLight ? turnEnd().then(() => perform()) : writeAll(performer, [asked], perform)
+      const done = isGlob(path) ? order.runAlone(remove) : order.run(path, remove, isLight)
       // Await the commit level outside the write queue, so that it blocks no later write.
       return `${((await reached(await done)) as { deleted: number }).deleted}`
     }

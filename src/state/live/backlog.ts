@@ -4,7 +4,7 @@ import { type Steps, Turns } from '../../core/turns.ts'
 import type { Change } from '../../store/entry-store.ts'
 
 /** The weight from which a job waits for a time slice of its own, so that it does not lengthen its commit. */
-export const HEAVY = 512 * 1024
+export const HEAVY = 128 * 1024
 
 /** The weight of a change apart from its entries. */
 const CHANGE_WEIGHT = 200

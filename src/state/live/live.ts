@@ -263,9 +263,9 @@ export class Live {
     if (this.#byPath.size + this.#byGlob.size === 0) return
     const { changes, seq, deleted, rewound, bulk } = commit
     const weight = delay ? weightOf(changes) : 0
-    const run = (view: View, steps: Steps<void>): void => {
+    const run = (view: View, steps: Steps<void>, paths?: Iterable<string>): void => {
       const updating = this.#inOrder(view, steps, weight)
-      if (updating) delay?.(updating)
+      if (updating) delay?.(updating, paths)
     }
     if (rewound || deleted || bulk) {
       for (const view of [...this.#byPath.values(), ...this.#byGlob.values()])
@@ -277,7 +277,8 @@ export class Live {
       if (before === after) continue
       for (const view of this.#direct.matching(entry.path)) note(touched, view, entry.path, after)
     }
-    for (const [view, noted] of touched) run(view, this.#update(view, view.change(seq, noted)))
+    for (const [view, noted] of touched)
+      run(view, this.#update(view, view.change(seq, noted)), noted.keys())
   }
 
   /** Runs an update of a direct view at once, unless it is heavy or the view is behind. */

@@ -1,8 +1,8 @@
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { parsing } from '../../core/json.ts'
-import { covers, intersect, isGlob } from '../../core/path.ts'
-import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
+import { covers, intersect } from '../../core/path.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { restating } from './exact.ts'
 import { type Filter, type Filters, parsingEntry } from './filters.ts'
@@ -127,28 +127,18 @@ export class Rules {
    */
   write(path: string, data: string, by: Writer | undefined, known?: Verdict): string {
     if (this.#rules.length === 0) return data
-    const { text, error, fault } = atOnce(this.#verdict(path, data, by, known))
+    const { text, error, fault } = atOnce(this.judging(path, data, by, known))
     if (text === undefined) throw error
     if (fault !== undefined) throw skerryError('SCHEMA_VIOLATED', path, fault)
     return text
   }
 
-  /**
-   * Runs the user's write filter and the schema check ahead of the commit, in steps that let the caller pause. Returns
-   * undefined if the write filter is better run in the commit: the data is short, or its path is not yet generated.
-   */
-  *judging(
-    path: string,
-    data: string,
-    by: Writer | undefined,
-    known?: Verdict,
-  ): Steps<Verdict | undefined> {
-    const isFiltered = this.#of('write').of(path)?.filter.write !== undefined
-    if (isFiltered && (data.length < STEP_CHARACTERS || isGlob(path))) return undefined
-    return yield* this.#verdict(path, data, by, known)
+  hasWriteFilter(path: string): boolean {
+    return this.#of('write').of(path)?.filter.write !== undefined
   }
 
-  *#verdict(path: string, data: string, by: Writer | undefined, known?: Verdict): Steps<Verdict> {
+  /** Runs the user's write filter and the schema check in steps, unless `known` has their result. */
+  *judging(path: string, data: string, by: Writer | undefined, known?: Verdict): Steps<Verdict> {
     const write = this.#of('write').of(path)?.filter.write
     const [schema, filteredAt] = [this.#schemaOf(path), write && path]
     if (known?.data === data && known.schema === schema && known.filteredAt === filteredAt) {

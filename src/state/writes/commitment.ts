@@ -8,6 +8,7 @@ import {
   type Connection,
 } from '../../core/commitment.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Written } from '../../store/store.ts'
 import type { Condition } from './version.ts'
@@ -82,10 +83,11 @@ export function commitAsked(options: CommitOptions): CommitAsked | undefined {
 }
 
 /** Maps each path that the writes changed to the sequence number of its last change. */
-export function changesOf(written: readonly Written[]): Map<string, number> {
+export function* changesOf(written: readonly Written[]): Steps<Map<string, number>> {
   const changes = new Map<string, number>()
   for (const { entry, changed, seq } of written) {
     if (changed) changes.set(entry!.path, Math.max(seq, changes.get(entry!.path) ?? 0))
+    if (changes.size % 1024 === 0) yield
   }
   return changes
 }

@@ -3,7 +3,7 @@ import { joinMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Delivered, Delivery, Write } from '../../store/store.ts'
-import { BatchError, DELETE, itemWrite, ofItem } from './batch.ts'
+import { BatchError, charactersOf, DELETE, itemWrite, ofItem } from './batch.ts'
 import {
   CLIENT_ID,
   type ClientWrite,
@@ -16,7 +16,7 @@ import type { Planner, WriteRequest } from './writing.ts'
 import { receiptsJson } from './receipts.ts'
 
 /** Size limit, in characters, of the client writes passed to the store at once. A single write may exceed it. */
-const MAX_BATCH_CHARACTERS = 2 * 1024 * 1024
+const MAX_BATCH_CHARACTERS = 1024 * 1024
 
 const MAX_STAMP = 2n ** 63n - 1n
 
@@ -131,7 +131,7 @@ async function deliverAtomically(
   batch: Batch,
 ): Promise<DeliveryResult> {
   const { turns, writes } = batch
-  const rewriting = planner.rewriting()
+  const rewriting = planner.rewriting(charactersOf(writes))
   const deliveries: Delivery[] = []
   for (const [item, write] of writes.entries()) {
     if (turns.isOver) await turns.next()
@@ -151,11 +151,12 @@ async function deliverAtomically(
 /** Resolves to the store's outcomes, or to its error if a retry would fail the same way. Rejects with other errors. */
 async function submit(
   store: Pick<EntryStore, 'deliver'>,
-  { origin, turns }: Batch,
+  { origin, turns, writes }: Batch,
   deliveries: readonly Delivery[],
 ): Promise<Delivered[] | SkerryError> {
+  const characters = charactersOf(writes)
   try {
-    return await submitPrepared(deliveries, turns, (all) => store.deliver(origin, all))
+    return await submitPrepared(deliveries, turns, (all) => store.deliver(origin, all, characters))
   } catch (error) {
     const isTooHeavy = error instanceof SkerryError && error.code === 'SKERRY_WRITE_TOO_HEAVY'
     if (isTooHeavy || error instanceof BatchError) return error

@@ -1,4 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
+import { LONG_CHARACTERS } from '../../store/store-engine.ts'
 
 /** The data that the patches of one batch may rewrite in total, as a multiple of the maximum size of an entry. */
 const MAX_ENTRIES = 2
@@ -14,6 +15,8 @@ const MAX_MERGES_OF_PATH = 200
 export class Rewriting {
   /** The number of entries matched so far by this write batch's glob deletes. Used to enforce a limit. */
   listedDeletes = 0
+  /** True if the batch has so much data that filtering its short writes too would lengthen the commit. */
+  readonly isLong: boolean
   readonly #limit: number
   /** The JSON data that each path is expected to hold after the batch's writes so far. */
   readonly #texts = new Map<string, string>()
@@ -23,7 +26,8 @@ export class Rewriting {
   /** For each path, the number of patches in this write batch that use field-by-field merging. */
   readonly #merges = new Map<string, number>()
 
-  constructor(maxDataCharacters: number) {
+  constructor(maxDataCharacters: number, characters: number) {
+    this.isLong = characters >= LONG_CHARACTERS
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
 

@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Write, Written } from '../../store/store.ts'
-import { itemWrite, MAX_BATCH_WRITES, ofItem } from './batch.ts'
+import { charactersOf, itemWrite, MAX_BATCH_WRITES, ofItem } from './batch.ts'
 import {
   changesOf,
   commitAsked,
@@ -46,7 +46,7 @@ export class Writer {
       }
       const plan = turns ? planner.planInTurns(request, turns) : planner.plan(request)
       return plan instanceof Promise
-        ? plan.then((made) => this.#write(asked, made, turns))
+        ? plan.then((made) => this.#write(asked, made, turns, charactersOf([request])))
         : this.#carryOut(plan, asked)
     } catch (error) {
       return rejected(error)
@@ -75,7 +75,8 @@ export class Writer {
     const plans: Plan[] = []
     const writes: Write[] = []
     const { planner } = this.#parts
-    const rewriting = planner.rewriting()
+    const characters = charactersOf(requests)
+    const rewriting = planner.rewriting(characters)
     for (const [item, request] of requests.entries()) {
       const plan = await planner.planInTurns(request, turns, rewriting).catch((error: unknown) => {
         throw ofItem(item, error)
@@ -87,7 +88,7 @@ export class Writer {
       let at = 0
       return plans.map((plan) => plan.result(written.slice(at, (at += plan.writes.length))))
     }
-    return this.#write(asked, { writes, result }, turns)
+    return this.#write(asked, { writes, result }, turns, characters)
   }
 
   /**
@@ -97,22 +98,18 @@ export class Writer {
     asked: CommitAsked | undefined,
     plan: Plan<T>,
     turns?: Turns,
+    characters?: number,
   ): Promise<Performed<T>> {
     const { store, planner, rules, committer } = this.#parts
     const { writes } = plan
-    const passes = writes.length > MAX_BATCH_WRITES ? planner.turns() : undefined
     const place = asked && (await committer.reserve(asked))
-    const submit = (all: readonly Write[]) => store.write(all)
+    const submit = (all: readonly Write[]) => store.write(all, turns && characters)
     const writing = turns ? submitPrepared(writes, turns, submit) : submit(writes)
     const written = await writing.catch((error: unknown) => {
       place?.release()
       throw error
     })
-    // Each pass over the deletes of a glob may use up a turn of the event loop.
-    if (passes?.isOver) await passes.next()
-    const changes = place && changesOf(written)
-    if (passes?.isOver) await passes.next()
-    const commitment = place?.wait(changes!)
+    const commitment = place?.wait(await planner.turns().run(changesOf(written)))
     const result = plan.result(written)
     for (const each of [result].flat()) if ('entry' in each) rules.afterWrite(each.entry.path)
     return { result, commitment }

@@ -82,6 +82,8 @@ interface Patched {
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
+  /** True runs the write filter ahead of the commit even if the data is short. */
+  readonly isEarly?: boolean
 }
 
 export interface PlannerOptions {
@@ -110,16 +112,17 @@ export class Planner {
   }
 
   /** Creates the tracker that limits how much data the patches of one batch may rewrite. */
-  rewriting(): Rewriting {
-    return new Rewriting(this.#options.maxDataCharacters)
+  rewriting(characters: number): Rewriting {
+    return new Rewriting(this.#options.maxDataCharacters, characters)
   }
 
-  /** Estimates a write's size in characters. The size of a patch includes the stored entry being patched. */
+  /** Estimates a write's size in characters. That includes the stored entry if it is patched or long. */
   weightOf({ op, path, ...request }: WriteRequest): number {
-    if (op === 'delete') return isGlob(path) ? LISTED_WEIGHT : 0
-    const { data } = request as { data: string }
-    const held = op === 'patch' ? this.#heldAt(path) : undefined
-    return data.length + (held?.data?.length ?? 0) + membersWeight(held)
+    if (op === 'delete' && isGlob(path)) return LISTED_WEIGHT
+    const data = op === 'delete' ? '' : (request as { data: string }).data
+    const long = this.#options.store.lengthOf?.(path) ?? 0
+    const held = op === 'patch' && long === 0 ? this.#heldAt(path) : undefined
+    return data.length + long + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
   /** Estimates the CPU cost of a write, as a number of characters to process. */
@@ -168,7 +171,12 @@ export class Planner {
     yield* scanningData(data)
     const held = () => this.#heldAt(path)?.data ?? undefined
     const base = op !== 'patch' ? undefined : batch ? batch.baseOf(path, held) : held()
-    const precomputed = yield* this.#precomputing(request, path, base)
+    const isEarly = batch?.isLong === true
+    const isMinted = op === 'push' && (isEarly || data.length >= STEP_CHARACTERS)
+    // A filter needs the path of a push, which the commit then keeps.
+    const stamp = isMinted ? this.#options.store.nextStamp?.() : undefined
+    const at = stamp === undefined ? path : this.#pushed(path, stamp)
+    const precomputed = yield* this.#precomputing(request, at, base, { isEarly })
     const text = precomputed.verdict?.text ?? (op === 'set' ? data : precomputed.patched?.text)
     if (op !== 'push' && text !== undefined) batch?.sets(path, text)
     return precomputed
@@ -186,11 +194,11 @@ export class Planner {
       patched = base === undefined ? undefined : yield* this.#patching(base, request)
     }
     const text = request.op === 'patch' ? patched?.text : request.data
+    const { rules } = this.#options
     if (text === undefined) return { patched }
-    return {
-      patched,
-      verdict: yield* this.#options.rules.judging(path, text, request.by, known.verdict),
-    }
+    const isLate = isGlob(path) || (text.length < STEP_CHARACTERS && !known.isEarly)
+    if (isLate && rules.hasWriteFilter(path)) return { patched }
+    return { patched, verdict: yield* rules.judging(path, text, request.by, known.verdict) }
   }
 
   #planOf(request: DataRequest, planned: Precomputed, batch?: Rewriting): Plan {
@@ -198,7 +206,7 @@ export class Planner {
     let known = planned
     const precomputing = (held: Entry | undefined, path: string) =>
       this.#precomputing(request, path, held?.data ?? undefined, known)
-    // The entry may have changed since the plan, and a push gets its path only in the commit.
+    // The entry may have changed since the plan, and a push may get its path only in the commit.
     function* prepare(held: Entry | undefined, path: string): Steps<void> {
       const characters = data.length + (held?.data?.length ?? 0)
       if (characters >= STEP_CHARACTERS) known = yield* precomputing(held, path)
@@ -238,16 +246,11 @@ export class Planner {
   }
 
   #push({ path: glob, data, by }: WriteRequest & { op: 'push' }, known: () => Precomputed): Write {
-    const base = glob.slice(0, -1)
-    if (base.length + INDEX_LENGTH > MAX_PATH_LENGTH) {
-      throw skerryError('PATH_INVALID', glob, 'no index fits behind it; use a shorter glob')
-    }
-    const suffix = this.#indexSuffix()
     let path = glob
     const mint = (stamp: bigint, collisions?: number): string => {
       // Keep the path that the write filter has seen, since the filter's result may depend on it.
       const filtered = collisions === 0 ? known().verdict?.filteredAt : undefined
-      return (path = filtered ?? base + stamp.toString(16).padStart(16, '0') + suffix)
+      return (path = filtered ?? this.#pushed(glob, stamp))
     }
     return { path: mint, decide: () => this.#admitted(path, data, by, known().verdict) }
   }
@@ -381,6 +384,9 @@ export class Planner {
     assertWritable(path)
     this.#options.rules.assertOpen(path, 'write')
     if (isGlob(path) !== (op === 'push')) throw skerryError('PATH_INVALID', path, WRONG_TARGET[op])
+    if (op === 'push' && path.length - 1 + INDEX_LENGTH > MAX_PATH_LENGTH) {
+      throw skerryError('PATH_INVALID', path, 'no index fits behind it; use a shorter glob')
+    }
     this.#assertSize(data)
     // Data must survive being encoded as UTF-8.
     if (!(data as string & { isWellFormed(): boolean }).isWellFormed()) {
@@ -393,13 +399,13 @@ export class Planner {
     if (data.length > max) throw skerryError('DATA_TOO_LARGE', max)
   }
 
-  /** Returns eight hex digits for generated paths, so that different nodes never generate the same path. */
-  #indexSuffix(): string {
+  /** Generates the path of a push. Its last eight digits keep different nodes from generating the same path. */
+  #pushed(glob: string, stamp: bigint): string {
     const { nodeId, epoch } = this.#options.store
     if (this.#suffix.epoch !== epoch) {
       this.#suffix = { epoch, digits: this.#options.env.hash(`${nodeId}\n${epoch}`).slice(0, 8) }
     }
-    return this.#suffix.digits
+    return glob.slice(0, -1) + stamp.toString(16).padStart(16, '0') + this.#suffix.digits
   }
 }
 

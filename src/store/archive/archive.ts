@@ -11,20 +11,30 @@ import { MAX_PAGE_CHARACTERS } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { isInferred, type HistoryChange, historyChangesOf } from './change.ts'
 import { type HistoryPolicy, MAX_GONE_PATHS } from './policy.ts'
-import { keptKey, pathOfGone, indexKey, stampOfGone, unpackKept, unpackIndex } from './record.ts'
+import {
+  keptKey,
+  packIndex,
+  packKept,
+  pathOfGone,
+  indexKey,
+  stampOfGone,
+  unpackKept,
+  unpackIndex,
+} from './record.ts'
 import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 
 /** The number of old versions to remove per transaction when version histories are cleared. */
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
 
-interface ArchiveStore extends Omit<ArchiveParts, 'policy'> {
+interface ArchiveStore extends Omit<ArchiveParts, 'policy' | 'copies'> {
   readonly ledger: PeerLedger
 }
 
 interface ArchiveGroup {
   readonly history: HistoryChange[]
   keep(op: EngineOp): void
+  afterwards(callback: () => void): void
   held(path: string): Held | undefined
 }
 
@@ -42,7 +52,7 @@ export class Archive {
    * @param holds true if the store already has some. They stay readable even if `policy` keeps no new ones.
    */
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
-    this.#parts = { ...parts, policy }
+    this.#parts = { ...parts, policy, copies: new Map() }
     this.#ledger = parts.ledger
     this.active = holds || policy.keepsSome
   }
@@ -58,6 +68,26 @@ export class Archive {
     if (!this.keeps(path)) return []
     const unseen = record.from !== '' && this.#isUnseen(record.entry, old)
     return historyChangesOf(old, record, unseen)
+  }
+
+  /**
+   * Reads what replacing `entry` will need. A long entry is also stored at the next place of its history, which is not
+   * shown until then. The group must hold no other change of the path.
+   */
+  prepare(group: ArchiveGroup, entry: Entry): void {
+    const { path } = entry
+    if (!this.keeps(path)) return
+    const { engine, copies } = this.#parts
+    const index = readIndex(engine, path)
+    if (index.next > index.first) engine.sizeOf(keptKey(path, index.first))
+    if (engine.lengthOf(path) === 0 || copies.get(path)?.entry.deref() === entry) return
+    const value = packKept({ entry, kind: 'superseded', keptAt: this.#parts.time() })
+    copies.delete(path)
+    group.keep({ key: keptKey(path, index.next), value })
+    // Store even an empty index, so that clearing the history finds the copy.
+    group.keep({ key: indexKey(path), value: packIndex(index) })
+    const copy = { entry: new WeakRef(entry), bytes: value.length }
+    group.afterwards(() => copies.set(path, copy))
   }
 
   /** Converts one transaction's updates to the version history into storage engine operations, in order. */

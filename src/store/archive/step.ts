@@ -1,6 +1,7 @@
-import { stampOf } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import type { KeptVersion } from '../store.ts'
+import type { StoreEngine } from '../store-engine.ts'
 import type { HistoryChange } from './change.ts'
 import { type HistoryPolicy, MAX_HISTORY_BYTES } from './policy.ts'
 import {
@@ -19,8 +20,10 @@ import { wasSeen, withSeen } from './seen-writes.ts'
 const NOTHING = new Uint8Array(0)
 
 export interface ArchiveParts {
-  readonly engine: Pick<Engine, 'get' | 'scan'>
+  readonly engine: Required<Pick<StoreEngine, 'get' | 'scan' | 'sizeOf' | 'lengthOf'>>
   readonly policy: HistoryPolicy
+  /** The versions that are already stored at the next place of their history, by path. */
+  readonly copies: Map<string, { readonly entry: WeakRef<Entry>; readonly bytes: number }>
   /** Wall time in nanoseconds. */
   time(): bigint
 }
@@ -87,7 +90,9 @@ export class Step {
 
   #clear(path: string): void {
     const { first, next, gone } = this.#index(path)
-    for (let place = first; place < next; place++) this.#ops.set(keptKey(path, place), undefined)
+    // Include the next place, which may hold a copy of the current version.
+    this.#parts.copies.delete(path)
+    for (let place = first; place <= next; place++) this.#ops.set(keptKey(path, place), undefined)
     if (gone !== 0n) this.#ops.set(goneKey(gone, path), undefined)
     this.#ops.set(indexKey(path), undefined)
   }
@@ -104,25 +109,30 @@ export class Step {
     index: HistoryIndex,
     version: Pick<KeptVersion, 'entry' | 'kind'>,
   ): HistoryIndex {
-    const value = packKept({ ...version, keptAt: this.#parts.time() })
-    this.#ops.set(keptKey(path, index.next), value)
-    return { ...index, next: index.next + 1, bytes: index.bytes + value.length }
+    const { copies } = this.#parts
+    const copy = copies.get(path)
+    copies.delete(path)
+    const isStored = version.kind === 'superseded' && copy?.entry.deref() === version.entry
+    const value = isStored ? undefined : packKept({ ...version, keptAt: this.#parts.time() })
+    if (value) this.#ops.set(keptKey(path, index.next), value)
+    return { ...index, next: index.next + 1, bytes: index.bytes + (value?.length ?? copy!.bytes) }
   }
 
   /** Drops the oldest versions beyond the limits of number, size and age. */
   #trimmed(path: string, index: HistoryIndex): HistoryIndex {
-    const most = this.#parts.policy.versions(path)
+    const { engine, policy } = this.#parts
+    const most = policy.versions(path)
     let { first, bytes } = index
     const { next } = index
     const oldest = oldestOf(this.#parts, path)
     while (first < next) {
       const key = keptKey(path, first)
-      const value = this.#ops.get(key) ?? this.#parts.engine.get(key)
+      const read = () => this.#ops.get(key) ?? engine.get(key)
       const kept = next - first
       const tooMuch = kept > most || (bytes > MAX_HISTORY_BYTES && kept > 1)
-      if (!tooMuch && (oldest === 0n || !isOlder(value, oldest))) break
+      if (!tooMuch && (oldest === 0n || !isOlder(read(), oldest))) break
+      bytes -= this.#ops.get(key)?.length ?? engine.sizeOf(key)
       this.#ops.set(key, undefined)
-      bytes -= value?.length ?? 0
       first++
     }
     return { ...index, first, bytes }

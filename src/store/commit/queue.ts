@@ -9,15 +9,26 @@ const MAX_QUEUED = 100_000
 /** The maximum number of write requests in one group commit, which share one fsync. */
 const MAX_GROUP = 1024
 
-/** Runs a request in the next group commit; see {@link CommitQueue.submit}. */
-export type Submit = <T>(run: (group: Group) => T | Steps<T>) => Promise<T>
+/** Says where a request waits, and for how long. */
+export interface Place {
+  /** True gives the request a commit of its own, and lets light requests overtake it. */
+  readonly isHeavy?: boolean
+  /** The peer or client whose requests never overtake each other. */
+  readonly sender?: string | undefined
+  /** While this returns false, the request runs again in the next commit of its lane. */
+  readonly isDone?: () => boolean
+}
 
 interface Request {
   readonly run: (group: Group) => unknown
-  readonly isDone: (() => boolean) | undefined
+  readonly place: Place | undefined
+  /** The request's position in the order of arrival. */
+  readonly number: number
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
   result: unknown
+  /** The request's changes lie between these positions in those of its commit. */
+  span?: readonly [from: number, to: number]
 }
 
 export interface CommitTarget {
@@ -32,11 +43,19 @@ export interface CommitTarget {
  * A queue for group commit. While one group of requests is written to disk, new requests gather for the next group.
  * Many writers thus share the cost of one fsync. Preparing a large group yields to the event loop; readers see the old
  * state meanwhile.
+ *
+ * Heavy requests wait in a lane of their own, and the lanes take turns. So a light request waits for one heavy commit
+ * at most.
  */
 export class CommitQueue {
   readonly #env: Env
   readonly #target: CommitTarget
-  #waiting: Request[] = []
+  readonly #light: Request[] = []
+  /** The heavy requests, and the later ones of their senders. */
+  readonly #heavy: Request[] = []
+  #heavyUnderWay: Request | undefined
+  #count = 0
+  #chore: { readonly run: () => Promise<void>; readonly number: number } | undefined
   #draining: Promise<void> | undefined
   #underWay: readonly Request[] = []
   #refusal: SkerryError | undefined
@@ -49,23 +68,43 @@ export class CommitQueue {
 
   /**
    * Runs `run` in the next group commit, and resolves to its result once that commit is durable.
-   * @param isDone as long as this returns false, `run` is called again at the start of the following group commit
    * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_WRITE_FAILED, or any error of `run`
    */
-  submit<T>(run: (group: Group) => T | Steps<T>, isDone?: () => boolean): Promise<T> {
+  submit<T>(run: (group: Group) => T | Steps<T>, place?: Place): Promise<T> {
     if (this.#closed) return Promise.reject(skerryError('STORE_CLOSED'))
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
-    if (this.#waiting.length >= MAX_QUEUED) return Promise.reject(skerryError('STORE_BUSY'))
-    return new Promise<T>((resolve, reject) => {
-      this.#waiting.push({ run, isDone, resolve, reject, result: undefined })
-      this.#draining ??= this.#drain()
+    const [light, heavy] = [this.#light, this.#heavy]
+    if (light.length + heavy.length >= MAX_QUEUED) return Promise.reject(skerryError('STORE_BUSY'))
+    const sender = place?.sender
+    const isSenders = (other?: Request) => other?.place?.sender === sender
+    const follows =
+      sender !== undefined && (isSenders(this.#heavyUnderWay) || heavy.some(isSenders))
+    const lane = place?.isHeavy || follows ? heavy : light
+    const result = new Promise<T>((resolve, reject) => {
+      lane.push({ run, place, number: this.#count++, resolve, reject, result: undefined })
     })
+    // The first of a group stands for all.
+    if (lane === light && light.length === 1)
+      this.#env.awaitWrite?.(result, this.#heavyUnderWay !== undefined)
+    this.#draining ??= this.#drain()
+    return result
+  }
+
+  /** True while a light request waits. */
+  get isAwaited(): boolean {
+    return this.#light.length > 0
+  }
+
+  /** Runs the storage engine's maintenance between two commits, in place of a heavy one. `run` must not reject. */
+  schedule(run: () => Promise<void>): void {
+    this.#chore ??= { run, number: this.#count++ }
+    this.#draining ??= this.#drain()
   }
 
   /** Rejects queued and future requests with the error, until {@link CommitQueue.accept} is called. */
   refuse(error: SkerryError): void {
     this.#refusal = error
-    for (const request of this.#waiting.splice(0)) request.reject(error)
+    for (const { reject } of [...this.#light.splice(0), ...this.#heavy.splice(0)]) reject(error)
   }
 
   accept(): void {
@@ -86,40 +125,60 @@ export class CommitQueue {
   async #drain(): Promise<void> {
     // Requests made in the same turn as the first one share its group.
     await Promise.resolve()
-    while (this.#waiting.length > 0) await this.#commit()
-    this.#underWay = []
+    const [light, heavy] = [this.#light, this.#heavy]
+    for (let didChore = false; light.length + heavy.length > 0 || this.#chore;) {
+      if (light.length > 0) await this.#commit(light, MAX_GROUP)
+      // Let neither overtake a light request: it may write the same path, and has waited long enough.
+      const first = light[0]?.number ?? Infinity
+      const [chore, isDue] = [this.#chore, heavy.length > 0 && heavy[0]!.number < first]
+      didChore = chore !== undefined && chore.number < first && !(didChore && isDue)
+      if (didChore) {
+        this.#chore = undefined
+        await chore!.run()
+      } else if (isDue) {
+        this.#heavyUnderWay = heavy[0]
+        await this.#commit(heavy, 1)
+        this.#heavyUnderWay = undefined
+      }
+    }
     this.#draining = undefined
   }
 
-  async #commit(): Promise<void> {
+  async #commit(lane: Request[], most: number): Promise<void> {
     const group = this.#target.begin()
     const turns = new Turns(this.#env, true)
-    const accepted = (this.#underWay = await turns.run(this.#gather(group)))
+    const accepted = (this.#underWay = await turns.run(this.#gather(group, lane, most)))
     try {
       if (!group.isEmpty) await this.#target.commit(group, turns)
-      const delay = group.delays.length > 0 ? Promise.all(group.delays) : undefined
       for (const request of accepted) {
-        if (request.isDone?.() === false) this.#waiting.unshift(request)
-        else request.resolve((delay?.then(() => request.result) ?? request.result) as never)
+        if (request.place?.isDone?.() === false) lane.unshift(request)
+        else
+          request.resolve(
+            (group.delayOf(...request.span!)?.then(() => request.result) ??
+              request.result) as never,
+          )
       }
     } catch (error) {
       const known = error instanceof SkerryError
       const failure = known ? error : skerryErrorFrom(error, 'WRITE_FAILED', messageOf(error))
       for (const { reject } of accepted) reject(failure)
     }
+    this.#underWay = []
   }
 
   /** Runs as many queued requests as fit into one commit, and rejects each request that throws. */
-  *#gather(group: Group): Steps<Request[]> {
+  *#gather(group: Group, lane: Request[], most: number): Steps<Request[]> {
     const accepted: Request[] = []
-    const offered = this.#waiting.splice(0, MAX_GROUP)
+    const offered = lane.splice(0, most)
     for (const [at, request] of offered.entries()) {
       if (group.isFull) {
-        this.#waiting.unshift(...offered.slice(at))
+        lane.unshift(...offered.slice(at))
         break
       }
       try {
+        const from = group.changes.length
         request.result = yield* group.attempt(request.run, this.#target.admit)
+        request.span = [from, group.changes.length]
         accepted.push(request)
       } catch (error) {
         request.reject(error)

@@ -2,6 +2,7 @@ import { sizeOf } from '../../core/entry.ts'
 import { isSteps, type Steps } from '../../core/turns.ts'
 import type { HistoryChange } from '../archive/change.ts'
 import type { EngineOp } from '../engine.ts'
+import type { Delay } from '../entry-store.ts'
 import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Withheld, Writer } from '../store.ts'
@@ -37,12 +38,11 @@ export class Staging {
   loaded = 0
   /** The total size of the entries that this group commit had read before the current request began. */
   protected loadedBefore = 0
-  /** The work of listeners that the answers to this commit's requests wait for. */
-  readonly delays: Promise<void>[] = []
-  readonly delay = (work: Promise<void>): void => void this.delays.push(work)
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
   protected by: Writer | undefined
+  /** The last work of listeners that answers wait for, by path. The empty path stands for all. */
+  readonly #delays = new Map<string, Promise<void>>()
   readonly #callbacks: (() => void)[] = []
   readonly #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
   readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks]
@@ -100,6 +100,18 @@ export class Staging {
   /** Runs `callback` after the commit, before any listener. */
   afterwards(callback: () => void): void {
     this.#callbacks.push(callback)
+  }
+
+  readonly delay: Delay = (work, paths = ['']) => {
+    for (const path of paths) this.#delays.set(path, work)
+  }
+
+  /** Returns what the answer to some of the changes waits for. */
+  delayOf(from: number, to: number): Promise<unknown> | undefined {
+    if (this.#delays.size === 0) return undefined
+    const paths = this.changes.slice(from, to).map(({ entry }) => entry.path)
+    const all = new Set([...paths, ''].flatMap((path) => this.#delays.get(path) ?? []))
+    return all.size > 0 ? Promise.all(all) : undefined
   }
 
   finish(): void {

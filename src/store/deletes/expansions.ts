@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { type Steps, Turns } from '../../core/turns.ts'
 import type { Group } from '../commit/group.ts'
 import { left } from '../commit/outcome.ts'
-import type { Submit } from '../commit/queue.ts'
+import type { Load, Submit } from '../commit/loads.ts'
 import { isRange } from '../entry-store.ts'
 import type { Commit, Delivered, Delivery, EntryStore, Write, Written } from '../entry-store.ts'
 import type { RangeDelete } from '../range-delete.ts'
@@ -50,8 +50,8 @@ export class Expansions {
     return false
   }
 
-  async write(writes: readonly Write[]): Promise<Written[]> {
-    const compressed = await this.#commit(writes, (group, some) => group.writeAll(some))
+  async write(writes: readonly Write[], load?: Load): Promise<Written[]> {
+    const compressed = await this.#commit(writes, (group, some) => group.writeAll(some), load)
     const { results, tombstones, isSettled } = compressed
     const written: Written[] = []
     await new Turns(this.#env).each(writes, (write) => {
@@ -73,8 +73,9 @@ export class Expansions {
     origin: string,
     deliveries: readonly Delivery[],
     run: (group: Group, deliveries: readonly Delivery[]) => Steps<Delivered[]>,
+    load?: Load,
   ): Promise<Delivered[]> {
-    const { results, tombstones } = await this.#commit(deliveries, run)
+    const { results, tombstones } = await this.#commit(deliveries, run, load)
     const ofRanges = [...results].filter(([item]) => isRange(item))
     const ofGlobs = new Map(ofRanges.map(([{ expansion }, result]) => [expansion, result]))
     const delivered: Delivered[] = []
@@ -102,6 +103,7 @@ export class Expansions {
   async #commit<T extends Item, Result>(
     items: readonly T[],
     run: (group: Group, items: readonly T[]) => Steps<Result[]>,
+    load: Load | undefined,
   ): Promise<Compressed<Result>> {
     // A range delete spares records written after its glob was expanded. Their deletes stay in the atomic step.
     const rewritten = new Set<unknown>()
@@ -133,7 +135,7 @@ export class Expansions {
     const stop = this.#store.watch(follow)
     try {
       await this.#addWrittenPaths(since, rewritten)
-      const results = await this.#submit(step)
+      const results = await this.#submit(step, load)
       return { results, tombstones, isSettled: await this.#ranges.settled(ranges) }
     } finally {
       stop()

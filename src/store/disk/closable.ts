@@ -1,7 +1,8 @@
 import { skerryError } from '../../core/errors.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-export type ClosableEngine = StoreEngine & { assertOpen(): void }
+export type ClosableEngine = StoreEngine &
+  Required<Pick<StoreEngine, 'sizeOf' | 'lengthOf'>> & { assertOpen(): void }
 
 /** Wraps an engine so that reads throw SKERRY_STORE_CLOSED after `close`. */
 export function closable(engine: StoreEngine): ClosableEngine {
@@ -15,6 +16,8 @@ export function closable(engine: StoreEngine): ClosableEngine {
     maxLoadedCharacters: engine.maxLoadedCharacters,
     assertOpen: open,
     get: (key) => open().get(key),
+    sizeOf: (key) => open().sizeOf?.(key) ?? engine.get(key)?.length ?? 0,
+    lengthOf: (path) => engine.lengthOf?.(path) ?? 0,
     held: (path) => open().held(path),
     scan: (range) => open().scan(range),
     walk: (walk) => open().walk(walk),

@@ -8,6 +8,7 @@ import type { Acknowledgement, AckRange, Checkpoint, Position } from '../replica
 interface LedgerGroup {
   readonly epoch: string
   keep(op: EngineOp): void
+  kept(prefix: string): string[]
   afterwards(action: () => void): void
 }
 
@@ -112,13 +113,19 @@ export class PeerLedger {
     return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
   }
 
-  /** Lists the storage keys of the positions in peers' change feeds that must be dropped after local data loss. */
-  checkpointKeys(): string[] {
-    return [...this.#checkpoints.keys()].filter(endsWithEpoch)
+  /** Drops the positions in peers' change feeds, in a commit that gives this store a new epoch. */
+  endEpoch(group: LedgerGroup, floor: number): void {
+    const keys = [...this.#checkpoints.keys(), ...group.kept(KIND.checkpoint)]
+    for (const key of keys.filter(endsWithEpoch)) group.keep({ key })
+    group.afterwards(() => {
+      this.raiseFloor(floor)
+      this.clearCheckpoints()
+    })
   }
 
   clearCheckpoints(): void {
-    for (const key of this.checkpointKeys()) this.#checkpoints.delete(key)
+    for (const key of this.#checkpoints.keys())
+      if (endsWithEpoch(key)) this.#checkpoints.delete(key)
   }
 }
 
@@ -126,7 +133,7 @@ export class PeerLedger {
  * True if the checkpoint record at `key` is dropped when the store gets a new epoch (change feed id). False only for
  * the record of the furthest position seen in a peer's feed.
  */
-export function endsWithEpoch(key: string): boolean {
+function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
 }
 

@@ -6,7 +6,7 @@ import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 /** The most changes that a commit may have to be hashed without yielding to the event loop. */
-const CHANGES_AT_ONCE = 4096
+const CHANGES_AT_ONCE = 256
 const CHARACTERS_AT_ONCE = 1024 * 1024
 
 /**

@@ -1,7 +1,7 @@
 import { sizeOf } from '../../core/entry.ts'
 import { type Env, throwLater } from '../../core/env.ts'
 import type { Steps } from '../../core/turns.ts'
-import type { CommitListener } from '../entry-store.ts'
+import type { CommitListener, Delay } from '../entry-store.ts'
 import type { SequencedEntry } from '../replication.ts'
 import { type Change, type Commit, type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
@@ -43,11 +43,7 @@ export class Feed {
     return () => this.#listeners.delete(listener)
   }
 
-  publish(
-    commit: Commit,
-    delay?: Parameters<CommitListener>[1],
-    listeners = [...this.#listeners],
-  ): void {
+  publish(commit: Commit, delay?: Delay, listeners = [...this.#listeners]): void {
     // A future-dated version keeps its old number when it becomes visible, so peers don't get it again.
     for (const change of commit.changes) if (change.seq > this.#last) this.#remember(change)
     for (const listener of listeners) {

@@ -1,14 +1,14 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Steps } from '../../core/turns.ts'
 import type { Group } from '../commit/group.ts'
-import type { CommitQueue } from '../commit/queue.ts'
+import type { Loads } from '../commit/loads.ts'
 import type { Damage } from '../disk/damage.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
 import type { Held } from '../held.ts'
 import type { Merged, MergeSource } from '../replication.ts'
 
 interface MergeParts {
-  readonly queue: CommitQueue
+  readonly loads: Loads
   readonly damage: Damage
   readonly pages: { get(path: string): Held | undefined }
   readonly ledger: PeerLedger
@@ -16,17 +16,22 @@ interface MergeParts {
 
 /**
  * Merges entries from a peer or an import. An import is always one commit. A peer's batch is split into several if it
- * replaces too much data to hold in memory. Its checkpoints are saved with the last one.
+ * is large, or replaces too much data to hold in memory. Its checkpoints are saved with the last one.
  */
 export async function merge(
   entries: readonly Entry[],
   source: MergeSource,
-  { queue, damage, pages, ledger }: MergeParts,
+  { loads, damage, pages, ledger }: MergeParts,
 ): Promise<Merged> {
   const parts: Merged[] = []
   let taken = 0
+  const items = () => (source.peer === '' ? entries : loads.part(entries, taken))
   function* fitting(group: Group): Iterable<Entry> {
-    while (taken < entries.length && !(group.isHeavy && source.peer !== '')) yield entries[taken++]!
+    for (const entry of items()) {
+      if (group.isHeavy && source.peer !== '') return
+      taken++
+      yield entry
+    }
   }
   function* run(group: Group): Steps<void> {
     // Read these paths first, so that a corrupt record is noticed and not taken for a deleted one.
@@ -34,7 +39,9 @@ export async function merge(
     parts.push(yield* group.merge(fitting(group), damage.expecting(source)))
     if (taken === entries.length) ledger.keepCheckpoints(group, source.checkpoints ?? [])
   }
-  await queue.submit(run, () => taken === entries.length)
+  const isDone = () => taken === entries.length
+  const isHeavy = items().length < entries.length
+  await loads.submit(run, { items, isHeavy, sender: source.peer || undefined, isDone })
   return parts.reduce((all, part) => ({
     changed: all.changed + part.changed,
     aside: all.aside.concat(part.aside),

@@ -4,7 +4,7 @@ import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
 import { SCAN_CHUNK } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
-import type { Walk } from '../store-engine.ts'
+import { LONG_CHARACTERS, type Walk } from '../store-engine.ts'
 import { deletedBy } from '../range-delete.ts'
 import type { RangeDeletes } from '../deletes/range-deletes.ts'
 import type { Group } from '../commit/group.ts'
@@ -13,7 +13,7 @@ import { ClockCache } from './cache.ts'
 import type { HashedEntry, HashedPage, OrderedPage, OrderedReads } from '../replication.ts'
 import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
-/** The default limit of the cache, in characters of paths and data. It also takes at most a sixteenth of the heap. */
+/** The default limit of the cache, in characters of paths and data. It also takes at most 1/32 of the heap. */
 const CACHE_CHARACTERS = 32 * 1024 * 1024
 
 /** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
@@ -28,12 +28,14 @@ export class Reader implements OrderedReads, CreationIndex {
   readonly #hash: Hash
   readonly #ranges: RangeDeletes
   readonly #cache: ClockCache<Held>
+  /** The long records, for as long as they stay in memory. The cache holds few of them, or none. */
+  readonly #long = new Map<string, WeakRef<Held>>()
 
   constructor(
     engine: ClosableEngine,
     hash: Hash,
     ranges: RangeDeletes,
-    characters = Math.min(CACHE_CHARACTERS, (engine.maxLoadedCharacters ?? Infinity) / 2),
+    characters = Math.min(CACHE_CHARACTERS, (engine.maxLoadedCharacters ?? Infinity) / 4),
   ) {
     this.#engine = engine
     this.#hash = hash
@@ -44,7 +46,7 @@ export class Reader implements OrderedReads, CreationIndex {
   /** Reads the stored record at a path, even if an unfinished delete of a glob has already hidden it from readers. */
   get(path: string): Held | undefined {
     this.#engine.assertOpen()
-    const cached = this.#cache.get(path)
+    const cached = this.#cache.get(path) ?? this.#long.get(path)?.deref()
     if (cached !== undefined) return cached
     const held = this.#engine.held(path)
     if (held !== undefined) this.#keep(path, held)
@@ -59,6 +61,12 @@ export class Reader implements OrderedReads, CreationIndex {
   isDeleted(path: string): boolean {
     const { pending } = this.#ranges
     return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined
+  }
+
+  /** Leaves out the changes that an unfinished glob delete hides, since their tombstones follow. */
+  withoutDeleted(page: FeedPage): FeedPage {
+    if (this.#ranges.pending.length === 0) return page
+    return { ...page, changes: page.changes.filter(({ entry }) => !this.isDeleted(entry.path)) }
   }
 
   /** Reads a path's record. If an unfinished glob delete matches the path, first writes the path's tombstone. */
@@ -78,6 +86,7 @@ export class Reader implements OrderedReads, CreationIndex {
 
   clearCache(): void {
     this.#cache.clear()
+    this.#long.clear()
   }
 
   /** Reads the visible entries of a path or glob, in no particular order. */
@@ -172,6 +181,9 @@ export class Reader implements OrderedReads, CreationIndex {
   }
 
   #keep(path: string, held: Held): void {
-    this.#cache.set(path, held, sizeOf(held.entry) + OVERHEAD)
+    const size = sizeOf(held.entry)
+    this.#cache.set(path, held, size + OVERHEAD)
+    if (size >= LONG_CHARACTERS) this.#long.set(path, new WeakRef(held))
+    else this.#long.delete(path)
   }
 }

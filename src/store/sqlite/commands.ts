@@ -1,7 +1,7 @@
 import { depthOf } from '../../core/path.ts'
 import { RANGE_DELETE_KEY } from '../layout.ts'
 import { unpackRangeDelete } from '../range-delete.ts'
-import { isHeldStep, type StoreStep } from '../store-engine.ts'
+import { isHeldStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
 import type { Connection, Row, Value } from './driver.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
 import { LIST_NEW } from './schema.ts'
@@ -15,8 +15,9 @@ const SWEEP_ROWS = 256
 
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
 const COLUMNS = 'updated, origin, seq, source, more, sum, data'
-const OVERWRITE = upserts('versions', `?${', ?'.repeat(10)}`, 'depth, path', COLUMNS)
-const CREATE = upserts('versions', `?${', ?'.repeat(10)}`, 'depth, path', `created, ${COLUMNS}`)
+const VERSION = `${'?, '.repeat(10)}CAST(? AS TEXT)`
+const OVERWRITE = upserts('versions', VERSION, 'depth, path', COLUMNS)
+const CREATE = upserts('versions', VERSION, 'depth, path', `created, ${COLUMNS}`)
 // Node may bind an empty blob as NULL.
 const PUT = upserts('records', "NULL, ?, coalesce(?, x''), ?", 'key', 'value, sum')
 
@@ -28,6 +29,8 @@ export class Commands {
   #lastId: number
   #outdated = 0
   removed = 0
+  /** The memory of the long values in the commands so far. The writer thread can take it over without a copy. */
+  readonly buffers: ArrayBuffer[] = []
 
   constructor(connection: Connection) {
     this.#lastId = connection.number('SELECT max(id) FROM versions')
@@ -52,6 +55,8 @@ export class Commands {
       }
       const rows = old !== undefined && createdOf(old) === createdOf(held) ? overwritten : created
       rows.push(versionRow(++this.#lastId, path, held))
+      const data = rows.at(-1)!.at(-1)
+      if (data instanceof Uint8Array) this.buffers.push(data.buffer as ArrayBuffer)
       if (held.visibleEntry === undefined) continue
       const row = deferredRow(held.entry)
       const sql = `INSERT INTO deferred SELECT id${', ?'.repeat(row.length)} ${AT_PATH}`
@@ -59,11 +64,19 @@ export class Commands {
     }
     for (const [key, value] of records) {
       if (value === undefined) rest.push(['DELETE FROM records WHERE key = ?', [key]])
-      else put.push([key, value, recordSum(key, value)])
+      else put.push([key, this.#sendable(value), recordSum(key, value)])
       if (RANGE_DELETE_KEY.test(key)) rest.push(...rangeDeleteCommands(key, value))
     }
     if (this.#lastId > before) rest.push([LIST_NEW, [before]])
     return [...CREATE(created), ...OVERWRITE(overwritten), ...PUT(put), ...rest]
+  }
+
+  /** Copies a long value for the writer thread. A message would copy it twice, with all that shares its memory. */
+  #sendable(value: Uint8Array): Uint8Array {
+    if (value.length < LONG_CHARACTERS) return value
+    const copy = new Uint8Array(value)
+    this.buffers.push(copy.buffer)
+    return copy
   }
 
   /** The statements that delete the next batch of outdated change feed rows, if a cleanup is due. */

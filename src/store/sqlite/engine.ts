@@ -4,7 +4,13 @@ import { depthOf } from '../../core/path.ts'
 import { type DamageListener, type EngineItem, type EngineRange, SCAN_CHUNK } from '../engine.ts'
 import type { Held } from '../held.ts'
 import { heldKey } from '../layout.ts'
-import type { StoreEngine, Walk } from '../store-engine.ts'
+import {
+  isHeldStep,
+  LONG_CHARACTERS,
+  type StoreEngine,
+  type StoreStep,
+  type Walk,
+} from '../store-engine.ts'
 import type { Connection, Row } from './driver.ts'
 import { RecoveringEngine } from './recovery.ts'
 import { heldOf, valueOf } from './rows.ts'
@@ -20,6 +26,8 @@ const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`
 export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   readonly durable = true
   readonly maxLoadedCharacters = Math.floor(getHeapStatistics().heap_size_limit / 8)
+  /** The lengths of long entries by path. The scan for damage after each start finds all of them. */
+  readonly #lengths = new Map<string, number>()
   #onDamage: DamageListener = () => undefined
 
   watchDamage(listener: DamageListener): void {
@@ -34,6 +42,28 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     } catch (error) {
       throw this.readFailed(error)
     }
+  }
+
+  sizeOf(key: string): number {
+    try {
+      const sql = 'SELECT length(value) FROM records WHERE key = ?'
+      return this.session.snapshots.forRead().number(sql, key)
+    } catch (error) {
+      throw this.readFailed(error)
+    }
+  }
+
+  lengthOf(path: string): number {
+    return this.#lengths.get(path) ?? 0
+  }
+
+  override write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
+    for (const step of steps) {
+      if (!isHeldStep(step)) continue
+      this.#lengths.delete(step.path)
+      this.#measure(step.held)
+    }
+    return super.write(steps, shown)
   }
 
   held(path: string): Held | undefined {
@@ -75,7 +105,14 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   }
 
   #held(row: Row, connection: Connection, damaged?: DamageListener): Held | undefined {
-    return heldOf(row, connection) ?? this.#reportDamage(heldKey(String(row[0])), damaged)
+    const held = heldOf(row, connection)
+    this.#measure(held)
+    return held ?? this.#reportDamage(heldKey(String(row[0])), damaged)
+  }
+
+  #measure(held: Held | undefined): void {
+    const length = held === undefined ? 0 : sizeOf(held.entry)
+    if (length >= LONG_CHARACTERS) this.#lengths.set(held!.entry.path, length)
   }
 
   #reportDamage(key: string, reader?: DamageListener): undefined {
@@ -95,6 +132,8 @@ function* chunksOf<Item>(
   let size = 0
   let left = limit
   for (const row of left > 0 ? rows : []) {
+    // Reading a very large row has used up this turn.
+    if (row?.some((value) => value instanceof Uint8Array && value.length > 4 * CHUNK_SIZE)) yield []
     const item = row && decode(row)
     if (item !== undefined) {
       chunk.push(item)

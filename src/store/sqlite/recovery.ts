@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
+import { TURN_MS } from '../../core/turns.ts'
 import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { inspectIndexes } from './check.ts'
@@ -37,6 +38,7 @@ export class RecoveringEngine {
   #reservedBytes: number | undefined
   #roomCheck: NodeJS.Timeout | undefined
   readonly #inTurn = serial()
+  #schedule: (chore: () => Promise<void>) => void = (chore) => setImmediate(() => void chore())
   #closed: Promise<void> | undefined
 
   constructor(dir: string, session: Session, unlock: () => void) {
@@ -57,6 +59,10 @@ export class RecoveringEngine {
     this.#reportLoss(listener)
   }
 
+  watchChores(listener: (chore: () => Promise<void>) => void): void {
+    this.#schedule = listener
+  }
+
   /** Starts reserving disk space, so that deletes still work when the disk is full. */
   keepReserve(): Promise<void> {
     this.#reservedBytes = 0
@@ -65,22 +71,34 @@ export class RecoveringEngine {
 
   async write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
     if (this.trouble?.kind === 'failed') throw skerryError('STORE_FAILED', this.trouble.why)
-    const written = this.#inTurn(async () => {
+    await this.#inTurn(async () => {
       try {
         await this.#write(steps, shown)
       } finally {
-        await this.#keepRoom()
+        // Leave much growth of the reserve to a chore, so that small writes can go first.
+        if (this.trouble !== undefined || this.#missingBytes <= SPARE_BYTES) await this.#keepRoom()
+        this.#scheduleChore()
       }
     })
-    // After a failed checkpoint the log grows, until a write reports the fault.
-    const checkpoint = async (): Promise<void> => {
-      if (this.session.logBytes > LOG_BYTES && !this.session.isClosed)
-        await this.session.checkpoint()
+  }
+
+  /** Schedules the growth of the reserve, or else a checkpoint, if one of them is due. */
+  #scheduleChore(): void {
+    const isDue = () => this.session.logBytes > LOG_BYTES && !this.session.isClosed
+    const chore = async (): Promise<void> => {
+      if (this.#missingBytes > 0) await this.#keepRoom().then(() => this.#scheduleChore())
+      else if (isDue()) await this.session.checkpoint()
     }
-    await written.finally(() => {
-      // Delay the checkpoint by one turn, so that queued writes go before it.
-      if (this.session.logBytes > LOG_BYTES) setImmediate(() => void this.#inTurn(checkpoint))
-    })
+    // After a failed checkpoint the log grows, until a write reports the fault.
+    if (this.#missingBytes > 0 || isDue())
+      this.#schedule(() => this.#inTurn(chore).catch(() => undefined))
+  }
+
+  /** The space that the reserve lacks for the write-ahead log; 0 while the disk is in trouble. */
+  get #missingBytes(): number {
+    if (this.trouble !== undefined || this.#closed !== undefined) return 0
+    const needed = MARGIN_BYTES + Math.min(this.session.logBytes, 2 * LOG_BYTES)
+    return Math.max(0, needed - (this.#reservedBytes ?? Infinity))
   }
 
   compact(): Promise<void> {
@@ -129,6 +147,8 @@ export class RecoveringEngine {
       unpin?.()
     }
     this.session.snapshots.advance()
+    // Keep listeners from reading rows at once, since the next commit would wait for that.
+    this.session.snapshots.spend(TURN_MS)
     shown?.()
   }
 
@@ -177,8 +197,8 @@ export class RecoveringEngine {
   async #keepRoom(): Promise<void> {
     if (this.#closed !== undefined) return
     if (this.trouble?.kind === 'failed') return this.#checkRoom(this.trouble.why)
-    const needed = MARGIN_BYTES + Math.min(this.session.logBytes, 2 * LOG_BYTES)
-    if (this.trouble !== undefined || (this.#reservedBytes ?? Infinity) >= needed) return
+    if (this.#missingBytes === 0) return
+    const needed = this.#reservedBytes! + this.#missingBytes
     // The next write reports any other fault.
     this.#reservedBytes = await fillReserve(this.#dir, needed, SPARE_BYTES).catch(() => needed)
     if (this.#reservedBytes === 0) await this.#checkRoom(FULL)

@@ -1,6 +1,7 @@
-import { randomBytes } from 'node:crypto'
-import { appendFile, rm, statfs } from 'node:fs/promises'
+import { randomFill } from 'node:crypto'
+import { open, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { makePrivateFile, sizeOfFile } from './files.ts'
 
 // The reserve is a filler file. It is deleted when the disk is full, to make room for a checkpoint and for deletes.
@@ -24,8 +25,18 @@ export async function fillReserve(dir: string, bytes: number, spare = 0): Promis
     const { bavail, bsize } = await statfs(dir)
     if (bavail * bsize < bytes - size + spare) return 0
     makePrivateFile(file)
+    const filled = size + Math.max(0, Math.ceil((bytes - size) / MEBIBYTE)) * MEBIBYTE
     // Some file systems take no room for zeros.
-    for (; size < bytes; size += MEBIBYTE) await appendFile(file, randomBytes(MEBIBYTE))
+    const filler = Buffer.allocUnsafe(filled - size)
+    await promisify(randomFill)(filler)
+    const handle = await open(file, 'a')
+    try {
+      // Write all in one call, since commits wait meanwhile and each call takes a turn of the event loop.
+      while (size < filled)
+        size += (await handle.write(filler.subarray(size - filled))).bytesWritten
+    } finally {
+      await handle.close()
+    }
     return size
   } catch (error) {
     if (NO_ROOM.includes((error as NodeJS.ErrnoException).code ?? '')) return 0

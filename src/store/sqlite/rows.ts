@@ -11,7 +11,7 @@ import {
 } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
-import { textOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
+import { bytesOf, textOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import type { Held } from '../held.ts'
 import { readReplaced, replacedTuple } from '../layout.ts'
 import type { Connection, Row, Value } from './driver.ts'
@@ -48,15 +48,18 @@ export function createdOf({ entry, visibleEntry }: Held): bigint {
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created
 }
 
+/** Encodes a path's record. Long data becomes bytes, so that it is encoded once for its checksum and its column. */
 export function versionRow(id: number, path: string, held: Held): Row {
   const { entry, seq, from, visibleEntry } = held
   const shown = visibleEntry === undefined ? entry : visibleEntry
-  const data = wellFormed(shown?.data ?? null)
+  const text = shown?.data ?? null
+  const bytes = text !== null && text.length >= TRANSCODED_BYTES ? bytesOf(text) : null
+  const data = bytes ?? wellFormed(text)
   const created = createdOf(held)
   const updated = shown?.updated ?? 0n
   const origin = shown?.origin ?? ''
   const more = moreOf(held)
-  const sum = sumOf([path, created, updated, origin, seq, from, data], null, more)
+  const sum = sumOf([path, created, updated, origin, seq, from, bytes ? '' : data], bytes, more)
   return [id, depthOf(path), path, created, updated, origin, seq, from, more, sum, data]
 }
 

@@ -104,7 +104,8 @@ export class Session {
       turnCost += bytes / MESSAGE_BYTES + (to - from) / TURN_STEPS
       if (turnCost >= 1) turnCost = await nextSlice(true).then(() => 0)
       commands.push(...this.#commands.of(steps.slice(from, to)))
-      if (to < steps.length) this.writer.add(commands.splice(0))
+      const buffers = this.#commands.buffers.splice(0)
+      if (to < steps.length || buffers.length > 0) this.writer.add(commands.splice(0), buffers)
     }
     try {
       await this.#commit(commands, markText(this.writes + 1))

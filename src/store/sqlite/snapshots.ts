@@ -20,8 +20,8 @@ export class Snapshots {
   readonly #pins = new Map<Connection, number>()
   readonly #idle: Connection[] = []
   #tickReads = 0
-  /** The total time that database cursors have spent reading in this event-loop turn; undefined if none has read. */
-  #turnReadMs: number | undefined
+  /** The total time that database cursors have spent reading in this event-loop turn. */
+  #turnReadMs = 0
 
   constructor(file: string) {
     this.file = file
@@ -56,15 +56,20 @@ export class Snapshots {
 
   /** True if cursors have used up their time in this event-loop turn, so a new cursor reads nothing yet. */
   get isTurnSpent(): boolean {
-    return (this.#turnReadMs ?? 0) >= TURN_MS
+    return this.#turnReadMs >= TURN_MS
   }
 
-  /** Reads the next chunk of rows. Adds the elapsed time to the total read time of this event-loop turn. */
+  /** Adds to the time that cursors have spent in this turn of the event loop. */
+  spend(ms: number): void {
+    if (this.#turnReadMs === 0) setImmediate(() => (this.#turnReadMs = 0))
+    this.#turnReadMs += ms
+  }
+
+  /** Reads the next chunk of rows, and counts the time for that. */
   nextOf<Item>(chunks: Chunks<Item>): IteratorResult<readonly Item[], readonly Item[]> {
-    if (this.#turnReadMs === undefined) setImmediate(() => (this.#turnReadMs = undefined))
-    const fromMs = performance.now() - (this.#turnReadMs ??= 0)
+    const fromMs = performance.now()
     const next = chunks.next()
-    this.#turnReadMs = performance.now() - fromMs
+    this.spend(performance.now() - fromMs)
     return next
   }
 
@@ -168,6 +173,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     this.#file = await open(path, 'ax+', PRIVATE_FILE)
     await rm(path)
     for (let position = 0; this.#chunks !== undefined;) {
+      await nextSlice()
       const bytes = serialize(this.#read())
       await this.#file.appendFile(bytes)
       this.#spilled.push({ position, length: bytes.length })

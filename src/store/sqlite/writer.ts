@@ -135,8 +135,9 @@ export class WriterThread {
     this.#exited = exit.then(() => this.#fail('the thread that writes has ended'))
   }
 
-  add(commands: readonly Command[]): void {
-    this.#worker.postMessage(['add', commands])
+  /** Sends statements of the open transaction. `buffers` move to the thread, and are empty here afterwards. */
+  add(commands: readonly Command[], buffers: readonly ArrayBuffer[] = []): void {
+    this.#worker.postMessage(['add', commands], buffers)
   }
 
   async call<Method extends Exclude<keyof Writer, 'add'>>(

@@ -2,6 +2,7 @@ import { type CommitAsked, type Commitment, neededFor } from '../../core/commitm
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { Store } from '../../store/store.ts'
 import type { KnownPeers } from '../peers/known.ts'
 
@@ -141,12 +142,12 @@ export class Commits {
  * replicate the path. It also holds this node, if its store is durable.
  * @param unreached configured peer addresses that have never answered; each is added to every replica set
  */
-export function commitGroups(
+export function* commitGroups(
   changes: ReadonlyMap<string, number>,
   { durable, nodeId }: Pick<Store, 'durable' | 'nodeId'>,
   { sharing }: Pick<KnownPeers, 'sharing'>,
   unreached: readonly string[],
-): CommitGroup[] {
+): Steps<CommitGroup[]> {
   const always = durable ? [nodeId, ...unreached] : unreached
   const groups = new Map<string, { nodes: readonly string[]; changes: Map<string, number> }>()
   for (const [path, seq] of changes) {
@@ -155,7 +156,7 @@ export function commitGroups(
     const name = nodes.join('\n')
     const group = groups.get(name)
     if (group === undefined) groups.set(name, { nodes, changes: new Map([[path, seq]]) })
-    else group.changes.set(path, seq)
+    else if (group.changes.set(path, seq).size % 1024 === 0) yield
   }
   return [...groups.values()]
 }
