@@ -2,19 +2,22 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { onTestFinished } from 'vitest'
 import { bundledProgram } from '../programs.ts'
+import type { CappedNode } from './node.ts'
 
 /** The longest times that a small read and a small write took, by the clock of their caller. */
 export interface Waits {
   readonly readMs: number
   readonly writeMs: number
+  /** The longer of both without the time for which the machine kept the node from running. */
+  readonly quietMs: number
 }
 
 /**
  * Starts another caller of the node, in a process of its own.
  * @returns a function that resolves to the caller's longest waits since the last call, and rejects if a request failed
  */
-export async function startBystander(url: string): Promise<() => Promise<Waits>> {
-  const child = fork(await bundledProgram('test/budget/processes/bystander.ts'), [url])
+export async function startBystander({ url, pid }: CappedNode): Promise<() => Promise<Waits>> {
+  const child = fork(await bundledProgram('test/budget/processes/bystander.ts'), [url, `${pid}`])
   onTestFinished(() => void child.kill('SIGKILL'))
   const ended = once(child, 'exit').then(() => undefined)
   const answer = async (): Promise<Waits> => {

@@ -19,6 +19,9 @@ const REQUESTS = Number(env['BUDGET_REQUESTS'] ?? WAYS.length)
 /** A run by hand fills `many/*` to the limit. In CI, `bulk.test.ts` does that. */
 const CROWD = IS_BY_HAND ? MAX_MANY : 5000
 
+/** The longest wait of another caller on a quiet machine. Other tests run beside the fuzzer in CI, so only runs by hand check it. */
+const MAX_WAIT_MS = 250
+
 /** Requests that are under way at once. */
 const AT_ONCE = 4
 
@@ -75,17 +78,20 @@ test('the fuzzer knows each route and each operation of a socket', async () => {
 })
 
 /** Waits until the link has compared all digests and carried all changes. */
-async function inStep(...nodes: CappedNode[]): Promise<void> {
-  for (const node of nodes) {
+async function inStep(one: CappedNode, other: CappedNode): Promise<void> {
+  for (const [from, to] of [
+    [one, other],
+    [other, one],
+  ] as const) {
     const links = async () => {
-      const { sync } = JSON.parse((await node.send('GET', '_skerry/status')).text) as NodeStatus
-      return sync.links.map(({ open, unrepaired, unacknowledged }) => [
-        open,
-        unrepaired,
-        unacknowledged,
-      ])
+      const { sync } = JSON.parse((await from.send('GET', '_skerry/status')).text) as NodeStatus
+      return sync.links.map(({ open, unrepaired }) => [open, unrepaired])
     }
-    await expect.poll(links, { timeout: 300_000 }).toEqual([[true, [], 0]])
+    await expect.poll(links, { timeout: 300_000 }).toEqual([[true, []]])
+    // Follow a last write: the bystander's writes keep the count of unacknowledged ones above 0.
+    await from.send('POST', 'small/last', '0')
+    const version = await from.versionOf('small/last')
+    await expect.poll(() => to.versionOf('small/last'), { timeout: 300_000 }).toBe(version)
   }
 }
 
@@ -127,10 +133,10 @@ test(
       return statusOf(node, ask)
     }
     const statuses = new Map<number, number>()
-    const bystander = await startBystander(node.url)
+    const bystander = await startBystander(node)
     // Lower the priority of this process and the peers, so that they take no processor time from the node.
     if (IS_BY_HAND) setPriority(constants.priority.PRIORITY_LOW)
-    const longest = { turnMs: 0, readMs: 0, writeMs: 0 }
+    const longest = { turnMs: 0, readMs: 0, writeMs: 0, quietMs: 0 }
     for (let sent = 0; sent < REQUESTS;) {
       await node.send('DELETE', 'many/*')
       await node.fill('many', requests.crowd(CROWD))
@@ -140,12 +146,15 @@ test(
       const assertShared = async (what: string): Promise<void> => {
         const at = `SKERRY_SEED=${SEED}, from ${sent}: ${what}`
         const turnsMs = [await node.assertShared(at), await peer.assertShared(`peer of ${at}`)]
-        const { readMs, writeMs } = await bystander()
+        const waits = await bystander()
+        const [read, write, quiet] = [waits.readMs, waits.writeMs, waits.quietMs].map(Math.round)
         if (env['BUDGET_SHOW'])
-          console.log(`read ${Math.round(readMs)} ms, write ${Math.round(writeMs)} ms: ${at}`)
+          console.log(`read ${read} ms, write ${write} ms, quiet ${quiet} ms: ${at}`)
+        if (IS_BY_HAND) expect.soft(quiet, `a long wait: ${at}`).toBeLessThanOrEqual(MAX_WAIT_MS)
         longest.turnMs = Math.max(longest.turnMs, ...turnsMs)
-        longest.readMs = Math.max(longest.readMs, Math.round(readMs))
-        longest.writeMs = Math.max(longest.writeMs, Math.round(writeMs))
+        for (const name of ['readMs', 'writeMs', 'quietMs'] as const) {
+          longest[name] = Math.max(longest[name], Math.round(waits[name]))
+        }
       }
       for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {
         const asks = Array.from({ length: AT_ONCE }, () => requests.next())

@@ -61,6 +61,10 @@ export class CappedNode {
     return new CappedNode(child, url)
   }
 
+  get pid(): number {
+    return this.#child.pid!
+  }
+
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL')
     await once(this.#child, 'exit')

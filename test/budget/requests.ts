@@ -74,6 +74,7 @@ export class Requests {
     'DELETE /{path}': () => ['DELETE', this.#path()],
     'DELETE /{path}, glob': () => ['DELETE', this.#pick(GLOBS) + this.#level()],
     'POST /_skerry/batch': () => ['POST', `_skerry/batch${this.#level()}`, this.#batch()],
+    'POST /_skerry/batch, wide': () => ['POST', '_skerry/batch', this.#wideBatch()],
     'GET /_skerry/history/{path}': () => ['GET', `_skerry/history/${this.#path()}`],
     'POST /_skerry/history/{path}': () => {
       return ['POST', '_skerry/history/box/a', `{"restore":"${this.version}"}`]
@@ -224,6 +225,7 @@ export class Requests {
       () => `{${many(members(), (at) => `"name${at}":"${'y'.repeat(80)}"`)}}`,
       () => `{${many(members(), (at) => `"name${at}": ${at}.0`)}}`,
       () => `{"list":[${many(this.#upTo(499_000), (at) => `${at}.12345678901`)}]}`,
+      () => `{"list":[${many(this.#upTo(499_000), (at) => `${at}e100`)}]}`,
       () => `{"text":"${'é€😀'.repeat(this.#upTo(1_100_000))}"}`,
       () => `{"text":"${'\\u00e9\\"'.repeat(this.#upTo(1_000_000))}"}`,
     ])()
@@ -274,6 +276,17 @@ export class Requests {
     const glob = `{"op":"delete","path":"${this.#pick(GLOBS)}"}`
     const large = `{"op":"set","path":"${this.#path()}","data":${this.#data()}}`
     return `[${[glob, ...Array.from({ length: this.#upTo(499) }, write), large].join()}]`
+  }
+
+  /** Up to 1,000 writes that share the length of a body. */
+  #wideBatch(): string {
+    const count = 1 + this.#upTo(999)
+    const width = this.#upTo(Math.min(99_990, Math.floor(450_000 / count)))
+    const data = `{${many(width, (at) => `"name${at + 9}":${at}.0`)}}`
+    const parent = this.#pick(['box', 'listed', 'filtered', 'unique'])
+    const op = this.#pick(['set', 'push'])
+    const pathOf = (at: number) => `${parent}/${op === 'push' ? '*' : at}`
+    return `[${many(count, (at) => `{"op":"${op}","path":"${pathOf(at)}","data":${data}}`)}]`
   }
 
   #lines(): string {

@@ -1,10 +1,27 @@
 /** Another caller of a node. It reads and writes one small entry again and again, and reports its longest waits. */
+import { existsSync, readFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
+import { cpus } from 'node:os'
 import type { Waits } from '../bystander.ts'
 
 const url = `${process.argv[2]}/bystander`
 const agent = new Agent({ keepAlive: true })
-let waits = { readMs: 0, writeMs: 0 }
+const NO_WAITS: Waits = { readMs: 0, writeMs: 0, quietMs: 0 }
+let waits = { ...NO_WAITS }
+
+const THREAD_TIMES = `/proc/${process.argv[3]}/schedstat`
+const hasThreadTimes = existsSync(THREAD_TIMES)
+const cores = cpus().length
+
+/**
+ * Sums the time for which the node's event loop was ready but had no processor. Linux counts its wait for a core, and
+ * the hundredths of a second that the host of a virtual machine took from all cores.
+ */
+function withheldMs(): number {
+  if (!hasThreadTimes) return 0
+  const field = (file: string, at: number) => Number(readFileSync(file, 'latin1').split(/ +/)[at])
+  return field(THREAD_TIMES, 1) / 1e6 + (10 * field('/proc/stat', 8)) / cores
+}
 
 function send(method: string, body?: string): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -16,11 +33,16 @@ function send(method: string, body?: string): Promise<void> {
   })
 }
 
-async function measure(wait: keyof Waits, ask: (count: number) => Promise<void>): Promise<never> {
+async function measure(
+  wait: 'readMs' | 'writeMs',
+  ask: (count: number) => Promise<void>,
+): Promise<never> {
   for (let count = 0; ; count++) {
-    const fromMs = performance.now()
+    const [beforeMs, fromMs] = [withheldMs(), performance.now()]
     await ask(count)
-    waits[wait] = Math.max(waits[wait], performance.now() - fromMs)
+    const tookMs = performance.now() - fromMs
+    waits[wait] = Math.max(waits[wait], tookMs)
+    waits.quietMs = Math.max(waits.quietMs, tookMs - (withheldMs() - beforeMs))
     // Pace the requests, so that the bystander is no load of its own.
     await new Promise((resolve) => setTimeout(resolve, 20))
   }
@@ -31,7 +53,7 @@ void measure('readMs', () => send('GET'))
 void measure('writeMs', (count) => send('POST', String(count)))
 process.on('message', () => {
   process.send!(waits satisfies Waits)
-  waits = { readMs: 0, writeMs: 0 }
+  waits = { ...NO_WAITS }
 })
 process.on('disconnect', () => process.exit())
 process.send!('ready')

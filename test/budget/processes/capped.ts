@@ -2,7 +2,7 @@
  * A node in a process of its own, which reports the longest turn of its event loop. Turns are measured in processor
  * time, so waiting for a busy machine does not count.
  */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, openSync, readSync } from 'node:fs'
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 import { createServer, type Filters } from '../../../src/index.ts'
 import { redisStore } from '../../../src/redis.ts'
@@ -10,7 +10,9 @@ import type { CappedOptions, LongestTurn } from '../node.ts'
 
 /** Linux counts the time of each thread. The threads that collect garbage or write to the disk hold up no caller. */
 const THREAD_TIMES = '/proc/thread-self/schedstat'
-const hasThreadTimes = existsSync(THREAD_TIMES)
+const threadTimes = existsSync(THREAD_TIMES) ? openSync(THREAD_TIMES, 'r') : undefined
+/** Reuse one buffer, since new ones would start garbage collections in the measured node. */
+const line = Buffer.alloc(64)
 
 /** Changes the data in constant time, so that all measured time is the node's own. */
 function marked<T>(data: T, mark: string): T {
@@ -90,7 +92,11 @@ function report(): void {
 }
 
 function workedMs(): number {
-  if (hasThreadTimes) return parseInt(readFileSync(THREAD_TIMES, 'latin1')) / 1e6
+  if (threadTimes !== undefined) {
+    return (
+      parseInt(line.toString('latin1', 0, readSync(threadTimes, line, 0, line.length, 0))) / 1e6
+    )
+  }
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
 }
