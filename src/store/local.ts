@@ -113,7 +113,7 @@ export class LocalStore implements port.Store {
       commit: (group, turns) => this.#commit(group, turns),
       admit: (group) => this.disk.admit(group),
     })
-    engine.watchChores?.((chore) => queue.schedule(chore))
+    engine.leaveChoresTo?.(queue)
     this.#expansions = new Expansions(env, this, this.#submit, this.#ranges)
     this.disk = new Disk(env, engine, queue, (loss) => this.#mend(loss))
     const parts = { engine: this.#engine, pages: this.pages, ahead: this.#ahead, queue }

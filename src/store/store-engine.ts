@@ -41,6 +41,14 @@ export type Walk = Order & {
   readonly damaged?: DamageListener | undefined
 }
 
+/** Fits the maintenance of an engine between its writes. */
+export interface Chores {
+  /** Runs `chore` once no small write waits for it. `chore` never rejects. */
+  schedule(chore: () => Promise<void>): void
+  /** Keeps large writes waiting until `end` resolves. */
+  pause(end: Promise<void>): void
+}
+
 /** A store's interface to its disk: a key-value {@link Engine} for metadata, plus one indexed record per path. */
 export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
@@ -50,8 +58,8 @@ export interface StoreEngine extends Engine {
   lengthOf?(path: string): number
   /** Tells the size of a record in bytes without reading it; 0 if there is none. */
   sizeOf?(key: string): number
-  /** Lets `listener` choose when the engine's maintenance runs, since writes wait for it. Default: in the next turn. */
-  watchChores?(listener: (chore: () => Promise<void>) => void): void
+  /** Leaves it to `chores` when the engine's maintenance runs. Default: in the next turn of the event loop. */
+  leaveChoresTo?(chores: Chores): void
   /** Returns a generator that builds the path-hash index if it is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): Steps<void> | undefined
   /** Streams the stored records that `walk` selects, in chunks. Reads a snapshot taken at the time of the call. */

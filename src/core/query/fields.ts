@@ -1,7 +1,9 @@
 import type { Entry } from '../entry.ts'
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
-import { STEP_CHARACTERS } from '../turns.ts'
 import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
+
+/** The length from which searching data for a name is faster than stepping over its members. */
+const SEARCHED_FROM = 1024
 
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
 export function fieldsOf(entry: Pick<Entry, 'path' | 'data'>): Fields {
@@ -24,7 +26,7 @@ export function memberJson(data: string, names: readonly string[]): string | und
     for (const name of names) {
       if (data[from] !== '{') return undefined
       let at = skipSpace(data, from + 1)
-      const last = data.length < STEP_CHARACTERS ? Infinity : lastPlaceOf(data, name)
+      const last = data.length < SEARCHED_FROM ? Infinity : lastPlaceOf(data, name)
       from = -1
       while (data[at] === '"' && at <= last) {
         const nameEnd = stringEnd(data, at)

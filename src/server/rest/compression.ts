@@ -2,6 +2,7 @@ import { Negotiator } from '@fastify/accept-negotiator'
 import type { FastifyReply } from 'fastify'
 import { pipeline, Readable, type Transform } from 'node:stream'
 import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } from 'node:zlib'
+import { nextSlice } from '../../runtime/event-loop.ts'
 import { SMALL_BYTES } from '../access/capacity.ts'
 import { logged } from '../http/ending.ts'
 
@@ -36,7 +37,11 @@ const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'i
 export function sendText(reply: FastifyReply, text: string): FastifyReply {
   if (text.length < COMPRESS_FROM_BYTES) return reply.send(text)
   if (text.length < SMALL_BYTES) return sendLong(reply, text)
-  void reply.server.capacity.hold(reply, text.length).then(() => sendLong(reply, text))
+  // Send in another slice, since the text has used up this one.
+  void reply.server.capacity
+    .hold(reply, text.length)
+    .then(() => nextSlice())
+    .then(() => sendLong(reply, text))
   return reply
 }
 

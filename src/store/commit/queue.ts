@@ -54,6 +54,8 @@ export class CommitQueue {
   /** The heavy requests, and the later ones of their senders. */
   readonly #heavy: Request[] = []
   #heavyUnderWay: Request | undefined
+  /** The number of pauses that keep heavy requests waiting. */
+  #pauses = 0
   #count = 0
   #chore: { readonly run: () => Promise<void>; readonly number: number } | undefined
   #draining: Promise<void> | undefined
@@ -101,6 +103,15 @@ export class CommitQueue {
     this.#draining ??= this.#drain()
   }
 
+  /** Keeps heavy requests waiting until `end` resolves. */
+  pause(end: Promise<void>): void {
+    this.#pauses++
+    void end.then(() => {
+      this.#pauses--
+      this.#draining ??= this.#drain()
+    })
+  }
+
   /** Rejects queued and future requests with the error, until {@link CommitQueue.accept} is called. */
   refuse(error: SkerryError): void {
     this.#refusal = error
@@ -119,18 +130,19 @@ export class CommitQueue {
   /** Refuses further requests and finishes those that wait. */
   async close(): Promise<void> {
     this.#closed = true
-    await this.#draining
+    await (this.#draining ??= this.#drain())
   }
 
   async #drain(): Promise<void> {
     // Requests made in the same turn as the first one share its group.
     await Promise.resolve()
     const [light, heavy] = [this.#light, this.#heavy]
-    for (let didChore = false; light.length + heavy.length > 0 || this.#chore;) {
+    const hasHeavy = () => heavy.length > 0 && (this.#pauses === 0 || this.#closed)
+    for (let didChore = false; light.length > 0 || hasHeavy() || this.#chore;) {
       if (light.length > 0) await this.#commit(light, MAX_GROUP)
       // Let neither overtake a light request: it may write the same path, and has waited long enough.
       const first = light[0]?.number ?? Infinity
-      const [chore, isDue] = [this.#chore, heavy.length > 0 && heavy[0]!.number < first]
+      const [chore, isDue] = [this.#chore, hasHeavy() && heavy[0]!.number < first]
       didChore = chore !== undefined && chore.number < first && !(didChore && isDue)
       if (didChore) {
         this.#chore = undefined

@@ -13,6 +13,9 @@ const STATEMENT_ROWS = 32
 /** Outdated rows are removed from the change feed table after this many overwrites or removals. */
 const SWEEP_ROWS = 256
 
+/** Bounds the sweep after a large commit, since a small write would wait for it. */
+const MAX_SWEEP_ROWS = 2048
+
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
 const COLUMNS = 'updated, origin, seq, source, more, sum, data'
 const VERSION = `${'?, '.repeat(10)}CAST(? AS TEXT)`
@@ -84,8 +87,9 @@ export class Commands {
     if (this.#outdated < SWEEP_ROWS) return []
     const from = connection.number('SELECT swept FROM progress')
     const end = 'SELECT seq FROM changes WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET ?'
-    const to = connection.number(end, from, 2 * this.#outdated)
-    this.#outdated = 0
+    const swept = Math.min(this.#outdated, MAX_SWEEP_ROWS)
+    const to = connection.number(end, from, 2 * swept)
+    this.#outdated -= swept
     const sql = `DELETE FROM changes WHERE seq > ? AND seq <= ?
       AND seq IS NOT (SELECT seq FROM versions WHERE id = changes.id)`
     return [

@@ -3,7 +3,7 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
 import { TURN_MS } from '../../core/turns.ts'
 import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
-import type { StoreStep } from '../store-engine.ts'
+import type { Chores, StoreStep } from '../store-engine.ts'
 import { inspectIndexes } from './check.ts'
 import { codeOf, isDamage, MUST_REOPEN } from './failure.ts'
 import { fillReserve, MEBIBYTE, releaseReserve } from './reserve.ts'
@@ -38,7 +38,10 @@ export class RecoveringEngine {
   #reservedBytes: number | undefined
   #roomCheck: NodeJS.Timeout | undefined
   readonly #inTurn = serial()
-  #schedule: (chore: () => Promise<void>) => void = (chore) => setImmediate(() => void chore())
+  #chores: Chores = {
+    schedule: (chore) => setImmediate(() => void chore()),
+    pause: () => undefined,
+  }
   #closed: Promise<void> | undefined
 
   constructor(dir: string, session: Session, unlock: () => void) {
@@ -59,8 +62,8 @@ export class RecoveringEngine {
     this.#reportLoss(listener)
   }
 
-  watchChores(listener: (chore: () => Promise<void>) => void): void {
-    this.#schedule = listener
+  leaveChoresTo(chores: Chores): void {
+    this.#chores = chores
   }
 
   /** Starts reserving disk space, so that deletes still work when the disk is full. */
@@ -87,11 +90,11 @@ export class RecoveringEngine {
     const isDue = () => this.session.logBytes > LOG_BYTES && !this.session.isClosed
     const chore = async (): Promise<void> => {
       if (this.#missingBytes > 0) await this.#keepRoom().then(() => this.#scheduleChore())
-      else if (isDue()) await this.session.checkpoint()
+      else if (isDue()) await this.session.checkpoint(this.#chores)
     }
     // After a failed checkpoint the log grows, until a write reports the fault.
     if (this.#missingBytes > 0 || isDue())
-      this.#schedule(() => this.#inTurn(chore).catch(() => undefined))
+      this.#chores.schedule(() => this.#inTurn(chore).catch(() => undefined))
   }
 
   /** The space that the reserve lacks for the write-ahead log; 0 while the disk is in trouble. */

@@ -4,7 +4,7 @@ import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Loss } from '../engine.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { FORMAT } from '../layout.ts'
-import { isHeldStep, type StoreStep } from '../store-engine.ts'
+import { type Chores, isHeldStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
 import { connect, createDatabase } from './driver.ts'
@@ -25,9 +25,9 @@ const MESSAGE_BYTES = 1024 * 1024
 /** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/** Above this size of the write-ahead log, open cursors copy their unread rows to files, so the log can restart. */
+/** Above this size of the write-ahead log, open cursors copy their unread rows to files. Large writes wait for that. */
 const EVICTING_BYTES = 4 * LOG_BYTES
-/** Above this size of the write-ahead log, writes wait until all open cursors have given up their snapshots. */
+/** Above this size of the write-ahead log, all writes wait until open cursors have given up their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES
 
 /** Pages freed per round of incremental vacuum. Each round needs space in the write-ahead log. */
@@ -129,10 +129,10 @@ export class Session {
   }
 
   /** Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it. */
-  async checkpoint(): Promise<void> {
+  async checkpoint(chores: Pick<Chores, 'pause'>): Promise<void> {
     const mustWait = this.logBytes > WAITING_BYTES
     if (mustWait) await this.snapshots.evict()
-    else if (this.logBytes > EVICTING_BYTES) void this.snapshots.evict()
+    else if (this.logBytes > EVICTING_BYTES) chores.pause(this.snapshots.evict())
     await this.writer.call('checkpoint', 'PASSIVE')
     this.snapshots.advance()
     // Cursors opened during the checkpoint still need the log, so they must spill too.

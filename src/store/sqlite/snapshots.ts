@@ -173,7 +173,8 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     this.#file = await open(path, 'ax+', PRIVATE_FILE)
     await rm(path)
     for (let position = 0; this.#chunks !== undefined;) {
-      await nextSlice()
+      // Take urgent slices, since large writes wait for this.
+      await nextSlice(true)
       const bytes = serialize(this.#read())
       await this.#file.appendFile(bytes)
       this.#spilled.push({ position, length: bytes.length })
