@@ -10,10 +10,12 @@ import { skerryError } from '../../src/core/errors.ts'
 import { ImportRequests } from '../../src/features/transfer/cli/import/requests.ts'
 import { allBytes } from '../../src/features/transfer/cli/import/source.ts'
 import { PLACE_HEADER } from '../../src/features/transfer/headers.ts'
+import { Imports } from '../../src/features/transfer/parts.ts'
 import { ImportOrder } from '../../src/features/transfer/server/import-order.ts'
 import { transferRoutes } from '../../src/features/transfer/server/routes.ts'
 import type { Store } from '../../src/store/store.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 import { scratchDir, SkerryCommand } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { ran } from '../cli/scripted.ts'
@@ -59,7 +61,7 @@ describe('the routes of export and import', () => {
       read: store.read.bind(store),
     }
     const app = Fastify()
-    transferRoutes(app, paged as Store, [])
+    transferRoutes(app, paged as Store, [], new Imports(store, new VirtualEnv()))
     const { body, headers } = await app.inject('/_skerry/export?key=a/*')
     expect(body.split(/(?<=\n)/).sort()).toEqual(lines.slice(1).sort())
     expect(Number(headers['x-skerry-total'])).toBeGreaterThanOrEqual(1001)

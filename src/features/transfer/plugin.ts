@@ -1,6 +1,7 @@
 import type { Plugin } from '../../server/feature.ts'
 import { NDJSON, type Operation, ref } from '../../server/operation.ts'
 import { pulledKeys } from '../../server/options/keys.ts'
+import { Imports } from './parts.ts'
 
 export const operations: Record<string, Operation> = {
   'GET /_skerry/export': {
@@ -19,9 +20,16 @@ export const operations: Record<string, Operation> = {
 
 /** Adds the routes that export and import entries in bulk. */
 export const transfer: Plugin = {
-  async open({ store, options }) {
+  async open({ store, options, env }) {
     const { transferRoutes } = await import('./server/routes.ts')
     const readOnly = pulledKeys(options.allKeys)
-    return { name: 'transfer', operations, routes: (app) => transferRoutes(app, store, readOnly) }
+    const imports = new Imports(store, env)
+    await imports.resume()
+    return {
+      name: 'transfer',
+      operations,
+      routes: (app) => transferRoutes(app, store, readOnly, imports),
+      stop: () => imports.close(),
+    }
   },
 }

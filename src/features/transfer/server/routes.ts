@@ -8,6 +8,7 @@ import { scanningJson } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
 import { STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
+import type { Imports } from '../parts.ts'
 import { assertLedHere } from '../../../state/rules/read-only.ts'
 import type { Store } from '../../../store/store.ts'
 import { assertMay, type Verb } from '../../../server/access/access.ts'
@@ -37,7 +38,7 @@ interface ImportRoute {
  * Registers the export and import routes. Entries travel as NDJSON, with their timestamps and writer ids:
  *
  * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them
- * - `POST /_skerry/import?key=users/*` merges the body atomically; the newer version of each entry wins
+ * - `POST /_skerry/import?key=users/*` merges the body, all or none; the newer version of each entry wins
  *
  * An export is not a snapshot. It has one version of each entry that existed throughout the export.
  * @param readOnly paths and globs that this node only copies from its leader
@@ -46,6 +47,7 @@ export function transferRoutes(
   app: FastifyInstance,
   store: Store,
   readOnly: readonly string[],
+  imports: Imports,
 ): void {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
@@ -66,7 +68,7 @@ export function transferRoutes(
         importedBy(request, readOnly),
       )
       await turn?.()
-      const { changed } = await store.merge(entries, { peer: '', by: writerIn(request) })
+      const changed = await imports.merge(entries, writerIn(request))
       return { entries: entries.length, changed }
     }
     const place = request.headers[PLACE_HEADER]
