@@ -8,7 +8,7 @@ import { DEFAULT_TOMBSTONE_TTL_MS, type SyncOptions } from './options.ts'
 const DEFAULT_INTERVAL_MS = 60_000
 
 /** Limit on the batches of tombstones purged in one round; the rest waits for the next. */
-const MAX_BATCHES = 100
+const MAX_BATCHES = 200
 
 /** Purges tombstones that no peer needs any more, periodically. */
 export class Collector {
@@ -44,6 +44,8 @@ export class Collector {
         const count = await this.#context.store.collect(await this.#rule())
         this.status.collected += count
         if (count === 0) break
+        // Pause between the commits, since those of a store in memory never leave the turn.
+        await this.#context.env.nextSlice?.(false)
       }
       this.status.lastError = undefined
     } catch (error) {

@@ -115,6 +115,8 @@ export class RangeDeletes {
       // Reading a covered path in a group writes its tombstone.
       const items = () => due.map((path) => ({ path }))
       await this.#submit((group) => due.forEach((path) => group.held(path)), { items })
+      // Pause between the commits, since those of a store in memory never leave the turn.
+      await this.#env.nextSlice?.(false)
     }
     for await (const chunk of this.#engine.walk({ by: 'path', pattern: range.pattern })) {
       for (const held of chunk) {
