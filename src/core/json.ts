@@ -259,7 +259,33 @@ export function equalJson(a: string, b: string): boolean {
   if (a === b) return true
   assertJson(a)
   assertJson(b)
-  return atOnce(comparing(a, b))
+  return isSameJson(a, b)
+}
+
+/**
+ * The same as {@link equalJson} for valid JSON. Long values mostly differ early, so their outer levels are compared
+ * part by part instead of being parsed.
+ */
+export function isSameJson(a: string, b: string, levels = 3): boolean {
+  if (a === b) return true
+  const kind = jsonKind(a)
+  if (kind !== jsonKind(b)) return false
+  if (kind !== 'object' && kind !== 'array') return comparable(a.trim()) === comparable(b.trim())
+  if (levels === 0) return atOnce(comparing(a, b))
+  const [shorter, longer] = a.length < b.length ? [a, b] : [b, a]
+  const isSame = (one: string, other?: string) =>
+    other !== undefined && isSameJson(one, other, levels - 1)
+  if (kind === 'array') {
+    const others = partsIn(longer)
+    for (const [, one] of partsIn(shorter)) if (!isSame(one, others.next().value?.[1])) return false
+    return others.next().done === true
+  }
+  const members = membersIn(shorter)
+  const others = membersIn(longer, members.size + 1)
+  return (
+    members.size === others.size &&
+    [...members].every(([name, one]) => isSame(one, others.get(name)))
+  )
 }
 
 /** The number of JSON members and elements that are parsed or compared before yielding to other work. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
@@ -192,6 +193,28 @@ describe('equalJson', () => {
     ['null', 'false'],
   ])('%s is not %s', (a, b) => {
     expect(equalJson(a, b)).toBe(false)
+  })
+
+  test('agrees with the comparison of parsed values', () => {
+    const { json } = fc.letrec<{ json: string }>((tie) => {
+      const member = fc.tuple(fc.constantFrom('a', '\\u0061', 'b'), tie('json'))
+      return {
+        json: fc.oneof(
+          { maxDepth: 4 },
+          fc.constantFrom('1', ' 1.0 ', '"1"'),
+          fc.array(tie('json'), { maxLength: 2 }).map((all) => `[${all.join()}]`),
+          fc
+            .array(member, { maxLength: 2 })
+            .map((all) => `{${all.map((one) => `"${one.join('":')}`).join()}}`),
+        ),
+      }
+    })
+    const check = fc.property(
+      json,
+      json,
+      (a, b) => equalJson(a, b) === isDeepStrictEqual(JSON.parse(a), JSON.parse(b)),
+    )
+    fc.assert(check, { numRuns: 5000 })
   })
 
   test('holds for any value written in another way, and for deep and long ones', () => {

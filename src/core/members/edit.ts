@@ -1,5 +1,5 @@
 import { compare } from '../entry.ts'
-import { equalJson } from '../json.ts'
+import { isSameJson } from '../json.ts'
 import { plus } from './amount.ts'
 import {
   type Signature,
@@ -70,7 +70,7 @@ export function changesOf(before: string, after: string, edit: Edit): Changes {
 }
 
 export function isSame(a: string | undefined, b: string | undefined): boolean {
-  return a === b || (a !== undefined && b !== undefined && equalJson(a, b))
+  return a === b || (a !== undefined && b !== undefined && isSameJson(a, b))
 }
 
 /**
