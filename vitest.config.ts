@@ -41,7 +41,8 @@ export const COSTLY = [
   'test/operation/troubles.test.ts',
   'test/redis/{faults,operation,servers,store-kinds}.test.ts',
   'test/released/opening.test.ts',
-  'test/store/{conversion,old-data,sqlite-faults}.test.ts',
+  'test/conversion/{conversion,old-data}.test.ts',
+  'test/store/sqlite-faults.test.ts',
   // Go peers, and the defects of earlier libraries.
   'test/browser/ooo-client.test.ts',
   'test/cluster/pantheon.test.ts',

@@ -14,7 +14,7 @@ export {
 } from './state/writes/commitment.ts'
 export type { Filter, Filters, StateChange, WriteContext } from './state/rules/filters.ts'
 export type { HistoryCounts } from './state/rules/history-retention.ts'
-export type { Limit } from './state/retention/limit.ts'
+export type { Limit } from './state/rules/limit.ts'
 export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
 export type { IndexStatus } from './features/indexes/plugin.ts'
 export type { PlainRange as Range } from './state/reads/range.ts'

@@ -12,7 +12,7 @@ const CALCULATE = [
   ],
   ...['/test/sim/', '/test/rollouts/simulation'],
   ...['/test/cluster/simulation', '/test/cluster/keepers', '/test/cluster/worlds', '/sim/events/'],
-  ...['/test/store/sqlite', '/test/store/conversion', '/test/released/'],
+  ...['/test/store/sqlite', '/test/conversion/conversion', '/test/released/'],
 ]
 /** Paths of the files that wait longest for processes, browsers and sockets. */
 const WAIT = [

@@ -3,6 +3,7 @@ import { backup } from '../features/backup/plugin.ts'
 import { cluster } from '../features/cluster/plugin.ts'
 import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../features/events/plugin.ts'
+import { expiry } from '../features/expiry/plugin.ts'
 import { indexes } from '../features/indexes/plugin.ts'
 import { history } from '../features/history/plugin.ts'
 import { metrics } from '../features/metrics/plugin.ts'
@@ -19,6 +20,7 @@ import type { Plugin } from '../server/feature.ts'
 /** The built-in features, in start order. `events` depends on `cluster`, so it must come later. */
 export const plugins: readonly Plugin[] = [
   indexes,
+  expiry,
   tokens,
   redis,
   metrics,

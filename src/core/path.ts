@@ -76,11 +76,6 @@ function faultOf(pattern: string): string | undefined {
   return undefined
 }
 
-/** True for a valid literal segment of a path. */
-export function isSegment(text: string): boolean {
-  return !/[*/]/.test(text) && faultOf(text) === undefined
-}
-
 /**
  * True if the path is also valid for legacy servers (the Go library pivot and Skerry 0.1.0). They allow only ASCII
  * letters, digits, `_`, `.`, `-` and `/`. The first and last character must be a letter or digit.

@@ -1,4 +1,4 @@
-import type { ConversionListener } from '../store/conversion/conversion.ts'
+import type { ConversionListener } from '../store/sqlite/building.ts'
 import type { DamageHealth } from '../store/disk-health.ts'
 import type { Store } from '../store/store.ts'
 import type { Logger } from './log.ts'

@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
-import type { SecondaryIndexes } from '../state/indexes.ts'
+import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { PartDamage } from '../store/disk-health.ts'
@@ -81,7 +81,8 @@ export interface BuiltInFeature extends Feature {
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
-  readonly indexes?: SecondaryIndexes
+  readonly indexes?: StateOptions['indexes']
+  readonly evictor?: StateOptions['evictor']
   readonly protocol?: PeerProtocol
   /** The static files of a web app. A request for one of them takes precedence over the data routes. */
   readonly site?: {

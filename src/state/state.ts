@@ -13,13 +13,12 @@ import { announcer } from './announcer.ts'
 import { Live } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
-import type { StateOptions } from './options.ts'
+import type { RunningEvictor, StateOptions } from './options.ts'
 import { queryOf, type Range } from './reads/range.ts'
 import { storedEntry } from './rules/read-filter.ts'
 import { Queries } from './reads/queries.ts'
 import { Search } from './reads/search.ts'
 import { type HistoryOptions, HistoryReader, type PathVersions } from './reads/history-reader.ts'
-import { Evictor } from './retention/retention.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
 import type { Subscriber, Subscription } from './live/subscription.ts'
 import { Versions } from './writes/version.ts'
@@ -59,7 +58,7 @@ export class State extends Queries {
   readonly #rules: Rules
   /** The receiver of all writes: the store itself, or a wrapper that enforces unique fields. */
   readonly #writable: Pick<EntryStore, 'write' | 'deliver'>
-  readonly #evictors: readonly Evictor[]
+  readonly #evictors: readonly RunningEvictor[]
   #unfollow: () => void = () => undefined
 
   /**
@@ -83,7 +82,10 @@ export class State extends Queries {
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, store: writable, planner: this.#planner, committer })
     this.#live = new Live(options, rules, search)
-    this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))
+    this.#evictors = rules.terms().map((term) => {
+      if (options.evictor) return options.evictor(term, { store, env, report })
+      throw skerryError('OPTION_UNKNOWN', term.part)
+    })
     if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)
   }
 

@@ -1,6 +1,12 @@
+import { readdir } from 'node:fs/promises'
 import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
-import { keepOutOldReleases } from './conversion/building.ts'
-import { type ConversionListener, convertOldData } from './conversion/conversion.ts'
+import { converters } from './plugins.ts'
+import {
+  type ConversionListener,
+  finishMove,
+  isOldData,
+  keepOutOldReleases,
+} from './sqlite/building.ts'
 import { SqliteEngine } from './sqlite/engine.ts'
 import { lockDirectory, makePrivateDirectory } from './sqlite/files.ts'
 import { releaseReserve } from './sqlite/reserve.ts'
@@ -29,7 +35,11 @@ export async function openEngine(
   try {
     makePrivateDirectory(dir)
     unlock = lockDirectory(dir)
-    await convertOldData(dir, openForCopy, converting)
+    await finishMove(dir)
+    if ((await readdir(dir)).some(isOldData)) {
+      if (converters.length === 0) throw new Error('it holds data of an earlier version')
+      for (const convert of converters) await convert(dir, openForCopy, converting)
+    }
     await keepOutOldReleases(dir)
     const session = await Session.open(dir).catch(async (error: unknown) => {
       // The disk may have filled up while the node was stopped.

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
 import { writeBackup } from '../../src/features/backup/server/backup.ts'
 import { restoreBackup } from '../../src/features/backup/server/restore.ts'
-import { joinedBackup } from '../../src/store/disk/backup.ts'
+import { joinedBackup } from '../../src/features/backup/joined.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 

@@ -270,26 +270,30 @@ test('in Chromium: React takes over a page of a server though the client has con
   expect(browser.failures).toEqual([])
 })
 
-test('in Chromium: React shows what is watched, as it changes, and how the client stands', async (context) => {
-  const why = whyNoChromium()
-  if (why !== undefined) context.skip(why)
-  const pages = await PageServer.open('test/browser/pages/react.ts')
-  const server = await runningNode({ allowedOrigins: [pages.origin] })
-  await server.state.text.set('box/a', '"first"')
-  const browser = await Browser.open()
-  const page = await browser.visit(`${pages.origin}/#${new URL(server.url).host}`)
-  const text = (): Promise<string> => page.innerText('#root')
-  await expect.poll(text).toBe('online: first')
-  await server.state.text.set('box/b', '"second"')
-  await expect.poll(text).toBe('online: second first')
-  await page.click('#root')
-  await expect.poll(text).toBe('online: nothing')
-  // The list is watched by nobody any more, the entry is.
-  await expect.poll(() => server.state.text.watched).toBeGreaterThan(0)
-  await server.state.text.set('single', '"third"')
-  await expect.poll(text).toBe('online: third')
-  expect(browser.failures).toEqual([])
-})
+test(
+  'in Chromium: React shows what is watched, as it changes, and how the client stands',
+  { tags: ['react'] },
+  async (context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    const pages = await PageServer.open('test/browser/pages/react.ts')
+    const server = await runningNode({ allowedOrigins: [pages.origin] })
+    await server.state.text.set('box/a', '"first"')
+    const browser = await Browser.open()
+    const page = await browser.visit(`${pages.origin}/#${new URL(server.url).host}`)
+    const text = (): Promise<string> => page.innerText('#root')
+    await expect.poll(text).toBe('online: first')
+    await server.state.text.set('box/b', '"second"')
+    await expect.poll(text).toBe('online: second first')
+    await page.click('#root')
+    await expect.poll(text).toBe('online: nothing')
+    // The list is watched by nobody any more, the entry is.
+    await expect.poll(() => server.state.text.watched).toBeGreaterThan(0)
+    await server.state.text.set('single', '"third"')
+    await expect.poll(text).toBe('online: third')
+    expect(browser.failures).toEqual([])
+  },
+)
 
 test(
   'in Chromium: sales arrive in order though the clock of the device is set between them',

@@ -1,3 +1,4 @@
+// @module-tag react
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, connect, type Entry, type TypedClient } from '../../src/client.ts'

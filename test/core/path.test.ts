@@ -10,7 +10,6 @@ import {
   isGlob,
   isNarrow,
   isReserved,
-  isSegment,
   lastSegment,
   literalPrefix,
   matches,
@@ -242,7 +241,6 @@ describe('shared keys', () => {
 
 test('a path has up to 64 segments, and a segment is neither a glob nor a path', () => {
   expect(pathFault(Array(MAX_SEGMENTS).fill('a b').join('/'))).toBeUndefined()
-  expect(['a', '*', 'a/b', '..'].map(isSegment)).toEqual([true, false, false, false])
   expect(['pivot/status', 'pivot/other'].map(isReserved)).toEqual([true, false])
   expect([pathJson('a\\'), pathJson('a"')]).toEqual(['"a\\\\"', '"a\\""'])
 })

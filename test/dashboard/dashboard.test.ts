@@ -264,24 +264,28 @@ test(
   },
 )
 
-test('in Chromium: schemas are shown, and what one refuses is said', async (context) => {
-  const visitor = await Visitor.open(context)
-  const schema = { type: 'object', required: ['user'] }
-  const server = await builtNode({ filters: { 'sessions/*': { schema, ttlMs: 60_000 } } })
-  const dashboard = await visitor.visit(server.url, 'rules')
-  await dashboard.shows('sessions/*')
-  await dashboard.shows('"required": [')
-  await dashboard.shows('1 min')
-  await dashboard.tab('Data').click()
-  await dashboard.button('New…').click()
-  const form = dashboard.page.getByRole('form', { name: 'New entry' })
-  await form.getByLabel('Path').fill('sessions/a')
-  await dashboard.button('Create').click()
-  await dashboard.shows('SKERRY_SCHEMA_VIOLATED')
-  await form.getByLabel('JSON').fill('{"user":"ada"}')
-  await dashboard.button('Create').click()
-  await expect.poll(() => dashboard.value.innerText()).toContain('"user": "ada"')
-})
+test(
+  'in Chromium: schemas are shown, and what one refuses is said',
+  { tags: ['expiry'] },
+  async (context) => {
+    const visitor = await Visitor.open(context)
+    const schema = { type: 'object', required: ['user'] }
+    const server = await builtNode({ filters: { 'sessions/*': { schema, ttlMs: 60_000 } } })
+    const dashboard = await visitor.visit(server.url, 'rules')
+    await dashboard.shows('sessions/*')
+    await dashboard.shows('"required": [')
+    await dashboard.shows('1 min')
+    await dashboard.tab('Data').click()
+    await dashboard.button('New…').click()
+    const form = dashboard.page.getByRole('form', { name: 'New entry' })
+    await form.getByLabel('Path').fill('sessions/a')
+    await dashboard.button('Create').click()
+    await dashboard.shows('SKERRY_SCHEMA_VIOLATED')
+    await form.getByLabel('JSON').fill('{"user":"ada"}')
+    await dashboard.button('Create').click()
+    await expect.poll(() => dashboard.value.innerText()).toContain('"user": "ada"')
+  },
+)
 
 test(
   'in Chromium: what a path held before is shown exactly, and can be restored',

@@ -1,3 +1,4 @@
+// @module-tag conversion
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'

@@ -46,6 +46,7 @@ const exceptions: Record<string, readonly string[]> = {
   'src/assembly/plugins.ts': FEATURES,
   'src/cli/commands.ts': [...FEATURES, 'tools'],
   'src/client/plugins.ts': FEATURES,
+  'src/store/plugins.ts': FEATURES,
   'dashboard/views.ts': FEATURES,
   // A restore lets each feature prepare its part.
   'src/features/backup/server/restore.ts': ['assembly'],

@@ -20,6 +20,7 @@ const LISTS = [
   'src/assembly/plugins.ts',
   'src/cli/commands.ts',
   'src/client/plugins.ts',
+  'src/store/plugins.ts',
   'dashboard/views.ts',
 ]
 

@@ -63,7 +63,7 @@ test.each(Object.entries(WATCHES))(
 
 test(
   'nodes that are closed leave no timer, whichever part has set it',
-  { tags: ['events'] },
+  { tags: ['events', 'expiry'] },
   async () => {
     const timers = new Set<Error>()
     const setTimer: Env['setTimer'] = (delayMs, callback) => {

@@ -43,7 +43,7 @@ function ledger() {
 
 test(
   'a node with files, indexes and pages in use leaves no timer and no watch of its store',
-  { tags: ['app', 'dashboard', 'indexes', 'metrics', 'tokens'] },
+  { tags: ['app', 'dashboard', 'expiry', 'indexes', 'metrics', 'tokens'] },
   async () => {
     const [dir, { open, store, env }] = [await directory(), ledger()]
     const [app, tokenFile, secretFile] = [`${dir}/app`, `${dir}/tokens.json`, `${dir}/secret`]

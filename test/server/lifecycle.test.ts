@@ -139,7 +139,7 @@ test.each([
   [{ filters: { 'a/*': { limit: { count: 1 } } } }, []],
   [{ openRead: ['a/*'] }, ["'openRead' has no effect"]],
   [{ openRead: ['a/*'], static: true }, []],
-] as const)('the options %j get the warnings %j', async (options, parts) => {
+] as const)('the options %j get the warnings %j', { tags: ['expiry'] }, async (options, parts) => {
   const { logger, lines } = logbook()
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => warn.mockRestore())

@@ -9,6 +9,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Commit } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
+import { hasFeature } from '../repo/features.ts'
 import { passTime } from '../rules/time.ts'
 
 export interface SceneOptions extends Partial<StateOptions> {
@@ -21,6 +22,14 @@ export interface SceneOptions extends Partial<StateOptions> {
 
 await loadValidators()
 
+const expiry = hasFeature('expiry')
+  ? await import('../../src/features/expiry/evictor.ts')
+  : undefined
+
+/** The option that enforces limits and times to live, unless their feature is deleted. */
+export const evictor: StateOptions['evictor'] =
+  expiry && ((...parts) => new expiry.Evictor(...parts))
+
 /** A state in simulated time, whose store deletes more than two entries by a range delete. */
 export async function scene(options: SceneOptions = {}) {
   const { env = new VirtualEnv(), versions = 0, attach } = options
@@ -28,7 +37,7 @@ export async function scene(options: SceneOptions = {}) {
   const history = new HistoryRetention({ '**': versions }, {})
   const store = await LocalStore.open(engine, env, { nodeId: 'own', deletesPerStep: 2, history })
   const watch = vi.spyOn(store, 'watch')
-  const state = new State({ store, env, hookFailed, ...options, ...attach?.(store, env) })
+  const state = new State({ store, env, hookFailed, evictor, ...options, ...attach?.(store, env) })
   onTestFinished(() => state.close())
   const values = new ValueState(state, (path, error) => hookFailed({ hook: 'watch', path, error }))
   const pass = (ms = 0, stepMs = ms) => passTime(env, ms, stepMs)

@@ -2,7 +2,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
-import { BUILDING } from '../../src/store/conversion/building.ts'
+import { BUILDING } from '../../src/store/sqlite/building.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
@@ -101,14 +101,18 @@ describe('a data directory', () => {
   })
 })
 
-test('a conversion starts anew, without the records that a killed one had copied', async () => {
-  const old = await laterDirectory()
-  const killed = await open(join(old, BUILDING))
-  // An earlier release may have deleted the entry since.
-  await killed.write([{ path: 'gone', decide: () => '1' }])
-  await killed.close()
-  const store = await open(old)
-  onTestFinished(() => store.close())
-  expect(await store.read('gone')).toBeUndefined()
-  expect(store.nodeId).not.toBe(killed.nodeId)
-})
+test(
+  'a conversion starts anew, without the records that a killed one had copied',
+  { tags: ['conversion'] },
+  async () => {
+    const old = await laterDirectory()
+    const killed = await open(join(old, BUILDING))
+    // An earlier release may have deleted the entry since.
+    await killed.write([{ path: 'gone', decide: () => '1' }])
+    await killed.close()
+    const store = await open(old)
+    onTestFinished(() => store.close())
+    expect(await store.read('gone')).toBeUndefined()
+    expect(store.nodeId).not.toBe(killed.nodeId)
+  },
+)

@@ -38,7 +38,7 @@ export const backup: Plugin = {
         app.get<BackupRoute>('/_skerry/backup', { config }, async (request, reply) => {
           await assertSameData(request.query.data, options.data)
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')
-          const { joinedBackup } = await import('../../store/disk/backup.ts')
+          const { joinedBackup } = await import('./joined.ts')
           const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
           const bytes = joinedBackup([...parts, ['store', store.backup()]])
           return sendAll(request, reply.type('application/octet-stream'), bytes)

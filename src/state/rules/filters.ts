@@ -3,7 +3,7 @@ import { parsing } from '../../core/json.ts'
 import { lastSegment } from '../../core/path.ts'
 import type { Steps } from '../../core/turns.ts'
 import type { StateEntry } from '../../core/value.ts'
-import type { Limit } from '../retention/limit.ts'
+import type { Limit } from './limit.ts'
 
 /** The visible entry of a path before and after a change; undefined if there is none. */
 export interface StateChange<T = unknown> {

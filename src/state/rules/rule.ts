@@ -2,7 +2,7 @@ import { compare } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertKey, EVERYTHING, isGlob, matches } from '../../core/path.ts'
 import type { Filter, Filters } from './filters.ts'
-import type { Limit } from '../retention/limit.ts'
+import type { Limit } from './limit.ts'
 
 /** The maximum number of filters, each configured for one path or glob. */
 const MAX_FILTERS = 1024

@@ -9,9 +9,8 @@ import { type Filter, type Filters, parsingEntry } from './filters.ts'
 import { type HookFailure, Hooks } from '../hooks.ts'
 import { assertLedHere } from './read-only.ts'
 import { ReadFilter } from './read-filter.ts'
-import type { Limit } from '../retention/limit.ts'
+import type { Limit, RetentionRule } from './limit.ts'
 import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
-import type { RetentionRule } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
 /** An operation that a filter can allow on a node that denies all by default (option `static`). */

@@ -61,15 +61,7 @@ async function* itemsOf(
   }
 }
 
-/** Concatenates the backups of several engines into one stream. */
-export async function* joinedBackup(
-  parts: readonly (readonly [name: string, bytes: AsyncIterable<Uint8Array>])[],
-): AsyncGenerator<Uint8Array> {
-  yield frame(parts.map(([name]) => name).join(' '))
-  for (const [, bytes] of parts) yield* bytes
-}
-
-function frame(content: Packable): Uint8Array {
+export function frame(content: Packable): Uint8Array {
   const payload = withChecksum('', pack(content), portableCrc32)
   const framed = new Uint8Array(LENGTH_BYTES + payload.length)
   new DataView(framed.buffer).setUint32(0, payload.length)

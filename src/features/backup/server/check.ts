@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { skerryError } from '../../../core/errors.ts'
 import { pathOfHeldKey } from '../../../store/layout.ts'
-import { isOldData } from '../../../store/conversion/building.ts'
+import { isOldData } from '../../../store/sqlite/building.ts'
 import { checkSqlite } from './database.ts'
 import { partsOf } from './directory.ts'
 

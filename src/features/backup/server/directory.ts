@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { BUILDING, holdsData } from '../../../store/conversion/building.ts'
+import { BUILDING } from '../../../store/sqlite/building.ts'
 import { LOCK } from '../../../store/sqlite/files.ts'
 
 /** The databases that features keep in subdirectories of a data directory, in backup order. */
@@ -52,4 +52,9 @@ async function isVacant(dir: string): Promise<boolean> {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return true
     throw skerryErrorFrom(error, 'FILE_FAILED', dir, messageOf(error))
   }
+}
+
+/** True if the directory holds database files of this or an earlier release, even incomplete ones. */
+export async function holdsData(dir: string): Promise<boolean> {
+  return (await readdir(dir)).some((name) => /^(CURRENT$|data\.|MANIFEST-)/.test(name))
 }

@@ -1,5 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
-import { assertKey, covers, EVERYTHING, isSegment } from '../../../core/path.ts'
+import { assertKey, covers, EVERYTHING, pathFault } from '../../../core/path.ts'
 import { type Principal, type Verb, VERBS } from '../../../server/access/access.ts'
 
 /** A grant of permissions (`verbs`) on paths and globs. */
@@ -110,7 +110,9 @@ function filledIn(template: string, places: Readonly<Record<string, readonly str
   for (const [place, values] of Object.entries(places)) {
     if (!segments.includes(place)) continue
     filled = values
-      .filter((value) => isSegment(value) && !BRACE.test(value))
+      .filter(
+        (value) => !value.includes('/') && pathFault(value) === undefined && !BRACE.test(value),
+      )
       .flatMap((value) => filled.map((path) => path.map((each) => (each === place ? value : each))))
   }
   return filled.map((path) => path.join('/')).filter(isKey)

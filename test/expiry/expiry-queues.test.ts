@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
-import { CreationQueue } from '../../src/state/retention/creation-queue.ts'
-import type { Visit } from '../../src/state/retention/expiry-queue.ts'
-import { ExpiryScan } from '../../src/state/retention/expiry-scan.ts'
-import { pathsOf } from './scene.ts'
+import { CreationQueue } from '../../src/features/expiry/creation-queue.ts'
+import type { Visit } from '../../src/features/expiry/expiry-queue.ts'
+import { ExpiryScan } from '../../src/features/expiry/expiry-scan.ts'
+import { pathsOf } from '../state/scene.ts'
 
 const MS = 1_000_000n
 

@@ -8,7 +8,7 @@ import {
   MAX_EVICTIONS,
   type Visit,
 } from './expiry-queue.ts'
-import type { Limit } from './limit.ts'
+import type { Limit } from '../../state/rules/limit.ts'
 
 /**
  * Orders entries by creation time, to evict the oldest when a glob exceeds its entry limit. Scans the store once and

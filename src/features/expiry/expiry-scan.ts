@@ -1,10 +1,10 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
+import type { Retention } from '../../state/rules/limit.ts'
 import {
   type Eviction,
   expiryOf,
   type ExpiryQueue,
   MAX_EVICTIONS,
-  type Retention,
   type Visit,
 } from './expiry-queue.ts'
 

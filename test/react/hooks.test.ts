@@ -2,7 +2,7 @@ import { act, createElement } from 'react'
 import { createRoot } from 'react-dom/client'
 import { expect, test, vi } from 'vitest'
 import { useWatch } from '../../src/react.ts'
-import { entry, scriptedClient, snapshot } from './scripted.ts'
+import { entry, scriptedClient, snapshot } from '../client/scripted.ts'
 
 test('a component has one watch for equal options, sees how it stands, and closes it at its end', async () => {
   const { client, socket, page } = await scriptedClient()

@@ -3,9 +3,9 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { checkedValue, hasChecksum } from '../disk/checksum.ts'
-import type { EngineItem, Loss } from '../engine.ts'
-import { LOST } from './building.ts'
+import { checkedValue, hasChecksum } from '../../store/disk/checksum.ts'
+import type { EngineItem, Loss } from '../../store/engine.ts'
+import { LOST } from '../../store/sqlite/building.ts'
 import { missingSteps } from './logs.ts'
 
 type Level = ClassicLevel<string, Uint8Array>

@@ -1,16 +1,11 @@
 import { stampOf } from '../../core/entry.ts'
 import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
 import { intersect } from '../../core/path.ts'
-import type { Commit, EntryStore, Write } from '../../store/entry-store.ts'
-import type { HookFailure } from '../hooks.ts'
+import type { Commit, Write } from '../../store/entry-store.ts'
+import type { RetentionContext } from '../../state/options.ts'
+import type { Retention, RetentionRule } from '../../state/rules/limit.ts'
 import { CreationQueue } from './creation-queue.ts'
-import {
-  type Eviction,
-  expiryOf,
-  type ExpiryQueue,
-  type Retention,
-  type Visit,
-} from './expiry-queue.ts'
+import { type Eviction, expiryOf, type ExpiryQueue, type Visit } from './expiry-queue.ts'
 import { ExpiryScan } from './expiry-scan.ts'
 
 /** The longest delay of Node's timers. */
@@ -18,21 +13,6 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** The default minimum interval between sweeps for expired entries. */
 const CLEANUP_INTERVAL_MS = 10_000
-
-interface RetentionContext {
-  readonly store: EntryStore
-  readonly env: Env
-  readonly report: (failure: HookFailure) => void
-}
-
-/** One retention rule of a filter: its `limit` or its `ttlMs`. */
-export interface RetentionRule {
-  readonly part: keyof Retention
-  readonly pattern: string
-  readonly retention: Retention
-  /** True if this rule applies to `path`; false if a more specific rule takes precedence. */
-  readonly holds: (path: string) => boolean
-}
 
 /** Enforces a limit or a time to live. Its deletes keep the entry's timestamp, so all nodes make the same tombstone. */
 export class Evictor {

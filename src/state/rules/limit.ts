@@ -13,3 +13,18 @@ export interface Limit {
   /** The minimum interval between sweeps for expired entries, in milliseconds. Default 10,000. */
   readonly cleanupIntervalMs?: number
 }
+
+/** A retention rule: either a limit on the number and age of entries, or a time to live. */
+export interface Retention {
+  readonly limit?: Limit
+  readonly ttlMs?: number
+}
+
+/** One retention rule of a filter: its `limit` or its `ttlMs`. */
+export interface RetentionRule {
+  readonly part: keyof Retention
+  readonly pattern: string
+  readonly retention: Retention
+  /** True if this rule applies to `path`; false if a more specific rule takes precedence. */
+  readonly holds: (path: string) => boolean
+}

@@ -1,6 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readMark } from '../sqlite/files.ts'
+import { readMark } from '../../store/sqlite/files.ts'
 
 /** The file in which old LevelDB stores saved their last acknowledged sequence number, to detect data loss. */
 const MARK = 'acknowledged'

@@ -1,3 +1,4 @@
+// @module-tag backup
 import { ClassicLevel } from 'classic-level'
 import { fstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { type FileHandle, open, readdir, truncate, writeFile } from 'node:fs/promises'
@@ -5,7 +6,8 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
-import { holdsData, isOldData } from '../../src/store/conversion/building.ts'
+import { holdsData } from '../../src/features/backup/server/directory.ts'
+import { isOldData } from '../../src/store/sqlite/building.ts'
 import { withChecksum } from '../../src/store/disk/checksum.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { itemOf } from '../../src/store/items.ts'
@@ -16,7 +18,7 @@ import { version } from '../../tools/testing/store/scene.ts'
 import { distinctText, edit, flipAt } from '../faults/files.ts'
 import { laterDirectory } from '../released/directory.ts'
 import { directory } from '../server/directory.ts'
-import { opened, pathsIn } from './sqlite-faults.ts'
+import { opened, pathsIn } from '../store/sqlite-faults.ts'
 
 type Item = readonly [key: string, value: Uint8Array]
 

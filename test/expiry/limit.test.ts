@@ -1,12 +1,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Env } from '../../src/core/env.ts'
 import type { Entry, Filters, Store } from '../../src/index.ts'
-import type { Limit } from '../../src/state/retention/limit.ts'
+import type { Limit } from '../../src/state/rules/limit.ts'
 import type { HookFailure } from '../../src/state/hooks.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { ManualEnv } from './manual-env.ts'
+import { ManualEnv } from '../state/manual-env.ts'
+import { evictor } from '../state/scene.ts'
 import { Loop, type LoopNode, loopNode, rootOf } from '../sync/loop.ts'
 
 interface Limited extends LoopNode {
@@ -21,7 +22,13 @@ async function limited(loop: Loop, id: string, filters: Filters): Promise<Limite
   const node = await loopNode(loop, id, { collectIntervalMs, ...leader })
   const failures: HookFailure[] = []
   const { store, env } = node
-  const state = new State({ store, env, filters, hookFailed: (failed) => failures.push(failed) })
+  const state = new State({
+    evictor,
+    store,
+    env,
+    filters,
+    hookFailed: (failed) => failures.push(failed),
+  })
   onTestFinished(async () => {
     state.close()
     await node.sync.stop()
@@ -118,7 +125,13 @@ test('a limit says which entries stay, follows countOf, and holds for what was t
   const filters: Filters = { 'seats/*': { limit: { countOf: () => count, order: 'asc' } } }
   const { store, env } = node
   const failures: HookFailure[] = []
-  const state = new State({ store, env, filters, hookFailed: (failed) => failures.push(failed) })
+  const state = new State({
+    evictor,
+    store,
+    env,
+    filters,
+    hookFailed: (failed) => failures.push(failed),
+  })
   const seats = { ...node, state }
   await expect.poll(() => pathsOf(seats, 'seats/*')).toEqual(paths.slice(0, 4).reverse())
   await fill(seats, ['seats/late'])
@@ -162,7 +175,7 @@ test.each(['desc', 'asc'] as const)(
     await node.store.write(paths.map((path) => ({ path, decide: () => '1' })))
     const { store, shown } = counting(node.store)
     const filters: Filters = { 'log/*': { limit: { count: 1000, order, maxAgeMs: 1_000_000 } } }
-    const state = new State({ store, env: node.env, filters })
+    const state = new State({ evictor, store, env: node.env, filters })
     onTestFinished(() => state.close())
     const log = { ...node, state }
     await expect.poll(shown).toBe(1000)
@@ -184,7 +197,7 @@ test('entries that come and go while a limit first looks are counted right', asy
   const paths = Array.from({ length: 50 }, (_, n) => `log/${n + 10}`)
   await node.store.write(paths.map((path) => ({ path, decide: () => '1' })))
   const filters: Filters = { 'log/*': { limit: { count: 50 } } }
-  const state = new State({ store: node.store, env: node.env, filters })
+  const state = new State({ evictor, store: node.store, env: node.env, filters })
   onTestFinished(() => state.close())
   const again = state.delete('log/30').then(() => state.set('log/30', '2'))
   const others = [state.set('log/late', '1'), state.delete('log/40'), state.push('log/*', '3')]
@@ -203,7 +216,7 @@ test('however often entries fall due, no two looks at them are closer than clean
   const { env } = node
   const { store, looks } = counting(node.store, env)
   const limit = { maxAgeMs: 1000, cleanupIntervalMs: 5000 }
-  const state = new State({ store, env, filters: { 'log/*': { limit } } })
+  const state = new State({ evictor, store, env, filters: { 'log/*': { limit } } })
   onTestFinished(() => state.close())
   for (let n = 0; n < 120; n++) {
     if (n < 90) await state.push('log/*', `${n}`)
@@ -231,7 +244,7 @@ test.each([2000, 5000])(
     await writeAll(1000, 3000)
     env.advance(2000)
     const visit = vi.spyOn(store, 'visit')
-    const state = new State({ store, env, filters: { 'log/*': { ttlMs: 1000 } } })
+    const state = new State({ evictor, store, env, filters: { 'log/*': { ttlMs: 1000 } } })
     onTestFinished(() => state.close())
     // If these overwrite expired entries, whole steps find nothing to evict.
     await writeAll(first, 1200)
@@ -259,7 +272,7 @@ test('a limit that says nothing, or nonsense, is refused', async () => {
   const invalid = { code: 'SKERRY_OPTION_INVALID' }
   const { store, env } = await limited(new Loop(), 'a', {})
   const make = (filter: unknown) => () =>
-    new State({ store, env, filters: { 'a/*': filter } as Filters })
+    new State({ evictor, store, env, filters: { 'a/*': filter } as Filters })
   for (const limit of [{}, 7, { count: 0 }, { count: 1.5 }, { maxAgeMs: '1' }, { countOf: 1 }]) {
     expect(make({ limit })).toThrow(expect.objectContaining(invalid))
   }

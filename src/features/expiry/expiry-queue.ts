@@ -1,15 +1,9 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
-import type { Limit } from './limit.ts'
+import type { Limit, Retention } from '../../state/rules/limit.ts'
 
 /** The most entries that one commit evicts. */
 export const MAX_EVICTIONS = 500
-
-/** A retention rule: either a limit on the number and age of entries, or a time to live. */
-export interface Retention {
-  readonly limit?: Limit
-  readonly ttlMs?: number
-}
 
 /** Visits all entries that a retention rule applies to. */
 export type Visit = (visitor: (entry: Entry) => void) => Promise<unknown>

@@ -1,35 +1,30 @@
 import { readdir, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { depthOf } from '../../core/path.ts'
-import type { EngineItem } from '../engine.ts'
-import { isIndex, stepsOf } from '../items.ts'
-import { pathOfHeldKey } from '../layout.ts'
-import { connect } from '../sqlite/driver.ts'
-import { sizeOfFile } from '../sqlite/files.ts'
-import { DATABASE, LIST_NEW, LOSE } from '../sqlite/schema.ts'
-import type { StoreEngine, StoreStep } from '../store-engine.ts'
-import { BUILDING, commitMove, finishMove, isOldData } from './building.ts'
+import type { EngineItem } from '../../store/engine.ts'
+import { isIndex, stepsOf } from '../../store/items.ts'
+import { pathOfHeldKey } from '../../store/layout.ts'
+import { connect } from '../../store/sqlite/driver.ts'
+import { sizeOfFile } from '../../store/sqlite/files.ts'
+import { DATABASE, LIST_NEW, LOSE } from '../../store/sqlite/schema.ts'
+import type { StoreEngine, StoreStep } from '../../store/store-engine.ts'
+import {
+  BUILDING,
+  commitMove,
+  type ConversionListener,
+  type Converter,
+  finishMove,
+  isOldData,
+} from '../../store/sqlite/building.ts'
 import type { OldData } from './old-data.ts'
 
 /** A conversion from LevelDB needs this multiple of the old files' size in free space, plus `MARGIN_BYTES`. */
 const GROWTH = 3
 const MARGIN_BYTES = 16 * 1024 * 1024
 
-/** A progress callback for converting an old LevelDB database. Called at the start, per chunk, and at the end. */
-export type ConversionListener = (records: number, isDone: boolean) => void
-
-/**
- * Converts the LevelDB of an earlier release, if the directory has one. An interrupted conversion starts anew.
- * @param create makes an empty engine in a directory
- */
-export async function convertOldData(
-  dir: string,
-  create: (dir: string) => Promise<StoreEngine>,
-  onProgress: ConversionListener = () => undefined,
-): Promise<void> {
-  await finishMove(dir)
+/** Converts the LevelDB of an earlier release. An interrupted conversion starts anew. */
+export const conversion: Converter = async (dir, create, onProgress = () => undefined) => {
   const names = await readdir(dir)
-  if (!names.some(isOldData)) return
   if (names.includes(DATABASE)) {
     throw new Error(`it holds '${DATABASE}' and data of an earlier version; move one of them away`)
   }

@@ -1,8 +1,19 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { LOCK, makePrivateDirectory, makePrivateFile, syncPath } from '../sqlite/files.ts'
-import { DATABASE } from '../sqlite/schema.ts'
+import type { StoreEngine } from '../store-engine.ts'
+import { LOCK, makePrivateDirectory, makePrivateFile, syncPath } from './files.ts'
+import { DATABASE } from './schema.ts'
+
+/** A progress callback for converting an old LevelDB database. Called at the start, per chunk, and at the end. */
+export type ConversionListener = (records: number, isDone: boolean) => void
+
+/** Converts the old data in `dir`. `create` makes an empty engine in a directory. */
+export type Converter = (
+  dir: string,
+  create: (dir: string) => Promise<StoreEngine>,
+  onProgress?: ConversionListener,
+) => Promise<void>
 
 /** The subdirectory in which a conversion or restore builds its files. */
 export const BUILDING = 'restoring'
@@ -23,11 +34,6 @@ const NOTICE = 'a newer version of Skerry wrote this directory: upgrade it\n'
 /** Matches the names of LevelDB's files, and of the helper files that earlier Skerry releases kept with them. */
 const OLD_FILES =
   /^(MANIFEST-\d+|\d+\.(ldb|sst|log|dbtmp)|LOG|LOG\.old|LOCK|acknowledged|reserve|lost)$/
-
-/** True if the directory holds database files of this or an earlier release, even incomplete ones. */
-export async function holdsData(dir: string): Promise<boolean> {
-  return (await readdir(dir)).some((name) => name === CURRENT || /^data\.|^MANIFEST-/.test(name))
-}
 
 /** True if a file name indicates LevelDB data. `MANIFEST-000001` does not, since an unused database has it too. */
 export function isOldData(name: string): boolean {

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import type { Commit } from '../../src/store/store.ts'
-import { scene } from './scene.ts'
+import { evictor, scene } from '../state/scene.ts'
 
 const cleanupIntervalMs = 1
 
@@ -42,6 +42,7 @@ test('retention waits for the soonest of the entries that it finds at its start'
   await values.set('a/2', 1).then(() => pass(30_000))
   for (const path of ['a/1', 'a/own']) await values.set(path, 1)
   const state = new State({
+    evictor,
     store,
     env,
     filters: { 'a/*': { ttlMs: 60_000 }, 'a/own': { ttlMs: 1e9 } },
@@ -126,6 +127,7 @@ test('a count that a range delete overtakes evicts nothing', async () => {
     return store.seq
   })
   const state = new State({
+    evictor,
     store,
     env,
     filters: { 'a/*': { limit: { count: 2, keep: 'oldest' } } },
@@ -150,7 +152,7 @@ test.each([
     await pass(2000)
     for (const name of 'xyz') await values.set(`a/${name}`, 1)
     const limit = { count, keep, maxAgeMs: 1000 }
-    const state = new State({ store, env, filters: { 'a/*': { limit } } })
+    const state = new State({ evictor, store, env, filters: { 'a/*': { limit } } })
     await pass()
     state.close()
     expect(await paths()).toEqual(kept)

@@ -1,11 +1,11 @@
 import { useMemo, useSyncExternalStore } from 'react'
-import type { ListOptions } from '../core/query/options.ts'
-import type { Client } from './client.ts'
-import type { Entry } from './entry.ts'
-import type { ClientError } from './error.ts'
-import { type SyncState, UNCONNECTED } from './status.ts'
-import { targetFor } from './find.ts'
-import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
+import type { ListOptions } from '../../../core/query/options.ts'
+import type { Client } from '../../../client/client.ts'
+import type { Entry } from '../../../client/entry.ts'
+import type { ClientError } from '../../../client/error.ts'
+import { type SyncState, UNCONNECTED } from '../../../client/status.ts'
+import { targetFor } from '../../../client/find.ts'
+import type { DataAt, Known, ListAt, TypedClient, ValueAt } from '../../../client/typed.ts'
 
 export interface Seen<V> {
   /** The newest value; undefined before anything is known. */
