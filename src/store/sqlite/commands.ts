@@ -13,8 +13,8 @@ const STATEMENT_ROWS = 32
 /** Outdated rows are removed from the change feed table after this many overwrites or removals. */
 const SWEEP_ROWS = 256
 
-/** Bounds the sweep after a large commit, since a small write would wait for it. */
-const MAX_SWEEP_ROWS = 2048
+/** A commit sweeps for its own rows and this many more, so that a small one is not slow after a large one. */
+const SMALL_SWEEP_ROWS = 2048
 
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
 const COLUMNS = 'updated, origin, seq, source, more, sum, data'
@@ -83,11 +83,11 @@ export class Commands {
   }
 
   /** The statements that delete the next batch of outdated change feed rows, if a cleanup is due. */
-  sweep(connection: Connection): Command[] {
+  sweep(connection: Connection, steps: number): Command[] {
     if (this.#outdated < SWEEP_ROWS) return []
     const from = connection.number('SELECT swept FROM progress')
     const end = 'SELECT seq FROM changes WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET ?'
-    const swept = Math.min(this.#outdated, MAX_SWEEP_ROWS)
+    const swept = Math.min(this.#outdated, SMALL_SWEEP_ROWS + steps)
     const to = connection.number(end, from, 2 * swept)
     this.#outdated -= swept
     const sql = `DELETE FROM changes WHERE seq > ? AND seq <= ?

@@ -95,7 +95,7 @@ export class Session {
   async write(steps: readonly StoreStep[]): Promise<void> {
     const commands: Command[] = [
       [COUNT, [this.writes]],
-      ...this.#commands.sweep(this.snapshots.current),
+      ...this.#commands.sweep(this.snapshots.current, steps.length),
     ]
     for (let from = 0, to = 0, turnCost = 0; to < steps.length; from = to) {
       let bytes = 0
