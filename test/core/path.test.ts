@@ -239,7 +239,7 @@ describe('shared keys', () => {
   })
 })
 
-test('a path has up to 64 segments, and a segment is neither a glob nor a path', () => {
+test('a path has up to 64 segments', () => {
   expect(pathFault(Array(MAX_SEGMENTS).fill('a b').join('/'))).toBeUndefined()
   expect(['pivot/status', 'pivot/other'].map(isReserved)).toEqual([true, false])
   expect([pathJson('a\\'), pathJson('a"')]).toEqual(['"a\\\\"', '"a\\""'])
