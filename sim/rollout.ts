@@ -1,6 +1,10 @@
 import { stampOf } from '../src/core/entry.ts'
-import { trialPath } from '../src/core/rollout.ts'
-import { hasApplied, type Rollout, type RolloutNode } from '../src/features/rollouts/rollout.ts'
+import {
+  hasApplied,
+  type Rollout,
+  type RolloutNode,
+  trialPath,
+} from '../src/features/rollouts/rollout.ts'
 import { Rollouts } from '../src/features/rollouts/rollouts.ts'
 import type { Write } from '../src/store/store.ts'
 import { nodeZlib } from '../src/sync/link/zlib.ts'

@@ -13,8 +13,3 @@ export interface Applied {
   /** True once the applied setting has taken effect, for programs that activate a setting after applying it. */
   readonly inUse?: boolean | undefined
 }
-
-/** Returns the path of the entry that overrides a setting at one node during a trial (a canary release). */
-export function trialPath(path: string, node: string): string {
-  return `${path}@${node}`
-}

@@ -3,7 +3,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { checkedValue, hasChecksum } from '../../store/disk/checksum.ts'
+import { checkedValue, EXTENSION, TYPE } from '../../store/disk/checksum.ts'
 import type { EngineItem, Loss } from '../../store/engine.ts'
 import { LOST } from '../../store/sqlite/building.ts'
 import { missingSteps } from './logs.ts'
@@ -180,4 +180,8 @@ function causeOf(error: unknown): unknown {
 
 function codeOf(error: unknown): unknown {
   return (causeOf(error) as { code?: unknown } | undefined)?.code
+}
+
+function hasChecksum(record: Uint8Array): boolean {
+  return record[0] === EXTENSION && record[1] === TYPE
 }

@@ -41,3 +41,8 @@ export interface Rollout {
 export function hasApplied({ state }: Pick<RolloutNode, 'state'>): boolean {
   return state === 'applied' || state === 'in use'
 }
+
+/** Returns the path of the entry that overrides a setting at one node during a trial (a canary release). */
+export function trialPath(path: string, node: string): string {
+  return `${path}@${node}`
+}

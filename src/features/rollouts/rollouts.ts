@@ -3,7 +3,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
 import { matches, pathFault } from '../../core/path.ts'
-import { APP_PATH, type Applied, trialPath } from '../../core/rollout.ts'
+import { APP_PATH, type Applied } from '../../core/rollout.ts'
 import { serial } from '../../core/serial.ts'
 import type { Commit, SequencedEntry } from '../../store/store.ts'
 import type { Fleet } from '../../sync/fleet/fleet.ts'
@@ -21,7 +21,7 @@ import {
 import { Probes } from './probes.ts'
 import { amended, assertApplied, namedVersion, stateOf, versionOf } from './receipt.ts'
 import { Receipts } from './receipts.ts'
-import type { Rollout, RolloutNode } from './rollout.ts'
+import { type Rollout, type RolloutNode, trialPath } from './rollout.ts'
 import { Trials } from './trials.ts'
 
 /** For this long after a setting changes, rollout status checks may ping peers without a rate limit. */

@@ -1,10 +1,9 @@
 import type { Entry, Hash } from '../../core/entry.ts'
-import { trialPath } from '../../core/rollout.ts'
 import type { Store } from '../../store/store.ts'
 import { DurableMap, json } from '../../sync/protocol/records.ts'
 import { stateOf, versionOf } from './receipt.ts'
 import type { Receipts } from './receipts.ts'
-import type { Trial } from './rollout.ts'
+import { type Trial, trialPath } from './rollout.ts'
 
 interface Plan {
   readonly trial: Trial
@@ -61,7 +60,10 @@ export class Trials {
   async #writeFor(nodes: readonly string[], path: string, data: string | null): Promise<void> {
     const write = (node: string) =>
       this.#store.write([{ path: trialPath(path, node), decide: () => data }], data?.length ?? 0)
-    await Promise.all(nodes.map(write))
+    const writes = nodes.map(write)
+    // Wait for all even if one fails, or a later delete could overtake them.
+    await Promise.allSettled(writes)
+    await Promise.all(writes)
   }
 
   async takeBack(path: string, reason: string): Promise<void> {

@@ -6,8 +6,8 @@ import { crc32OfAscii } from '../../core/crc32.ts'
 //
 // Releases without checksums skip the extension. Their own values have none, and are taken as they are.
 
-const EXTENSION = 0xd6
-const TYPE = 0x69
+export const EXTENSION = 0xd6
+export const TYPE = 0x69
 const HEAD_BYTES = 6
 
 /** Continues a CRC-32 over more bytes. */
@@ -21,10 +21,6 @@ export function withChecksum(key: string, value: Uint8Array, crc32: Crc32): Uint
   new DataView(record.buffer).setUint32(2, crc32(value, crc32OfAscii(key) ?? 0))
   record.set(value, HEAD_BYTES)
   return record
-}
-
-export function hasChecksum(record: Uint8Array): boolean {
-  return record[0] === EXTENSION && record[1] === TYPE
 }
 
 /** Strips a record's checksum; undefined if that is wrong. A record without a checksum passes as it is. */

@@ -1,6 +1,6 @@
-import { trialPath } from '../../../core/rollout.ts'
 import type { Client } from '../../../client/client.ts'
 import { stampOf } from '../../../client/entry.ts'
+import { trialPath } from '../rollout.ts'
 
 /**
  * Calls `apply` with each version of a configuration entry, one at a time, and reports the outcome to the node. If
