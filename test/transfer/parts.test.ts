@@ -42,7 +42,7 @@ test('a long import takes several commits, and a node finishes all or none of it
     found.push((await again.list('a/*')).entries.length)
     expect(await again.notes('import')).toEqual([])
   }
-  expect(found).toEqual([0, 0, 4001, 4001, 4001, 4001, 4001])
+  expect(found).toEqual([0, 0, ...Array<number>(8).fill(4001)])
 })
 
 test.each([

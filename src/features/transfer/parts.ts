@@ -14,7 +14,7 @@ const RETRY_MS = 1000
 const NOTE = 'import '
 
 /** The parts of one request, by the names of their notes. */
-type Parts = ReadonlyMap<string, readonly Entry[]>
+type Parts = Map<string, readonly Entry[]>
 
 /**
  * Merges the requests of imports, all or none. A long request takes several commits, since all writes wait for each.
@@ -35,11 +35,11 @@ export class Imports {
   async resume(): Promise<void> {
     // Servers that share a store write no such notes.
     if (!this.#store.keepsOrder) return
-    const all = new Map<string, Map<string, Entry[]>>()
+    const all = new Map<string, Parts>()
     for (const { name, value } of await this.#store.notes(NOTE)) {
       const id = name.slice(0, name.lastIndexOf(' '))
       const entries = readTuple(unpack(value), 'import').map(readEntry)
-      all.set(id, (all.get(id) ?? new Map<string, Entry[]>()).set(name, entries))
+      all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
     }
     for (const [id, parts] of all) await this.#settle(parts, parts.has(`${id} 0`))
   }
@@ -79,7 +79,12 @@ export class Imports {
 
   async #finish(parts: Parts, by?: Writer): Promise<number> {
     let changed = 0
-    for (const part of parts.values()) changed += await this.#mergePart(part, by)
+    for (const [name, part] of parts) {
+      changed += await this.#mergePart(part, by)
+      // Empty the part, or a retry could bring back entries that were deleted since.
+      parts.set(name, [])
+      await this.#store.saveNotes([{ name, value: pack([]) }])
+    }
     await this.#drop(parts)
     return changed
   }
