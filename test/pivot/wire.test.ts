@@ -19,9 +19,9 @@ test('a number fits exactly if JSON.parse finds it finite, however deep it lies'
   const number = fc
     .tuple(
       fc.constantFrom('', '-'),
-      fc.constantFrom('0', '1', '2', '999999999', '1000000000', '9'.repeat(309)),
+      fc.constantFrom('0', '1', '2', '999999999', '1000000000', '9'.repeat(210), '9'.repeat(309)),
       fc.constantFrom('', '.5', `.${'0'.repeat(400)}1`),
-      fc.constantFrom('', 'e100', 'E+299', 'e300', 'e308', 'e0309', 'e-999', 'e1000'),
+      fc.constantFrom('', 'e99', 'e100', 'E+299', 'e300', 'e308', 'e0309', 'e-999', 'e1000'),
     )
     .map((parts) => parts.join(''))
   fc.assert(

@@ -34,7 +34,8 @@ export function pivotJson(entry: Entry): string {
 
 /** Matches an exponent of three digits, which may overflow a float64. */
 const LONG_EXPONENT = /[eE](?<=\d.)\+?\d{3}/
-const LONG_DIGITS = 309
+/** The fewest digits that overflow a float64 with an exponent of two digits. */
+const LONG_DIGITS = 210
 
 /** Matches a number without its sign, unless it is plainly below 10^308. */
 const LARGE_NUMBER = /(?<![\d.])(?!\d{1,9}(?:\.\d+)?(?:[eE]\+?[0-2]?\d?\d)?[^\d.eE])\d[\d.eE+-]*/g
