@@ -22,7 +22,7 @@ import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
 import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
-import { BEHIND_MERGES, Collection, takeHorizonsOver } from './tombstones/collection.ts'
+import { Collection, takeHorizonsOver } from './tombstones/collection.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
 import { ReadAhead } from './reads/ahead.ts'
@@ -58,7 +58,7 @@ export class LocalStore implements port.Store {
   readonly #withheld: Opened['withheld']
   readonly #archive: Archive
   readonly creations: Reader
-  readonly lengthOf: (path: string) => number
+  readonly lengthOf = (path: string): number => this.#engine.lengthOf(path)
   readonly #knowledge: Knowledge
   readonly #submit: Submit = (run, load) => this.#loads.submit(run, load)
   #identity: identities.Identity
@@ -121,8 +121,7 @@ export class LocalStore implements port.Store {
     this.#deferred = new DeferredVersions(env, parts.engine, this.#clock, submit)
     const archived = { engine: parts.engine, ledger: opened.ledger, time: () => this.#clock.time() }
     this.#archive = new Archive(archived, options.history ?? NO_HISTORY, opened.archived)
-    this.#loads = new Loads({ ...parts, archive: this.#archive })
-    this.lengthOf = this.#engine.lengthOf
+    this.#loads = new Loads({ ...parts, archive: this.#archive, disk: this.disk })
     this.#knowledge = { nodeId: this.nodeId, acknowledged: this.wasAcknowledged.bind(this) }
   }
 
@@ -237,7 +236,7 @@ export class LocalStore implements port.Store {
   }
 
   saveCheckpoints(checkpoints: readonly port.Checkpoint[]): Promise<void> {
-    const load = { sender: checkpoints[0]?.peer }
+    const load = { sender: checkpoints[0]?.peer, isBehind: true }
     return this.#submit((group) => this.#ledger.keepCheckpoints(group, checkpoints), load)
   }
 
@@ -281,7 +280,8 @@ export class LocalStore implements port.Store {
 
   async collect(rule: port.CollectionRule): Promise<number> {
     const parts = { engine: this.#engine, ledger: this.#ledger, horizons: this.#horizons }
-    const submit = <T>(run: (group: Group) => T) => this.#submit(run, BEHIND_MERGES)
+    // Overtake no merge, since the earlier horizons chose its doubted paths.
+    const submit = <T>(run: (group: Group) => T) => this.#submit(run, { isHeavy: true })
     const collected = await new Collection({ ...parts, submit }).run(rule)
     await this.#archive.end(rule.expired, this.#submit)
     return collected
@@ -292,10 +292,11 @@ export class LocalStore implements port.Store {
   }
 
   raiseHorizons(horizons: readonly Pick<port.Horizon, 'key' | 'stamp'>[]): Promise<void> {
-    return this.#submit((group) => {
+    const raise = (group: Group): void => {
       takeHorizonsOver(group, this.#horizons, horizons)
       for (const { stamp } of horizons) this.#clock.observe(stamp)
-    }, BEHIND_MERGES)
+    }
+    return this.#submit(raise, { isBehind: horizons.some(({ stamp }) => stamp > 0n) })
   }
 
   withheld(limit: number, after?: string): Promise<port.Withheld[]> {

@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { missingSteps } from '../../src/features/conversion/logs.ts'
+import { markText } from '../../src/store/sqlite/files.ts'
 import { directory } from '../server/directory.ts'
 
 describe('the operations missing from the logs of LevelDB', () => {

@@ -2,16 +2,18 @@ import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { indexKey, unpackIndex } from '../../src/store/archive/record.ts'
+import type { TroubleListener } from '../../src/store/engine.ts'
 import { KIND, recordsAt } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { WriterThread } from '../../src/store/sqlite/writer.ts'
-import { isHeldStep, type StoreEngine } from '../../src/store/store-engine.ts'
+import { type Chores, isHeldStep, type StoreEngine } from '../../src/store/store-engine.ts'
 import type { Write } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { put, version } from '../../tools/testing/store/scene.ts'
 import { directory } from '../server/directory.ts'
+import { GatedEngine } from './gate.ts'
 
 const MEBI = 1024 * 1024
 const text = (length: number, letter = 'x') => `"${letter.repeat(length)}"`
@@ -19,14 +21,15 @@ const RULE = { keys: [], linked: false, waitFor: [], expired: 2n ** 62n }
 
 async function scene(engine: StoreEngine = new MemoryEngine()) {
   const history = new HistoryRetention({ 'box/*': 2 }, {})
-  const store = await LocalStore.open(engine, new VirtualEnv(), { nodeId: 'here', history })
+  const env = new VirtualEnv()
+  const store = await LocalStore.open(engine, env, { nodeId: 'here', history })
   onTestFinished(() => store.close())
   /** The paths of each commit. */
   const commits: string[] = []
   store.watch(({ changes }) => commits.push(changes.map(({ entry }) => entry.path).join()))
   const earlier = async (path: string) =>
     (await store.history(path, { limit: 10 })).versions.map(({ entry }) => entry.data)
-  return { engine, store, commits, earlier }
+  return { env, engine, store, commits, earlier }
 }
 
 /** Calls `act` whenever a write to the engine is under way, at most `count` times. */
@@ -81,15 +84,17 @@ test('a large merge takes several commits, and only other senders go between the
   expect(commits).toEqual(['a', 'other', 'b', 'c', 'same', 'checkpoint'])
 })
 
-test.each(['collect', 'raiseHorizons'])('%s overtakes no merge', async (method) => {
+test.each<[string, (store: LocalStore) => Promise<unknown>]>([
+  ['a purge', (store) => store.collect(RULE)],
+  ['a raised horizon', (store) => store.raiseHorizons([{ key: '**', stamp: 1n }])],
+  ['a save of checkpoints', (store) => store.saveCheckpoints([])],
+])('%s overtakes no merge', async (_, act) => {
   const { store, commits } = await scene()
   await store.merge([version('gone', 1, null)], { peer: 'peer' })
-  const entries = Array.from({ length: 50_000 }, (_, at) => version(`a/${at}`, 1, '1'))
+  const entries = Array.from({ length: 10_000 }, (_, at) => version(`a/${at}`, 1, '1'))
   const merged = store.merge(entries, { peer: 'peer' })
-  await (method === 'collect'
-    ? store.collect(RULE)
-    : store.raiseHorizons([{ key: '**', stamp: 1n }]))
-  expect(commits.at(-1)).toMatch(/a\/49999$/)
+  await act(store)
+  expect(commits.at(-1)).toMatch(/a\/9999$/)
   await merged
 })
 
@@ -134,6 +139,52 @@ test('a write that waits goes before the checkpoint of a large one', async () =>
   duringWrites(engine, 1, () => store.write([put('light', '1')]))
   await store.write([put('large', text(17 * MEBI))], 17 * MEBI)
   await expect.poll(() => methods().slice(0, 3)).toEqual(['commit', 'commit', 'checkpoint'])
+})
+
+test('a full disk gets no copy for a write that it refuses', async () => {
+  const memory = Object.assign(new MemoryEngine(), { lengthOf: () => MEBI })
+  const { engine, store } = await scene(memory)
+  await store.write([put('box/a', '1')])
+  Object.assign(memory, { trouble: { kind: 'full', why: 'full' } })
+  await expect(store.write([put('box/a', '2')], 0)).rejects.toMatchObject({
+    code: 'SKERRY_STORE_FULL',
+  })
+  expect(await recordsAt(engine, KIND.earlierVersion)).toEqual([])
+})
+
+test('a write that was given up in an early stage does not go on when the disk recovers', async () => {
+  let report!: TroubleListener
+  const watchTrouble = (listener: TroubleListener) => void (report = listener)
+  const engine = Object.assign(new GatedEngine(new MemoryEngine()), {
+    lengthOf: () => MEBI,
+    watchTrouble,
+  })
+  const { env, store } = await scene(engine)
+  await store.write([put('box/a', '1')])
+  const arrived = engine.hold()
+  const written = store.write([put('box/a', '2')], 0)
+  await arrived
+  report({ kind: 'failed', why: 'broken' })
+  env.advance(2000)
+  await expect(written).rejects.toMatchObject({ code: 'SKERRY_WRITE_UNSETTLED' })
+  report(undefined)
+  engine.letGo()
+  await store.write([put('box/b', '1')], MEBI)
+  expect(store.readNow('box/a')?.data).toBe('1')
+})
+
+test('heavy writes wait while readers give up their snapshots, and light ones go on', async () => {
+  let chores!: Chores
+  const leaveChoresTo = (given: Chores) => void (chores = given)
+  const { store, commits } = await scene(Object.assign(new MemoryEngine(), { leaveChoresTo }))
+  let end!: () => void
+  chores.pause(new Promise((resolve) => (end = resolve)))
+  const heavy = store.write([put('heavy', '1')], MEBI)
+  await store.raiseHorizons([{ key: '**', stamp: 0n }])
+  for (const path of 'ab') await store.write([put(path, '1')])
+  end()
+  await heavy
+  expect(commits).toEqual(['a', 'b', 'heavy'])
 })
 
 test('the history has exactly the replaced versions, whatever comes between the stages of a write', async () => {

@@ -21,7 +21,7 @@ import {
   unpackKept,
   unpackIndex,
 } from './record.ts'
-import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
+import { type ArchiveParts, copyOf, oldestOf, readIndex, Step } from './step.ts'
 
 /** The number of old versions to remove per transaction when version histories are cleared. */
 const CLEAR_BATCH = 1000
@@ -80,13 +80,14 @@ export class Archive {
     const { engine, copies } = this.#parts
     const index = readIndex(engine, path)
     if (index.next > index.first) engine.sizeOf(keptKey(path, index.first))
-    if (engine.lengthOf(path) === 0 || copies.get(path)?.entry.deref() === entry) return
-    const value = packKept({ entry, kind: 'superseded', keptAt: this.#parts.time() })
+    if (engine.lengthOf(path) === 0 || copyOf(this.#parts, entry)) return
+    const keptAt = this.#parts.time()
+    const value = packKept({ entry, kind: 'superseded', keptAt })
     copies.delete(path)
     group.keep({ key: keptKey(path, index.next), value })
     // Store even an empty index, so that clearing the history finds the copy.
     group.keep({ key: indexKey(path), value: packIndex(index) })
-    const copy = { entry: new WeakRef(entry), bytes: value.length }
+    const copy = { entry: new WeakRef(entry), bytes: value.length, keptAt }
     group.afterwards(() => copies.set(path, copy))
   }
 

@@ -18,12 +18,13 @@ import {
 import { wasSeen, withSeen } from './seen-writes.ts'
 
 const NOTHING = new Uint8Array(0)
+const MAX_COPY_NS = 5_000_000_000n
 
 export interface ArchiveParts {
   readonly engine: Required<Pick<StoreEngine, 'get' | 'scan' | 'sizeOf' | 'lengthOf'>>
   readonly policy: HistoryPolicy
   /** The versions that are already stored at the next place of their history, by path. */
-  readonly copies: Map<string, { readonly entry: WeakRef<Entry>; readonly bytes: number }>
+  readonly copies: Map<string, { entry: WeakRef<Entry>; bytes: number; keptAt: bigint }>
   /** Wall time in nanoseconds. */
   time(): bigint
 }
@@ -32,6 +33,13 @@ export interface ArchiveParts {
 export function oldestOf(parts: ArchiveParts, path: string): bigint {
   const maxAge = parts.policy.maxAgeNs(path)
   return maxAge === undefined ? 0n : parts.time() - maxAge
+}
+
+/** Finds the stored copy of a version. An old one does not count, since it would show a wrong time. */
+export function copyOf(parts: ArchiveParts, entry: Entry): { bytes: number } | undefined {
+  const copy = parts.copies.get(entry.path)
+  if (copy?.entry.deref() !== entry) return undefined
+  return parts.time() - copy.keptAt < MAX_COPY_NS ? copy : undefined
 }
 
 export function readIndex(engine: Pick<Engine, 'get'>, path: string): HistoryIndex {
@@ -109,11 +117,9 @@ export class Step {
     index: HistoryIndex,
     version: Pick<KeptVersion, 'entry' | 'kind'>,
   ): HistoryIndex {
-    const { copies } = this.#parts
-    const copy = copies.get(path)
-    copies.delete(path)
-    const isStored = version.kind === 'superseded' && copy?.entry.deref() === version.entry
-    const value = isStored ? undefined : packKept({ ...version, keptAt: this.#parts.time() })
+    const copy = version.kind === 'superseded' ? copyOf(this.#parts, version.entry) : undefined
+    this.#parts.copies.delete(path)
+    const value = copy ? undefined : packKept({ ...version, keptAt: this.#parts.time() })
     if (value) this.#ops.set(keptKey(path, index.next), value)
     return { ...index, next: index.next + 1, bytes: index.bytes + (value?.length ?? copy!.bytes) }
   }

@@ -46,6 +46,7 @@ interface Progress {
 
 interface LoadsParts {
   readonly queue: CommitQueue
+  readonly disk: Pick<StoreEngine, 'trouble'>
   readonly engine: Pick<StoreEngine, 'maxLoadedCharacters'> & { lengthOf(path: string): number }
   readonly pages: { get(path: string): Held | undefined }
   readonly archive: { prepare(group: Group, entry: Entry): void }
@@ -109,7 +110,7 @@ export class Loads {
 
   /** Goes on reading ahead, and returns true if the request itself can run in this group. */
   *#preparing(group: Group, progress: Progress): Steps<boolean> {
-    const { queue, engine, pages, archive, ahead } = this.#parts
+    const { queue, engine, pages, archive, ahead, disk } = this.#parts
     const { items, read } = progress
     const most = engine.maxLoadedCharacters ?? Infinity
     let reads = 0
@@ -121,7 +122,8 @@ export class Loads {
         read.set(path, held)
         progress.characters += sizeOf(held.entry)
         yield
-        ahead.keep(() => archive.prepare(group, held.entry))
+        // A full disk needs its room for deletes.
+        if (!disk.trouble) ahead.keep(() => archive.prepare(group, held.entry))
       }
       yield
       reads += engine.lengthOf(path) > 0 ? READS_IN_TURN : 1

@@ -13,6 +13,8 @@ const MAX_GROUP = 1024
 export interface Place {
   /** True gives the request a commit of its own, and lets light requests overtake it. */
   readonly isHeavy?: boolean
+  /** True keeps even a light request behind all earlier ones. */
+  readonly isBehind?: boolean
   /** The peer or client whose requests never overtake each other. */
   readonly sender?: string | undefined
   /** While this returns false, the request runs again in the next commit of its lane. */
@@ -26,7 +28,9 @@ interface Request {
   readonly number: number
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
-  result: unknown
+  result?: unknown
+  isAbandoned?: true
+  committed?: () => void
   /** The request's changes lie between these positions in those of its commit. */
   span?: readonly [from: number, to: number]
 }
@@ -77,19 +81,23 @@ export class CommitQueue {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
     const [light, heavy] = [this.#light, this.#heavy]
     if (light.length + heavy.length >= MAX_QUEUED) return Promise.reject(skerryError('STORE_BUSY'))
-    const sender = place?.sender
-    const isSenders = (other?: Request) => other?.place?.sender === sender
-    const follows =
-      sender !== undefined && (isSenders(this.#heavyUnderWay) || heavy.some(isSenders))
-    const lane = place?.isHeavy || follows ? heavy : light
+    const lane = place && (place.isHeavy || this.#followsHeavy(place)) ? heavy : light
     const result = new Promise<T>((resolve, reject) => {
-      lane.push({ run, place, number: this.#count++, resolve, reject, result: undefined })
+      lane.push({ run, place, number: this.#count++, resolve, reject })
     })
-    // The first of a group stands for all.
-    if (lane === light && light.length === 1)
-      this.#env.awaitWrite?.(result, this.#heavyUnderWay !== undefined)
+    // Report only the first write of a group. Its wait ends with the commit, since subscribers need slices too.
+    if (lane === light && light.length === 1 && this.#env.awaitWrite) {
+      const committed = new Promise<void>((resolve) => (light[0]!.committed = resolve))
+      this.#env.awaitWrite(Promise.race([result, committed]), this.#heavyUnderWay !== undefined)
+    }
     this.#draining ??= this.#drain()
     return result
+  }
+
+  #followsHeavy({ sender, isBehind }: Place): boolean {
+    const isBefore = (other?: Request) =>
+      other !== undefined && (isBehind || (sender !== undefined && other.place?.sender === sender))
+    return isBefore(this.#heavyUnderWay) || this.#heavy.some(isBefore)
   }
 
   /** True while a light request waits. */
@@ -124,7 +132,8 @@ export class CommitQueue {
 
   /** Rejects the requests of the commit in flight. The commit itself continues, and may still succeed. */
   abandon(error: SkerryError): void {
-    for (const request of this.#underWay) request.reject(error)
+    for (const request of this.#underWay)
+      Object.assign(request, { isAbandoned: true }).reject(error)
   }
 
   /** Refuses further requests and finishes those that wait. */
@@ -163,12 +172,11 @@ export class CommitQueue {
     try {
       if (!group.isEmpty) await this.#target.commit(group, turns)
       for (const request of accepted) {
-        if (request.place?.isDone?.() === false) lane.unshift(request)
-        else
-          request.resolve(
-            (group.delayOf(...request.span!)?.then(() => request.result) ??
-              request.result) as never,
-          )
+        const { place, result, span, isAbandoned } = request
+        request.committed?.()
+        const delay = group.delayOf(...span!)
+        if (place?.isDone?.() === false && !isAbandoned) lane.unshift(request)
+        else request.resolve((delay?.then(() => result) ?? result) as never)
       }
     } catch (error) {
       const known = error instanceof SkerryError

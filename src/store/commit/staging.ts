@@ -41,7 +41,7 @@ export class Staging {
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
   protected by: Writer | undefined
-  /** The last work of listeners that answers wait for, by path. The empty path stands for all. */
+  /** The work of listeners that the answer to a write waits for, by path. The key `''` applies to all writes. */
   readonly #delays = new Map<string, Promise<void>>()
   readonly #callbacks: (() => void)[] = []
   readonly #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
@@ -106,7 +106,7 @@ export class Staging {
     for (const path of paths) this.#delays.set(path, work)
   }
 
-  /** Returns what the answer to some of the changes waits for. */
+  /** Returns a promise for the listeners' work on the changes from `from` to `to`; undefined if there is none. */
   delayOf(from: number, to: number): Promise<unknown> | undefined {
     if (this.#delays.size === 0) return undefined
     const paths = this.changes.slice(from, to).map(({ entry }) => entry.path)

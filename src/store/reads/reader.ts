@@ -81,7 +81,8 @@ export class Reader implements OrderedReads, CreationIndex {
     for (const [path, held] of records) {
       if (!isCopy || group.replaced(path) !== undefined) this.#keep(path, held)
     }
-    for (const path of collected.keys()) this.#cache.delete(path)
+    for (const path of collected.keys())
+      for (const kept of [this.#cache, this.#long]) kept.delete(path)
   }
 
   clearCache(): void {

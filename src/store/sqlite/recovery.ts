@@ -89,7 +89,10 @@ export class RecoveringEngine {
   #scheduleChore(): void {
     const isDue = () => this.session.logBytes > LOG_BYTES && !this.session.isClosed
     const chore = async (): Promise<void> => {
-      if (this.#missingBytes > 0) await this.#keepRoom().then(() => this.#scheduleChore())
+      const missing = this.#missingBytes
+      if (missing > 0) await this.#keepRoom()
+      // Schedule no further chore while the reserve can't grow, or chores would never end.
+      if (missing > 0 && this.#missingBytes === 0) this.#scheduleChore()
       else if (isDue()) await this.session.checkpoint(this.#chores)
     }
     // After a failed checkpoint the log grows, until a write reports the fault.

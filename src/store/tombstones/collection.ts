@@ -11,9 +11,6 @@ import type { StoreEngine } from '../store-engine.ts'
 /** The most tombstones to purge in one commit, so that other writes are barely delayed. */
 const BATCH = 500
 
-/** Keeps a purge from overtaking a merge, whose doubted paths were chosen by the earlier horizons. */
-export const BEHIND_MERGES = { isHeavy: true }
-
 interface Due {
   readonly path: string
   readonly seq: number
