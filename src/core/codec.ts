@@ -24,9 +24,9 @@ const SHARED_BYTES_MAX = 64 * 1024
 export function pack(value: Packable): Uint8Array {
   const packed = packr.pack(value)
   if (packed.buffer.byteLength < SHARED_BYTES_MAX) return packed
-  // Give the space back: the encoder replaces a full buffer by a new one of up to six times the longest text.
+  // Rewind the encoder, so that it reuses this space. It would replace a full buffer by another large one.
   packr.position -= packed.length
-  // Copy into a Buffer too: the Redis client accepts no other byte arrays, and short ones come from a pool.
+  // Copy into a Buffer, since the Redis client accepts no other byte arrays.
   return (packed.constructor as Uint8ArrayConstructor).from(packed)
 }
 

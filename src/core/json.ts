@@ -66,10 +66,7 @@ export function countMembers(text: string, most: number): number {
   return count
 }
 
-/**
- * The JSON texts of the elements of a JSON array.
- * @throws SKERRY_JSON_INVALID if the text is not a JSON array
- */
+/** Splits a JSON array into the texts of its elements. Any other text throws SKERRY_JSON_INVALID. */
 export function jsonElements(text: string): string[] {
   assertJson(text)
   return splitElements(text)
@@ -83,20 +80,13 @@ export function splitElements(text: string): string[] {
 
 /** Splits a valid JSON array into its elements, without checking it. */
 export function elementsIn(text: string): string[] {
-  const elements: string[] = []
-  let at = skipSpace(text, skipSpace(text, 0) + 1)
-  while (text[at] !== ']') {
-    const end = valueEnd(text, at)
-    elements.push(text.slice(at, end))
-    at = nextPart(text, end)
-  }
-  return elements
+  return Array.from(partsIn(text), ([, element]) => element)
 }
 
 /** Cuts a valid JSON object or array into its members or elements, one at a time. An element's name is empty. */
 export function* partsIn(text: string): Generator<[name: string, value: string], void> {
   const open = skipSpace(text, 0)
-  for (let at = skipSpace(text, open + 1); text[at] !== ']' && text[at] !== '}';) {
+  for (let at = skipSpace(text, open + 1); !']}'.includes(text[at] ?? ']');) {
     const nameEnd = text[open] === '{' ? stringEnd(text, at) : at
     const start = nameEnd === at ? at : valueStart(text, nameEnd)
     const end = valueEnd(text, start)
@@ -349,7 +339,7 @@ export function* parsing(
     const start = nameEnd === at ? at : valueStart(text, nameEnd)
     const child = text[start] === '{' ? {} : text[start] === '[' ? [] : undefined
     const end = child === undefined ? valueEnd(text, start) : start + 1
-    // Count a long value as many steps, since a commit runs only a few.
+    // Yield once per step of a long value, since a write that yields often is moved out of its commit.
     for (let step = at; step < end && endsStep(step, end); step += STEP_CHARACTERS) yield
     const value = child ?? scalarOf(text.slice(start, end))
     if (Array.isArray(parent)) parent.push(value)

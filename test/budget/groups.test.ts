@@ -214,3 +214,25 @@ test.each(['set', 'push'] as const)(
     expect(await state.keys()).toHaveLength(300)
   },
 )
+
+test('a glob beyond the first 128 that is watched behind a queued delete keeps its entries', async () => {
+  let resume!: () => void
+  const paused = new Promise<void>((resolve) => (resume = resolve))
+  const env = Object.assign(new VirtualEnv(), { nextSlice: () => Promise.resolve() })
+  const store = await LocalStore.open(new MemoryEngine(), env, { deletesPerStep: 1 })
+  const state = new State({ store, env })
+  for (const parent of pathsOf(129)) state.watch(`${parent}/*`, new Watcher())
+  await store.write(writesOf(['a/8', 'a/9'], '1'))
+  env.nextSlice = () => paused
+  await state.set('long', `"${'x'.repeat(200_000)}"`)
+  await state.delete('a/*')
+  for (const path of ['a/1', 'a/2']) await state.set(path, '1')
+  const watcher = new Watcher()
+  state.watch('a/*', watcher)
+  await new Promise(setImmediate)
+  resume()
+  await state.set('a/3', '1')
+  await expect
+    .poll(() => watcher.copy)
+    .toMatchObject(['a/3', 'a/2', 'a/1'].map((path) => ({ path })))
+})

@@ -191,7 +191,7 @@ test('long data keeps the same original text as short data', () => {
     (value) => Object.assign(value, { 1: 7 }),
     (value) => Object.fromEntries(Object.entries(value).reverse()),
     (value) => Object.fromEntries(Object.entries(value).slice(0, -1)),
-    (value) => Object.values(value).slice(0, -1),
+    (value) => Object.values<unknown>({ ...value }).slice(0, -1),
   )
   const check = fc.property(json, filters, (text, filter) => {
     const restated = (data: string) =>

@@ -47,7 +47,7 @@ export function memberJson(data: string, names: readonly string[]): string | und
   return from === -1 ? undefined : data.slice(from, to)
 }
 
-/** Bounds the offset of a member's name by a search, which is far faster than a walk over all members. */
+/** Returns the last offset at which the name may occur. A text search is far faster than a walk over all members. */
 function lastPlaceOf(data: string, name: string): number {
   // An escape could hide the name.
   if (data.includes('\\')) return Infinity

@@ -3,6 +3,7 @@ import type { FastifyReply } from 'fastify'
 import { pipeline, Readable, type Transform } from 'node:stream'
 import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } from 'node:zlib'
 import { nextSlice } from '../../runtime/event-loop.ts'
+import { bytesOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import { SMALL_BYTES } from '../access/capacity.ts'
 import { logged } from '../http/ending.ts'
 
@@ -37,7 +38,7 @@ const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'i
 export function sendText(reply: FastifyReply, text: string): FastifyReply {
   if (text.length < COMPRESS_FROM_BYTES) return reply.send(text)
   if (text.length < SMALL_BYTES) return sendLong(reply, text)
-  // Send in another slice, since the text has used up this one.
+  // Yield before sending, since building the text has used up this time slice.
   void reply.server.capacity
     .hold(reply, text.length)
     .then(() => nextSlice())
@@ -48,7 +49,7 @@ export function sendText(reply: FastifyReply, text: string): FastifyReply {
 function sendLong(reply: FastifyReply, text: string): FastifyReply {
   const encoding = encodingOf(reply)
   const pack = PACKERS[encoding ?? 'identity']
-  if (pack === undefined) return reply.send(text)
+  if (pack === undefined) return reply.send(text.length < TRANSCODED_BYTES ? text : bytesOf(text))
   pack(text, (error, packed) => {
     if (error !== null) void reply.send(error)
     else void reply.header('content-encoding', encoding).send(packed)

@@ -6,7 +6,7 @@ import type { Change } from '../../store/entry-store.ts'
 /** The weight from which a job waits for a time slice of its own, so that it does not lengthen its commit. */
 export const HEAVY = 128 * 1024
 
-/** The weight of a change apart from its entries. */
+/** The fixed cost of one change, in characters. */
 const CHANGE_WEIGHT = 200
 
 /** Runs jobs in order. A light job starts synchronously. All yield to the event loop after each time slice. */
@@ -51,6 +51,7 @@ export class Backlog {
     for (let [job] = this.#jobs; job !== undefined; [job] = this.#jobs) {
       const steps = job.steps[Symbol.iterator]()
       while (steps.next().done !== true) if (turns.isOver) await turns.next()
+      if (this.#jobs.length > 1 && turns.isOver) await turns.next()
       this.weight -= this.#jobs.shift()!.weight
     }
   }

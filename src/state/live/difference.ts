@@ -36,7 +36,7 @@ export function* differenceOf(
 function* allMembers(before: string, after: string): Steps<[Members, Members] | undefined> {
   const one = yield* membersBetween(before, firstMember(before), Infinity)
   const two = one && (yield* membersBetween(after, firstMember(after), Infinity))
-  return two && [one!.members, two.members]
+  return two && [one.members, two.members]
 }
 
 /** Measures the common prefix of two texts up to `most` characters, or with `fromEnd` their common suffix. */

@@ -52,10 +52,10 @@ export class Live {
   readonly #byGlob = new Map<string, View>()
   /** The live views that may lag behind a commit: those with a query or a read filter, and globs beyond the limit. */
   readonly #byQuery = new Map<string, View>()
-  /** The views of `#byPath` and `#byGlob`. */
+  /** The direct views: those of `#byPath` and `#byGlob`. They are updated before a write is answered. */
   readonly #direct = new Patterns<View>()
   readonly #backlog: Backlog
-  /** Runs the heavy updates of direct views. The writes wait for them, which bounds this queue. */
+  /** Runs the heavy updates of direct views after their commit. Writers wait for them, so the queue stays bounded. */
   readonly #heavy: Backlog
   /** The last unfinished update of each direct view that is behind. */
   readonly #behind = new Map<View, Promise<unknown>>()
@@ -221,7 +221,7 @@ export class Live {
         ? await contentsOf(view, await turns.run(filter.initial(entries)), turns)
         : await contentsOf(view, entries, turns, characters)
       const filling = view.fill(seq, contents, filter)
-      isFilled = await (filter || view.query
+      isFilled = await (this.#byQuery.get(view.name) === view
         ? this.#backlog.run(filling)
         : this.#inOrder(view, filling))
     }
@@ -281,7 +281,7 @@ export class Live {
       run(view, this.#update(view, view.change(seq, noted)), noted.keys())
   }
 
-  /** Runs an update of a direct view at once, unless it is heavy or the view is behind. */
+  /** Runs an update of a direct view at once. Queues it instead if it is heavy, or if the view has queued updates. */
   #inOrder<T>(view: View, steps: Steps<T>, weight = 0): T | Promise<T> {
     if (weight < HEAVY && !this.#behind.has(view)) return atOnce(steps)
     const done: Promise<T> = this.#heavy.run(steps, weight).finally(() => {

@@ -10,7 +10,7 @@ const MAX_PRINTED_DEPTH = 128
 /** The length of the JSON that is printed between two chances to yield to the event loop. */
 const PIECE_CHARACTERS = 8 * 1024
 
-/** Matches the names that JavaScript moves to the front of an object. */
+/** Matches integer keys. JavaScript lists them first, so their order is ignored. */
 const INDEX = /^(0|[1-9]\d{0,9})$/
 
 /**
@@ -89,7 +89,7 @@ function* printing(value: unknown, depth: number): Steps<string | undefined> {
   return names === undefined ? `[${parts.text}]` : `{${parts.text}}`
 }
 
-/** Joins members or elements piece by piece, since many small strings that stay alive slow the garbage collector. */
+/** Joins JSON parts with commas, in chunks. Many small live strings would slow the garbage collector. */
 class Parts {
   #joined = ''
   #piece: string[] = []

@@ -15,7 +15,7 @@ const MAX_MERGES_OF_PATH = 200
 export class Rewriting {
   /** The number of entries matched so far by this write batch's glob deletes. Used to enforce a limit. */
   listedDeletes = 0
-  /** True if the batch has so much data that filtering its short writes too would lengthen the commit. */
+  /** True for a large batch. All its write filters run before the commit, even for short writes. */
   readonly isLong: boolean
   readonly #limit: number
   /** The JSON data that each path is expected to hold after the batch's writes so far. */

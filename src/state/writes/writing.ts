@@ -82,7 +82,7 @@ interface Patched {
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
-  /** True runs the write filter ahead of the commit even if the data is short. */
+  /** Makes the write filter run before the commit, even for short data. */
   readonly isEarly?: boolean
 }
 
@@ -173,7 +173,7 @@ export class Planner {
     const base = op !== 'patch' ? undefined : batch ? batch.baseOf(path, held) : held()
     const isEarly = batch?.isLong === true
     const isMinted = op === 'push' && (isEarly || data.length >= STEP_CHARACTERS)
-    // A filter needs the path of a push, which the commit then keeps.
+    // Generate a push's path now, since its write filter needs it. The commit reuses that path.
     const stamp = isMinted ? this.#options.store.nextStamp?.() : undefined
     const at = stamp === undefined ? path : this.#pushed(path, stamp)
     const precomputed = yield* this.#precomputing(request, at, base, { isEarly })
