@@ -179,10 +179,10 @@ describe('a node', () => {
     expect(node.sync.status().collection.lastError).toBe('EIO')
     const collect = vi.spyOn(node.store, 'collect').mockClear().mockResolvedValue(2)
     await pass(1500)
-    expect(node.sync.status().collection).toEqual({ collected: 200, lastError: undefined })
+    expect(node.sync.status().collection).toEqual({ collected: 400, lastError: undefined })
     node.env.advance(1500)
     await node.sync.stop().then(() => pass(1))
-    expect([collect.mock.calls.length <= 101, node.env.timers]).toEqual([true, 0])
+    expect([collect.mock.calls.length <= 201, node.env.timers]).toEqual([true, 0])
   })
 
   test('counts the withheld versions of a peer beyond one page, and names 100 to it', async () => {

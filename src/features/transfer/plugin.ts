@@ -1,7 +1,6 @@
 import type { Plugin } from '../../server/feature.ts'
 import { NDJSON, type Operation, ref } from '../../server/operation.ts'
 import { pulledKeys } from '../../server/options/keys.ts'
-import { Imports } from './parts.ts'
 
 export const operations: Record<string, Operation> = {
   'GET /_skerry/export': {
@@ -22,6 +21,7 @@ export const operations: Record<string, Operation> = {
 export const transfer: Plugin = {
   async open({ store, options, env }) {
     const { transferRoutes } = await import('./server/routes.ts')
+    const { Imports } = await import('./parts.ts')
     const readOnly = pulledKeys(options.allKeys)
     const imports = new Imports(store, env)
     await imports.resume()
