@@ -90,6 +90,7 @@ export class Disk {
   #health: Health = newHealth()
   #losses = 0
   #reopened = 0
+  #begun = 0
   #copiedEpoch: string | undefined
 
   constructor(options: DiskOptions, random: Random) {
@@ -104,6 +105,16 @@ export class Disk {
   /** The number of times that the disk was wiped or restored from a backup. */
   get losses(): number {
     return this.#losses
+  }
+
+  /** The number of writes that the disk has begun. */
+  get begun(): number {
+    return this.#begun
+  }
+
+  /** True if the entry at this path counts as long. */
+  isLong(path: string): boolean {
+    return this.#options.hasLong === true && /[0-4]$/.test(path)
   }
 
   /** The number of times that the disk was reopened after an interrupted write. */
@@ -140,7 +151,7 @@ export class Disk {
       durable: true,
       get: (key) => whole(this.#contents.get(key), key),
       held: (path) => whole(this.#contents.held(path), heldKey(path)),
-      lengthOf: (path) => (this.#options.hasLong && /[0-4]$/.test(path) ? LONG : 0),
+      lengthOf: (path) => (this.isLong(path) ? LONG : 0),
       unchecked: (path) => this.#contents.held(path),
       scan: ({ damaged, ...range }) =>
         this.#read(process, this.#contents.scan(range), ([key, value]) => {
@@ -273,6 +284,7 @@ export class Disk {
   #write(process: Process, steps: readonly StoreStep[], shown?: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       if (!this.#hasSyncFailed) this.#pending = steps
+      this.#begun++
       const delayMs = this.#random.within(this.#options.writeMs)
       process.at(delayMs, `${process.name} disk write of ${steps.length}`, () => {
         const finish = (): void => {

@@ -1,5 +1,5 @@
 import { matches } from '../src/core/path.ts'
-import type { Commit } from '../src/store/store.ts'
+import type { Commit, Write } from '../src/store/store.ts'
 import type { Disk } from './disk.ts'
 import type { Process } from './process.ts'
 import type { Witness } from './witness.ts'
@@ -14,16 +14,23 @@ export const DISK_ERRORS: ReadonlySet<string> = new Set([
   'SKERRY_ENTRY_DAMAGED',
 ])
 
+/** The most commits that a light write lasts: the one under way, a heavy one, and its own. */
+const COMMITS_OF_LIGHT = 3
+
 /**
  * Starts timing a request, and returns a function to call at its end. That function fails the simulation if the request
- * took longer than the latency of the node's disk allows.
+ * took longer than the latency of the node's disk allows. A heavy write may last as long as its disk keeps writing.
+ * @param writes empty for a read
  */
-export function stopwatch(world: World, process: Process, disk: Disk, what: 'read' | 'write') {
-  const limitMs = what === 'read' ? 0 : 2 * disk.options.writeMs[1]
+export function stopwatch(world: World, process: Process, disk: Disk, writes: readonly Write[]) {
+  const what = writes.length === 0 ? 'read' : 'write'
+  const isHeavy = writes.some(({ path }) => typeof path === 'string' && disk.isLong(path))
   const { pauses, name } = process
-  const { reopened } = disk
+  const { reopened, begun } = disk
   const startMs = world.nowMs
   return (): void => {
+    const commits = Math.min(1 + disk.begun - begun, isHeavy ? Infinity : COMMITS_OF_LIGHT)
+    const limitMs = what === 'read' ? 0 : commits * disk.options.writeMs[1]
     const took = world.nowMs - startMs
     if (took <= limitMs + 0.01 || process.pauses > pauses) return
     // An interrupted write waits until the disk is reopened.

@@ -244,7 +244,7 @@ export class Node {
     const process = this.#process!
     const { world, history } = this.#shared
     const sinceMs = world.nowMs
-    const checkLatency = stopwatch(world, process, this.disk, 'write')
+    const checkLatency = stopwatch(world, process, this.disk, writes)
     this.store.write(this.#recordingDeletes(writes)).then(
       (written) => {
         if (!process.alive) return
@@ -339,7 +339,7 @@ export class Node {
 
   read(path: string, done: (entry: Entry | undefined) => void = () => {}): void {
     const process = this.#process!
-    const checkLatency = stopwatch(this.#shared.world, process, this.disk, 'read')
+    const checkLatency = stopwatch(this.#shared.world, process, this.disk, [])
     this.store.read(path).then(
       (entry) => {
         if (!process.alive) return
