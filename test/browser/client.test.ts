@@ -257,18 +257,22 @@ test(
   },
 )
 
-test('in Chromium: React takes over a page of a server though the client has connected before', async (context) => {
-  const why = whyNoChromium()
-  if (why !== undefined) context.skip(why)
-  const pages = await PageServer.open('test/browser/pages/hydration.ts')
-  const server = await runningNode({ allowedOrigins: [pages.origin] })
-  await server.state.text.set('box/a', '"first"')
-  const browser = await Browser.open()
-  const page = await browser.visit(`${pages.origin}/#${new URL(server.url).host}`)
-  await expect.poll(() => page.innerText('#root')).toBe('online: first')
-  expect(await page.evaluate('faults')).toEqual([])
-  expect(browser.failures).toEqual([])
-})
+test(
+  'in Chromium: React takes over a page of a server though the client has connected before',
+  { tags: ['react'] },
+  async (context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    const pages = await PageServer.open('test/browser/pages/hydration.ts')
+    const server = await runningNode({ allowedOrigins: [pages.origin] })
+    await server.state.text.set('box/a', '"first"')
+    const browser = await Browser.open()
+    const page = await browser.visit(`${pages.origin}/#${new URL(server.url).host}`)
+    await expect.poll(() => page.innerText('#root')).toBe('online: first')
+    expect(await page.evaluate('faults')).toEqual([])
+    expect(browser.failures).toEqual([])
+  },
+)
 
 test(
   'in Chromium: React shows what is watched, as it changes, and how the client stands',
