@@ -75,8 +75,8 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
     throw skerryError('HISTORY_UNAVAILABLE')
   }
   const converting = logConversion(options.logger, 'store')
-  const engine =
-    data === undefined ? new MemoryEngine() : await openEngine(data, { reserve: true, converting })
+  const onDisk = { reserve: true, converting }
+  const engine = data === undefined ? new MemoryEngine(env) : await openEngine(data, onDisk)
   try {
     return await LocalStore.open(engine, env, node)
   } catch (error) {

@@ -1,6 +1,7 @@
 import { type Hash, stampOf } from '../core/entry.ts'
+import type { Env } from '../core/env.ts'
 import { BTree } from '../core/tree.ts'
-import { atOnce, type Steps, type Turns } from '../core/turns.ts'
+import { atOnce, type Steps, Turns } from '../core/turns.ts'
 import { pathHash } from './digest.ts'
 import { type EngineItem, type EngineRange, SCAN_CHUNK } from './engine.ts'
 import { type Held, visible } from './held.ts'
@@ -34,6 +35,12 @@ export class MemoryEngine implements StoreEngine {
   #paths = newTree<Held>()
   /** The secondary indexes. An index by path hash is added on first use. */
   #indexes = INDEXED.map((order) => ({ order, tree: newTree<Held>() }))
+  readonly #env: Env | undefined
+
+  /** @param env lets long scans yield to the event loop. Default: they never do. */
+  constructor(env?: Env) {
+    this.#env = env
+  }
 
   get(key: string): Uint8Array | undefined {
     return this.#records.get(key)
@@ -44,11 +51,11 @@ export class MemoryEngine implements StoreEngine {
   }
 
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
-    return chunksOf(this.#records.clone(), range, (pair) => pair as EngineItem, range.limit)
+    return this.#chunksOf(this.#records.clone(), range, (pair) => pair as EngineItem, range.limit)
   }
 
   walk(walk: Walk): AsyncIterable<readonly Held[]> {
-    return chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk.limit)
+    return this.#chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk.limit)
   }
 
   /** Returns the metadata records with keys from `from` (inclusive) to `to` (exclusive). */
@@ -78,6 +85,24 @@ export class MemoryEngine implements StoreEngine {
   /** Returns an independent engine with the same contents, like a copied data directory. */
   copy(): MemoryEngine {
     return new MemoryEngine().#adopt(this)
+  }
+
+  async *#chunksOf<Value, Item>(
+    tree: Tree<Value>,
+    { from, to, reverse = false }: Range,
+    itemOf: (pair: readonly [Key, Value]) => Item,
+    limit = Infinity,
+  ): AsyncGenerator<readonly Item[]> {
+    const chunk: Item[] = []
+    const turns = this.#env && new Turns(this.#env)
+    let left = limit
+    for (const pair of reverse ? tree.entriesReversed(to, undefined, true) : tree.entries(from)) {
+      if (pair[0] < from || pair[0] >= to || left-- <= 0) break
+      if (chunk.push(itemOf(pair)) < SCAN_CHUNK) continue
+      yield chunk.splice(0)
+      if (turns?.isOver) await turns.next()
+    }
+    if (chunk.length > 0) yield chunk
   }
 
   #adopt(source: MemoryEngine): this {
@@ -168,19 +193,4 @@ function put<Value>(tree: Tree<Value>, key: Key | undefined, value: Value | unde
   if (key === undefined) return
   if (value === undefined) tree.delete(key)
   else tree.set(key, value)
-}
-
-async function* chunksOf<Value, Item>(
-  tree: Tree<Value>,
-  { from, to, reverse = false }: Range,
-  itemOf: (pair: readonly [Key, Value]) => Item,
-  limit = Infinity,
-): AsyncGenerator<readonly Item[]> {
-  const chunk: Item[] = []
-  let left = limit
-  for (const pair of reverse ? tree.entriesReversed(to, undefined, true) : tree.entries(from)) {
-    if (pair[0] < from || pair[0] >= to || left-- <= 0) break
-    if (chunk.push(itemOf(pair)) === SCAN_CHUNK) yield chunk.splice(0)
-  }
-  if (chunk.length > 0) yield chunk
 }

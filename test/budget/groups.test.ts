@@ -236,3 +236,14 @@ test('a glob beyond the first 128 that is watched behind a queued delete keeps i
     .poll(() => watcher.copy)
     .toMatchObject(['a/3', 'a/2', 'a/1'].map((path) => ({ path })))
 })
+
+test('in memory, the first digest of a key is built in slices', async () => {
+  const env = new HurriedEnv()
+  const store = await LocalStore.open(new MemoryEngine(env), env)
+  onTestFinished(() => store.close())
+  await store.write(writesOf(pathsOf(5000), '1'))
+  env.pauses = 0
+  const digest = await store.digest('box/*')
+  expect(digest.count(0, 0, 'live')).toBe(5000)
+  expect(env.pauses).toBeGreaterThanOrEqual(5)
+})

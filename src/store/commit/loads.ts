@@ -71,11 +71,8 @@ export class Loads {
     const weight = items().reduce((sum, item) => sum + this.#weightOf(item), characters)
     if (weight < HEAVY && !load.isHeavy) return queue.submit(run, load)
     let progress: Progress | undefined
-    const preparing = (group: Group) =>
-      this.#preparing(
-        group,
-        (progress ??= { items: items(), read: new Map(), at: 0, characters: 0 }),
-      )
+    const start = (): Progress => ({ items: items(), read: new Map(), at: 0, characters: 0 })
+    const preparing = (group: Group) => this.#preparing(group, (progress ??= start()))
     function* next(group: Group): Steps<T | undefined> {
       if (!(yield* preparing(group))) return undefined
       const started = run(group)
@@ -87,12 +84,11 @@ export class Loads {
       if (progress === undefined) ahead.clear()
       return progress === undefined && load.isDone?.() !== false
     }
-    return (queue.submit(next, { ...load, isHeavy: true, isDone }) as Promise<T>).catch(
-      (error: unknown) => {
-        ahead.clear()
-        throw error
-      },
-    )
+    const result = queue.submit(next, { ...load, isHeavy: true, isDone }) as Promise<T>
+    return result.catch((error: unknown) => {
+      ahead.clear()
+      throw error
+    })
   }
 
   /** Returns the items from `from` on that fit into one commit, and at least one. */

@@ -61,19 +61,14 @@ export function* deliver(
   return delivered
 }
 
-/** The storage keys of the deduplication records that {@link deliver} reads. */
-export function deliveryKeys(origin: string, deliveries: readonly Delivery[]): string[] {
-  return [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
-}
-
-function outboxesOf(deliveries: readonly Delivery[]): string[] {
+export function outboxesOf(deliveries: readonly Delivery[]): string[] {
   return [...new Set(deliveries.flatMap(({ place }) => place?.outbox ?? []))]
 }
 
-function markKey(origin: string): string {
+export function markKey(origin: string): string {
   return noteKey(`delivered ${origin}`)
 }
 
-function spansKey(outbox: string): string {
+export function spansKey(outbox: string): string {
   return noteKey(`settled ${outbox}`)
 }

@@ -172,7 +172,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     const converting = logConversion(parts.logger, name)
     const opened =
       directory === undefined
-        ? new MemoryEngine()
+        ? new MemoryEngine(env)
         : await openEngine(join(directory, name), { converting })
     toClose.push(opened)
     return opened

@@ -3,7 +3,7 @@ import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { Turns } from '../../../core/turns.ts'
 import { Collection, takeHorizonsOver } from '../../../store/tombstones/collection.ts'
-import { deliver, deliveryKeys } from '../../../store/feed/delivery.ts'
+import { deliver, markKey, outboxesOf, spansKey } from '../../../store/feed/delivery.ts'
 import type { Digest } from '../../../store/digest.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { visible } from '../../../store/held.ts'
@@ -138,7 +138,8 @@ export class RedisStore implements port.Store {
   }
 
   async deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
-    const keys = deliveryKeys(origin, deliveries)
+    // Load the deduplication records that `deliver` reads.
+    const keys = [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
     const notes = await Promise.all(keys.map((key) => this.#server.keyspace.data(key)))
     const engine = { get: (key: string) => notes[keys.indexOf(key)] }
     const { clock } = this.#server
