@@ -24,7 +24,7 @@ export interface Env {
   setTimer(delayMs: number, callback: () => void): CancelTimer
   /** Resolves when sliced work may go on; urgent work goes first. Default: a timer without delay. */
   readonly nextSlice?: (isUrgent: boolean) => Promise<void>
-  /** Registers a small write. Sliced work pauses while it is late, as behind a long commit. Default: no pause. */
+  /** Registers a small write. Background work pauses while that write is delayed. Default: no pause. */
   readonly awaitWrite?: (write: Promise<unknown>, isLate: boolean) => void
   /** The next random number, at least 0 and less than 1. */
   random(): number

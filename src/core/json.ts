@@ -339,7 +339,7 @@ export function* parsing(
     const start = nameEnd === at ? at : valueStart(text, nameEnd)
     const child = text[start] === '{' ? {} : text[start] === '[' ? [] : undefined
     const end = child === undefined ? valueEnd(text, start) : start + 1
-    // Yield once per step of a long value, since a write that yields often is moved out of its commit.
+    // Yield in proportion to the value's length. The number of yields decides if a write is prepared before its commit.
     for (let step = at; step < end && endsStep(step, end); step += STEP_CHARACTERS) yield
     const value = child ?? scalarOf(text.slice(start, end))
     if (Array.isArray(parent)) parent.push(value)

@@ -13,10 +13,10 @@ const urgent: (() => void)[] = []
 const ordinary: (() => void)[] = []
 let isServing = false
 
-/** The writes that wait for their commit, each with true if long work has held it up already. */
+/** The small writes that await their commit. The value is true once long work has delayed the write. */
 const writes = new Map<Promise<unknown>, boolean>()
 
-/** Limits how long ordinary tasks stand back for late writes at a stretch. In the long run, they get half the time. */
+/** The longest pause of ordinary tasks for delayed writes. Over time, those tasks still get half the event loop. */
 const MAX_HOLD_MS = 200
 let heldUntilMs = 0
 

@@ -280,7 +280,7 @@ export class LocalStore implements port.Store {
 
   async collect(rule: port.CollectionRule): Promise<number> {
     const parts = { engine: this.#engine, ledger: this.#ledger, horizons: this.#horizons }
-    // Overtake no merge, since the earlier horizons chose its doubted paths.
+    // Queue the purge behind waiting merges, since those were checked against the old tombstone horizons.
     const submit = <T>(run: (group: Group) => T) => this.#submit(run, { isHeavy: true })
     const collected = await new Collection({ ...parts, submit }).run(rule)
     await this.#archive.end(rule.expired, this.#submit)

@@ -41,9 +41,9 @@ export type Walk = Order & {
   readonly damaged?: DamageListener | undefined
 }
 
-/** Fits the maintenance of an engine between its writes. */
+/** Schedules an engine's maintenance, such as checkpoints, between commits. */
 export interface Chores {
-  /** Runs `chore` once no small write waits for it. `chore` never rejects. */
+  /** Runs a maintenance task between commits, after the small writes that came before it. It must not reject. */
   schedule(chore: () => Promise<void>): void
   /** Keeps large writes waiting until `end` resolves. */
   pause(end: Promise<void>): void
@@ -58,7 +58,7 @@ export interface StoreEngine extends Engine {
   lengthOf?(path: string): number
   /** Tells the size of a record in bytes without reading it; 0 if there is none. */
   sizeOf?(key: string): number
-  /** Leaves it to `chores` when the engine's maintenance runs. Default: in the next turn of the event loop. */
+  /** Lets `chores` schedule the engine's maintenance. Default: in the next turn of the event loop. */
   leaveChoresTo?(chores: Chores): void
   /** Returns a generator that builds the path-hash index if it is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): Steps<void> | undefined

@@ -44,7 +44,7 @@ export class Collector {
         const count = await this.#context.store.collect(await this.#rule())
         this.status.collected += count
         if (count === 0) break
-        // Pause between the commits, since those of a store in memory never leave the turn.
+        // Yield between commits, since an in-memory store commits without returning to the event loop.
         await this.#context.env.nextSlice?.(false)
       }
       this.status.lastError = undefined

@@ -13,7 +13,7 @@ import {
 import type { Applied } from '../../core/rollout.ts'
 import type { RolloutState } from './rollout.ts'
 
-/** Caches the version of each entry, since one request asks for it several times and a setting may be long. */
+/** Caches each setting's version id and name. Computing them hashes the data, and one request needs them often. */
 const versions = new WeakMap<Entry, SettingVersion>()
 
 export function versionOf(entry: Entry, hash: Hash): SettingVersion {

@@ -10,7 +10,7 @@ export const PART_ENTRIES = 2000
 
 const RETRY_MS = 1000
 
-/** The prefix of the notes `import <id> <number>`. Part 0 is saved last, so it marks an import as decided. */
+/** The name prefix of saved parts: `import <id> <number>`. Part 0 is saved last, and serves as the commit record. */
 const NOTE = 'import '
 
 /** The parts of one request, by the names of their notes. */
@@ -31,7 +31,7 @@ export class Imports {
     this.#env = env
   }
 
-  /** Finishes the decided imports of an earlier run, and drops the others. */
+  /** Recovers after a restart: finishes the imports that have a commit record, and drops the others. */
   async resume(): Promise<void> {
     // Servers that share a store write no such notes.
     if (!this.#store.keepsOrder) return
@@ -49,7 +49,7 @@ export class Imports {
    * @throws SKERRY_WRITE_UNSETTLED if the disk failed after the request was decided. The node then finishes it later.
    */
   async merge(entries: readonly Entry[], by: Writer | undefined): Promise<number> {
-    // Let a full disk refuse the request whole, since notes would take the room for deletes.
+    // Use one commit on a full disk too, since saved parts would take the space that deletes need.
     if (entries.length <= PART_ENTRIES || !this.#store.keepsOrder || !this.#store.available) {
       return (await this.#store.merge(entries, { peer: '', by })).changed
     }
@@ -81,7 +81,7 @@ export class Imports {
     let changed = 0
     for (const [name, part] of parts) {
       changed += await this.#mergePart(part, by)
-      // Empty the part, or a retry could bring back entries that were deleted since.
+      // Mark the part as merged by emptying it. Merging it again could restore entries that were deleted meanwhile.
       parts.set(name, [])
       await this.#store.saveNotes([{ name, value: pack([]) }])
     }

@@ -13,7 +13,7 @@ const MAX_DEPTH = 4
 /** JSON field names that could cause prototype pollution. JSON Patch libraries reject patches that use them. */
 const REFUSED_NAMES: ReadonlySet<string> = new Set(['__proto__', 'constructor', 'prototype'])
 
-/** An operation of a JSON Patch, with a pointer into the data of an entry. A removal has no value. */
+/** One JSON Patch operation. Its pointer is relative to the entry's data. A removal has only the pointer. */
 export type Difference = readonly [pointer: string, op?: 'add' | 'replace', value?: string]
 
 export function operation(op: 'add' | 'replace', pointer: string, value: string): string {

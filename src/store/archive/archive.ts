@@ -71,8 +71,8 @@ export class Archive {
   }
 
   /**
-   * Reads what replacing `entry` will need. A long entry is also stored at the next place of its history, which is not
-   * shown until then. The group must hold no other change of the path.
+   * Prefetches the history records for replacing `entry`. Also writes a long entry to the next history slot, which
+   * stays hidden until the replacement commits. The group must hold no other change of the path.
    */
   prepare(group: ArchiveGroup, entry: Entry): void {
     const { path } = entry

@@ -35,7 +35,7 @@ export function oldestOf(parts: ArchiveParts, path: string): bigint {
   return maxAge === undefined ? 0n : parts.time() - maxAge
 }
 
-/** Finds the stored copy of a version. An old one does not count, since it would show a wrong time. */
+/** Finds a version's prewritten history record. Ignores a stale one, since its archive time would be wrong. */
 export function copyOf(parts: ArchiveParts, entry: Entry): { bytes: number } | undefined {
   const copy = parts.copies.get(entry.path)
   if (copy?.entry.deref() !== entry) return undefined

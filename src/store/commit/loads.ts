@@ -5,7 +5,7 @@ import type { StoreEngine } from '../store-engine.ts'
 import type { Group } from './group.ts'
 import type { CommitQueue, Place } from './queue.ts'
 
-/** The weight from which a request gets a commit of its own. It counts characters, and takes about 10 ms to write. */
+/** The weight, in characters, from which a request gets its own commit. Writing this much takes about 10 ms. */
 const HEAVY = 1024 * 1024
 
 /** The most weight of one commit, for a request that need not be atomic. */
@@ -38,7 +38,7 @@ export type Submit = <T>(run: (group: Group) => T | Steps<T>, load?: Load) => Pr
 /** Tracks how far a heavy request has read ahead. */
 interface Progress {
   readonly items: readonly Item[]
-  /** The records that were read. Holding them keeps the long ones in the reader. */
+  /** The prefetched records. These references keep the long ones in the reader's weak cache. */
   readonly read: Map<string, Held>
   at: number
   characters: number
@@ -99,12 +99,12 @@ export class Loads {
   }
 
   #weightOf({ path, data, expansion }: Item): number {
-    // A glob deletes its long entries in later commits.
+    // Ignore the old size for a delete by glob, since later commits remove the old values.
     const old = typeof path === 'string' && !expansion ? this.#parts.engine.lengthOf(path) : 0
     return ROW_WEIGHT + (data?.length ?? 0) + old
   }
 
-  /** Goes on reading ahead, and returns true if the request itself can run in this group. */
+  /** Continues prefetching. Returns true if the request itself can run in this group. */
   *#preparing(group: Group, progress: Progress): Steps<boolean> {
     const { queue, engine, pages, archive, ahead, disk } = this.#parts
     const { items, read } = progress
@@ -118,7 +118,7 @@ export class Loads {
         read.set(path, held)
         progress.characters += sizeOf(held.entry)
         yield
-        // A full disk needs its room for deletes.
+        // Skip the history copy on a full disk, since deletes need the remaining space.
         if (!disk.trouble) ahead.keep(() => archive.prepare(group, held.entry))
       }
       yield

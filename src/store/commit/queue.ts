@@ -9,7 +9,7 @@ const MAX_QUEUED = 100_000
 /** The maximum number of write requests in one group commit, which share one fsync. */
 const MAX_GROUP = 1024
 
-/** Says where a request waits, and for how long. */
+/** Selects a request's lane, and orders it among other requests. */
 export interface Place {
   /** True gives the request a commit of its own, and lets light requests overtake it. */
   readonly isHeavy?: boolean
@@ -85,7 +85,7 @@ export class CommitQueue {
     const result = new Promise<T>((resolve, reject) => {
       lane.push({ run, place, number: this.#count++, resolve, reject })
     })
-    // Report only the first write of a group. Its wait ends with the commit, since subscribers need slices too.
+    // Register the group's first write with the scheduler. Release it at the commit, so that view updates can run.
     if (lane === light && light.length === 1 && this.#env.awaitWrite) {
       const committed = new Promise<void>((resolve) => (light[0]!.committed = resolve))
       this.#env.awaitWrite(Promise.race([result, committed]), this.#heavyUnderWay !== undefined)
@@ -149,7 +149,7 @@ export class CommitQueue {
     const hasHeavy = () => heavy.length > 0 && (this.#pauses === 0 || this.#closed)
     for (let didChore = false; light.length > 0 || hasHeavy() || this.#chore;) {
       if (light.length > 0) await this.#commit(light, MAX_GROUP)
-      // Let neither overtake a light request: it may write the same path, and has waited long enough.
+      // Keep maintenance and heavy requests behind earlier light ones, which may write the same path.
       const first = light[0]?.number ?? Infinity
       const [chore, isDue] = [this.#chore, hasHeavy() && heavy[0]!.number < first]
       didChore = chore !== undefined && chore.number < first && !(didChore && isDue)

@@ -115,7 +115,7 @@ export class RangeDeletes {
       // Reading a covered path in a group writes its tombstone.
       const items = () => due.map((path) => ({ path }))
       await this.#submit((group) => due.forEach((path) => group.held(path)), { items })
-      // Pause between the commits, since those of a store in memory never leave the turn.
+      // Yield between commits, since an in-memory store commits without returning to the event loop.
       await this.#env.nextSlice?.(false)
     }
     for await (const chunk of this.#engine.walk({ by: 'path', pattern: range.pattern })) {

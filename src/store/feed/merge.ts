@@ -15,7 +15,7 @@ interface MergeParts {
 }
 
 /**
- * Merges entries from a peer or an import. An import is always one commit. A peer's batch is split into several if it
+ * Merges entries from a peer or an import. Imported entries share one commit. A peer's batch takes several if it
  * is large, or replaces too much data to hold in memory. Its checkpoints are saved with the last one.
  */
 export async function merge(

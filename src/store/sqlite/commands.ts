@@ -13,7 +13,7 @@ const STATEMENT_ROWS = 32
 /** Outdated rows are removed from the change feed table after this many overwrites or removals. */
 const SWEEP_ROWS = 256
 
-/** A commit sweeps for its own rows and this many more, so that a small one is not slow after a large one. */
+/** Caps the change feed cleanup of one commit, beyond its own row count. This keeps small commits short. */
 const SMALL_SWEEP_ROWS = 2048
 
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.

@@ -132,7 +132,7 @@ function* chunksOf<Item>(
   let size = 0
   let left = limit
   for (const row of left > 0 ? rows : []) {
-    // Reading a very large row has used up this turn.
+    // Yield after a very large row, since reading it has used up this time slice.
     if (row?.some((value) => value instanceof Uint8Array && value.length > 4 * CHUNK_SIZE)) yield []
     const item = row && decode(row)
     if (item !== undefined) {

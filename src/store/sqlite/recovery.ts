@@ -78,7 +78,7 @@ export class RecoveringEngine {
       try {
         await this.#write(steps, shown)
       } finally {
-        // Leave much growth of the reserve to a chore, so that small writes can go first.
+        // Grow the disk reserve here only by small amounts. A maintenance task adds large ones later.
         if (this.trouble !== undefined || this.#missingBytes <= SPARE_BYTES) await this.#keepRoom()
         this.#scheduleChore()
       }

@@ -67,7 +67,7 @@ function hasLongDigits(text: string): boolean {
   return false
 }
 
-/** Tests the numbers of valid JSON without parsing it, since this runs inside each commit. */
+/** True if a number in the JSON overflows a float64. Scans the text, since parsing would slow each commit. */
 function hasInfinity(json: string): boolean {
   for (let at = 0; at < json.length;) {
     const quote = json.indexOf('"', at)
