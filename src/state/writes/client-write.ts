@@ -1,7 +1,7 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
 import { scanningRequest } from '../../core/json-scan.ts'
-import { atOnce, type Steps } from '../../core/turns.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
@@ -33,14 +33,9 @@ export type DeliveryItem = ClientWrite | ClientWrite[]
 export type DeliveryResult = 'written' | 'overruled' | 'known' | SkerryError
 
 /**
- * Parses the writes and batches that an offline client has sent. `json` must be valid JSON.
+ * Parses the writes and batches that an offline client has sent, in steps. `json` must be valid JSON.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
-export function readDelivery(json: string, by?: Writer, receiptsJson = '{}'): DeliveryItem[] {
-  return atOnce(readingDelivery(json, by, receiptsJson))
-}
-
-/** Parses the writes that an offline client has sent, in steps that let the caller pause. */
 export function* readingDelivery(
   json: string,
   by?: Writer,
