@@ -33,3 +33,16 @@ test('a number fits exactly if JSON.parse finds it finite, however deep it lies'
   )
   expect(fits(`${'['.repeat(100_000)}1e999${']'.repeat(100_000)}`)).toBe(false)
 })
+
+test.each(['1e999', '9'.repeat(309)])(
+  'a number that overflows is found at each cut of a long text',
+  (number) => {
+    for (let before = 32_440; before < 32_780; before++) {
+      const fits = (last: string) => {
+        const data = `["a",${' '.repeat(before % 2)}${'1,'.repeat(before >> 1)}${last},1e100]`
+        return isForGo({ path: 'a', created: 1n, updated: 0n, origin: '', data })
+      }
+      expect([fits(number), fits(`"${number}"`)]).toEqual([false, true])
+    }
+  },
+)

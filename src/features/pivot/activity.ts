@@ -1,12 +1,18 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
-import { stampOf } from '../../core/entry.ts'
+import { type Entry, sizeOf, stampOf } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
+import { Backlog, HEAVY, stepOf } from '../../state/live/backlog.ts'
 import type { Change, SequencedEntry } from '../../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
-import { isForGo } from './protocol/wire.ts'
+import { checkingForGo, isForGo } from './protocol/wire.ts'
 import { feedPages, readNote } from '../../store/reading.ts'
 
 const PAGE = 1000
+
+/** The most characters of entries that wait for their check. Further ones are checked at once. */
+const MAX_UNCHECKED = 32 * 1024 * 1024
 
 /**
  * Limit on how far ahead of the clock a write's timestamp may move the last-change time. Followers poll the last-change
@@ -35,6 +41,8 @@ export interface Last {
 export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
+  /** Checks long entries after their commit. Later changes wait behind them, since the time depends on the order. */
+  readonly #backlog: Backlog
   #last: Last = { all: 0n, go: 0n }
   /** The sequence number of the last change that this tracker has read from the change feed. */
   #seq = 0
@@ -43,7 +51,8 @@ export class Activity {
   /** Changes that arrived while the saved state was being loaded; undefined afterwards. */
   #bufferedChanges: SequencedEntry[] | undefined = []
 
-  constructor(key: PivotKey) {
+  constructor(key: PivotKey, env: Env) {
+    this.#backlog = new Backlog(env)
     this.#key = key
     this.#noteName = `pivot/activity/${key.path}`
   }
@@ -63,7 +72,9 @@ export class Activity {
       this.#saved = this.#last
     }
     for await (const page of feedPages(store, this.#seq, PAGE)) {
-      for (const change of page.changes) this.#apply(change)
+      for (const { entry } of page.changes) {
+        if (matches(this.#key.path, entry.path)) this.#advance(stampOf(entry), isForGo(entry))
+      }
       this.#seq = Math.max(this.#seq, page.upTo)
     }
     const early = this.#bufferedChanges ?? []
@@ -76,8 +87,25 @@ export class Activity {
       this.#bufferedChanges.push(change)
       return
     }
-    this.#seq = Math.max(this.#seq, change.seq)
-    if (change.before !== change.after) this.#apply(change)
+    const { seq, entry, before, after } = change
+    if (before === after || !matches(this.#key.path, entry.path)) {
+      if (this.#backlog.weight === 0) this.#seq = Math.max(this.#seq, seq)
+      return
+    }
+    const checks = this.#backlog.weight < MAX_UNCHECKED && sizeOf(entry) >= HEAVY
+    const verdict = checks ? entry : isForGo(entry)
+    this.#inOrder(this.#applying(seq, stampOf(entry), verdict), checks ? sizeOf(entry) : 1)
+  }
+
+  /** @param forGo whether Go servers accept the change, or the entry to check for that */
+  *#applying(seq: number, stamp: bigint, forGo: boolean | Entry): Steps<void> {
+    this.#advance(stamp, typeof forGo === 'boolean' ? forGo : yield* checkingForGo(forGo))
+    this.#seq = Math.max(this.#seq, seq)
+  }
+
+  #inOrder(steps: Steps<void>, weight: number): void {
+    if (weight < HEAVY && this.#backlog.weight === 0) atOnce(steps)
+    else this.#backlog.add(steps, weight)
   }
 
   /**
@@ -87,9 +115,12 @@ export class Activity {
    */
   bump(above = 0n): void {
     const isAhead = above > this.#key.store.time() + MAX_AHEAD_NS
-    const { all, go } = this.#last
     const least = isAhead ? 0n : above + 1n
-    this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
+    const raise = (): void => {
+      const { all, go } = this.#last
+      this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
+    }
+    this.#inOrder(stepOf(raise), 1)
   }
 
   /**
@@ -97,6 +128,11 @@ export class Activity {
    * time after a crash.
    */
   async lastEntry(): Promise<Last> {
+    if (this.#backlog.weight > 0)
+      await this.#backlog.run(
+        stepOf(() => undefined),
+        1,
+      )
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())
     }
@@ -112,13 +148,11 @@ export class Activity {
     this.#saved = last
   }
 
-  #apply({ entry }: SequencedEntry): void {
-    if (!matches(this.#key.path, entry.path)) return
-    const stamp = stampOf(entry)
+  #advance(stamp: bigint, forGo: boolean): void {
     const isAhead = stamp > this.#key.store.time() + MAX_AHEAD_NS
     const next = (last: bigint): bigint => (stamp > last && !isAhead ? stamp : last + 1n)
     const { all, go } = this.#last
-    this.#last = { all: next(all), go: isForGo(entry) ? next(go) : go }
+    this.#last = { all: next(all), go: forGo ? next(go) : go }
   }
 }
 

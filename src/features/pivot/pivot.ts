@@ -108,7 +108,7 @@ export class Pivot {
     const { env, nodeHttp, leaderHttp, keys, keepRemovedMs, peers } = options
     const changed = (): void => options.changed?.()
     this.#options = options
-    this.#activities = new Map(keys.map((key) => [key, new Activity(key)]))
+    this.#activities = new Map(keys.map((key) => [key, new Activity(key, env)]))
     this.#deltas = new Map(keys.map((key) => [key, new DeltaFeed(key)]))
     const stores = new Set(keys.map(({ store }) => store))
     this.#removed = new Map(

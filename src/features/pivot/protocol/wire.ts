@@ -11,7 +11,7 @@ import {
   stringEnd,
 } from '../../../core/json.ts'
 import { scanningEntry } from '../../../core/json-scan.ts'
-import { atOnce, type Steps } from '../../../core/turns.ts'
+import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 import type { PivotKey } from './keys.ts'
 
 /** The version of the pivot protocol. Go servers require this exact string. */
@@ -44,9 +44,20 @@ const LARGE_NUMBER = /(?<![\d.])(?!\d{1,9}(?:\.\d+)?(?:[eE]\+?[0-2]?\d?\d)?[^\d.
  * True if a Go server can accept the entry: its path uses only the allowed characters, and no number overflows a
  * float64.
  */
-export function isForGo({ path, data }: Entry): boolean {
+export function isForGo(entry: Entry): boolean {
+  return atOnce(checkingForGo(entry))
+}
+
+/** Does the work of {@link isForGo} in steps. */
+export function* checkingForGo({ path, data }: Entry): Steps<boolean> {
   if (!isNarrow(path)) return false
-  return data === null || !mayOverflow(data) || !hasInfinity(data)
+  for (let at = 0; data !== null && at < data.length; at += STEP_CHARACTERS) {
+    if (at > 0) yield
+    // Overlap the pieces, so that no number hides at a cut.
+    const piece = data.slice(at, at + STEP_CHARACTERS + LONG_DIGITS)
+    if (mayOverflow(piece)) return !(yield* findingInfinity(data))
+  }
+  return true
 }
 
 function mayOverflow(text: string): boolean {
@@ -67,15 +78,24 @@ function hasLongDigits(text: string): boolean {
   return false
 }
 
-/** True if a number in the JSON overflows a float64. Scans the text, since parsing would slow each commit. */
-function hasInfinity(json: string): boolean {
-  for (let at = 0; at < json.length;) {
-    const quote = json.indexOf('"', at)
-    const unquoted = json.slice(at, quote === -1 ? undefined : quote)
+/** Returns true if a number in the JSON overflows a float64. Scans the text, since parsing would be slower. */
+function* findingInfinity(json: string): Steps<boolean> {
+  const next = (char: string, from: number): number => {
+    const at = json.indexOf(char, from)
+    return at === -1 ? json.length : at
+  }
+  for (let at = 0, quote = -1; at < json.length;) {
+    if (quote < at) quote = next('"', at)
+    // Cut a long run of numbers at a comma.
+    const isLong = quote - at > STEP_CHARACTERS
+    const end = isLong ? Math.min(quote, next(',', at + STEP_CHARACTERS)) : quote
+    const unquoted = json.slice(at, end)
     for (const [number] of mayOverflow(unquoted) ? unquoted.matchAll(LARGE_NUMBER) : []) {
       if (Number(number) === Infinity) return true
     }
-    at = quote === -1 ? json.length : stringEnd(json, quote)
+    const from = at
+    at = end === quote ? stringEnd(json, quote) : end
+    if (endsStep(from, at)) yield
   }
   return false
 }
