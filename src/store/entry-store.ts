@@ -149,7 +149,7 @@ export interface Commit {
   readonly deleted?: readonly string[]
   /** Set if some entries under the globs in `deleted` may remain. Listeners must reload those globs. */
   readonly spares?: true
-  /** Set for a commit too large to publish in one event-loop turn. Listeners must reload their cached entries. */
+  /** Set for a commit too large to publish in one turn. Listeners reload their entries, or follow its batches. */
   readonly bulk?: Bulk
   /** True if this is a batch of the changes of a very large commit, which `bulk` has announced earlier. */
   readonly late?: true

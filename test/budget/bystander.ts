@@ -2,13 +2,14 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { onTestFinished } from 'vitest'
 import { bundledProgram } from '../programs.ts'
+import type { RedisServer } from '../redis-server.ts'
 import type { CappedNode } from './node.ts'
 
 /** The longest times that a small read and a small write took, by the clock of their caller. */
 export interface Waits {
   readonly readMs: number
   readonly writeMs: number
-  /** The longer of both without the time for which the machine kept the node from running. */
+  /** The longer of both without the time for which the machine kept the node or its Redis from running. */
   readonly quietMs: number
 }
 
@@ -16,8 +17,15 @@ export interface Waits {
  * Starts another caller of the node, in a process of its own.
  * @returns a function that resolves to the caller's longest waits since the last call, and rejects if a request failed
  */
-export async function startBystander({ url, pid }: CappedNode): Promise<() => Promise<Waits>> {
-  const child = fork(await bundledProgram('test/budget/processes/bystander.ts'), [url, `${pid}`])
+export async function startBystander(
+  node: CappedNode,
+  redis?: RedisServer,
+): Promise<() => Promise<Waits>> {
+  const pids = [node.pid, redis?.pid].flatMap((pid) => pid?.toString() ?? [])
+  const child = fork(await bundledProgram('test/budget/processes/bystander.ts'), [
+    node.url,
+    ...pids,
+  ])
   onTestFinished(() => void child.kill('SIGKILL'))
   const ended = once(child, 'exit').then(() => undefined)
   const answer = async (): Promise<Waits> => {

@@ -1,9 +1,10 @@
 // @module-tag all-features
 import { constants, setPriority } from 'node:os'
 import { env } from 'node:process'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
+import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { startBystander } from './bystander.ts'
@@ -18,6 +19,9 @@ const REQUESTS = Number(env['BUDGET_REQUESTS'] ?? WAYS.length)
 
 /** A run by hand fills `many/*` to the limit. In CI, `bulk.test.ts` does that. */
 const CROWD = IS_BY_HAND ? MAX_MANY : 5000
+
+/** On Redis, a batch changes at most 20,000 paths. It may have 1,000 writes beside its glob. */
+const MAX_MANY_ON_REDIS = 19_000
 
 /** The longest wait of another caller on a quiet machine. Other tests run beside the fuzzer in CI, so only runs by hand check it. */
 const MAX_WAIT_MS = 250
@@ -108,13 +112,22 @@ function described(ask: Ask): string {
   return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
 }
 
-test(
-  `${REQUESTS} valid requests of seed ${SEED} hold up nobody, and both nodes go on`,
+async function startRedis(): Promise<RedisServer> {
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  return redis
+}
+
+test.for(['a disk', 'Redis'])(
+  `on %s, ${REQUESTS} valid requests of seed ${SEED} hold up nobody, and both nodes go on`,
   { timeout: 300_000 + REQUESTS * 10_000, ...(!IS_BY_HAND && { retry: MEASURING_AGAIN }) },
-  async () => {
-    const place = env['BUDGET_REDIS']
-      ? { redis: env['BUDGET_REDIS'], history: {} }
+  async (store, { skip }) => {
+    if (store === 'Redis' && whyNoRedis()) skip(whyNoRedis())
+    const redis = store === 'Redis' ? await startRedis() : undefined
+    const place = redis
+      ? { redis: redis.url, history: {} }
       : { data: await directory(), ...CLUSTER }
+    const crowd = redis ? Math.min(CROWD, MAX_MANY_ON_REDIS) : CROWD
     const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place })
     const watching = await node.socket()
     const others = Array.from({ length: 996 }, (_, at) => `bulk/${at}/*`)
@@ -133,13 +146,13 @@ test(
       return statusOf(node, ask)
     }
     const statuses = new Map<number, number>()
-    const bystander = await startBystander(node)
+    const bystander = await startBystander(node, redis)
     // Lower the priority of this process and the peers, so that they take no processor time from the node.
     if (IS_BY_HAND) setPriority(constants.priority.PRIORITY_LOW)
     const longest = { turnMs: 0, readMs: 0, writeMs: 0, quietMs: 0 }
     for (let sent = 0; sent < REQUESTS;) {
       await node.send('DELETE', 'many/*')
-      await node.fill('many', requests.crowd(CROWD))
+      await node.fill('many', requests.crowd(crowd))
       const id = (requests.peer = `peer${sent}`)
       const linking = { id, peers: [node.url], keys: KEYS }
       const peer = await CappedNode.start({ ...linking, entries: PEER_ENTRIES })

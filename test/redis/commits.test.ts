@@ -3,22 +3,19 @@ import { type Entry, stampOf } from '../../src/core/entry.ts'
 import { skerryErrorFrom } from '../../src/core/errors.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
 import { GroupClock, StampsExhausted } from '../../src/features/redis/store/clock.ts'
-import type { Keyspace } from '../../src/features/redis/store/keyspace.ts'
 import { dataAt, merge, put, set, version } from '../../tools/testing/store/scene.ts'
-import { BASE, code, COLLECT_ALL, holdNotices, HOUR_MS, sharedRedis, soon } from './scene.ts'
+import {
+  aroundCommits,
+  BASE,
+  code,
+  COLLECT_ALL,
+  holdNotices,
+  HOUR_MS,
+  sharedRedis,
+  soon,
+} from './scene.ts'
 
 const { open, admin } = sharedRedis()
-
-/** Wraps the commits of a server. */
-function aroundCommits(
-  keyspace: Keyspace,
-  wrap: (send: () => Promise<Buffer[]>) => Promise<Buffer[]>,
-) {
-  const run = keyspace.binaryScript.bind(keyspace)
-  return vi.spyOn(keyspace, 'binaryScript').mockImplementation((name, given) => {
-    return name === 'skerryCommit' ? wrap(() => run(name, given)) : run(name, given)
-  })
-}
 
 describe('a commit whose reply is lost', () => {
   test('succeeds if pub/sub has announced it', async () => {
@@ -131,7 +128,7 @@ test('a write that changes nothing sends no commit, and writes of one turn share
   const spy = aroundCommits(keyspace, (send) => send())
   await set(store, 'a', null)
   await Promise.all(['a', 'b', 'c'].map((path) => set(store, path, '1')))
-  expect(spy).toHaveBeenCalledOnce()
+  expect(spy.mock.calls.filter(([name]) => name === 'skerryCommit')).toHaveLength(1)
 })
 
 test('requests that do not fit into a commit go into the next, in order', async () => {

@@ -87,3 +87,14 @@ export function holdNotices({ follower }: NodeServer) {
     },
   }
 }
+
+/** Wraps the commits of a server. */
+export function aroundCommits(
+  keyspace: Keyspace,
+  wrap: (send: () => Promise<Buffer[]>) => Promise<Buffer[]>,
+) {
+  const run = keyspace.binaryScript.bind(keyspace)
+  return vi.spyOn(keyspace, 'binaryScript').mockImplementation((name, given) => {
+    return name === 'skerryCommit' ? wrap(() => run(name, given)) : run(name, given)
+  })
+}

@@ -118,22 +118,25 @@ export class Index {
     }
   }
 
-  follow({ changes, deleted, rewound, summarized, bulk, late }: Commit): void {
-    if (late) return
+  follow({ changes, deleted, rewound, summarized, late, ...commit }: Commit): void {
     const { pattern } = this.definition
     const { store } = this.#options
+    // Follow a bulk commit of a remote store by its batches, since queries there wait for the last one.
+    const isLocal = store.readNow !== undefined
+    if (late && isLocal) return
+    const bulk = isLocal ? commit.bulk : undefined
     // A loss of data, a range delete and a bulk commit don't list their deletes.
     const unlisted = [...(deleted ?? []), ...(bulk?.patterns ?? [])]
     if (rewound || this.#epoch !== store.epoch) this.#rebuild('building')
     else if (unlisted.some((glob) => intersect(glob, pattern) !== undefined)) {
-      this.#rebuild(this.isUsable && store.readNow !== undefined ? 'checking' : 'building')
+      this.#rebuild(this.isUsable && isLocal ? 'checking' : 'building')
     }
     if (this.state === 'failed' || this.state === 'too-large') return
     const { rows } = this
     // Restored rows may be older than `before`.
     const skipsSame = !summarized && rows === this.#scanned
     // A scan may not have reached the path yet. On a remote store, it may have been ahead of the commits.
-    const hasBefore = skipsSame && this.state === 'ready' && store.readNow !== undefined
+    const hasBefore = skipsSame && this.state === 'ready' && isLocal
     const updates: Update[] = []
     for (const { entry, before: replaced, after, range } of changes) {
       const { path } = entry

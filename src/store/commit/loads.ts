@@ -6,13 +6,13 @@ import type { Group } from './group.ts'
 import type { CommitQueue, Place } from './queue.ts'
 
 /** The weight, in characters, from which a request gets its own commit. Writing this much takes about 10 ms. */
-const HEAVY = 1024 * 1024
+export const HEAVY = 1024 * 1024
 
 /** The most weight of one commit, for a request that need not be atomic. */
-const PART = 8 * HEAVY
+export const PART = 8 * HEAVY
 
 /** The weight of a changed path apart from its data. */
-const ROW_WEIGHT = 4096
+export const ROW_WEIGHT = 4096
 
 /** The number of records that a heavy request reads ahead before waiting requests may go between. */
 const READS_IN_TURN = 512

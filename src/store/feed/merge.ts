@@ -42,10 +42,12 @@ export async function merge(
   const isDone = () => taken === entries.length
   const isHeavy = items().length < entries.length
   await loads.submit(run, { items, isHeavy, sender: source.peer || undefined, isDone })
-  return parts.reduce((all, part) => ({
-    changed: all.changed + part.changed,
-    aside: all.aside.concat(part.aside),
-    contests: all.contests.concat(part.contests),
-    beaten: all.beaten.concat(part.beaten),
-  }))
+  return parts.reduce(joinMerged)
 }
+
+export const joinMerged = (all: Merged, part: Merged): Merged => ({
+  changed: all.changed + part.changed,
+  aside: all.aside.concat(part.aside),
+  contests: all.contests.concat(part.contests),
+  beaten: all.beaten.concat(part.beaten),
+})

@@ -9,18 +9,20 @@ const agent = new Agent({ keepAlive: true })
 const NO_WAITS: Waits = { readMs: 0, writeMs: 0, quietMs: 0 }
 let waits = { ...NO_WAITS }
 
-const THREAD_TIMES = `/proc/${process.argv[3]}/schedstat`
-const hasThreadTimes = existsSync(THREAD_TIMES)
+/** The times of the node's event loop, and of its Redis if it has one. */
+const threadTimes = process.argv
+  .slice(3)
+  .map((pid) => `/proc/${pid}/schedstat`)
+  .filter(existsSync)
 const cores = cpus().length
 
 /**
- * Sums the time for which the node's event loop was ready but had no processor. Linux counts its wait for a core, and
+ * Sums the time for which each of those threads was ready but had no processor. Linux counts its wait for a core, and
  * the hundredths of a second that the host of a virtual machine took from all cores.
  */
-function withheldMs(): number {
-  if (!hasThreadTimes) return 0
+function withheldMs(): number[] {
   const field = (file: string, at: number) => Number(readFileSync(file, 'latin1').split(/ +/)[at])
-  return field(THREAD_TIMES, 1) / 1e6 + (10 * field('/proc/stat', 8)) / cores
+  return threadTimes.map((file) => field(file, 1) / 1e6 + (10 * field('/proc/stat', 8)) / cores)
 }
 
 function send(method: string, body?: string): Promise<void> {
@@ -42,7 +44,9 @@ async function measure(
     await ask(count)
     const tookMs = performance.now() - fromMs
     waits[wait] = Math.max(waits[wait], tookMs)
-    waits.quietMs = Math.max(waits.quietMs, tookMs - (withheldMs() - beforeMs))
+    // Subtract only the longest of those times, since they may overlap.
+    const lostMs = Math.max(0, ...withheldMs().map((ms, at) => ms - beforeMs[at]!))
+    waits.quietMs = Math.max(waits.quietMs, tookMs - lostMs)
     // Pace the requests, so that the bystander is no load of its own.
     await new Promise((resolve) => setTimeout(resolve, 20))
   }

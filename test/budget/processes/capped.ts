@@ -35,7 +35,7 @@ const { entries = 0, redis, ...options } = JSON.parse(process.argv[2]!) as Cappe
 const server = await createServer({
   ...{ port: 0, memory: true, ...options, filters: { ...FUNCTIONS, ...options.filters } },
   ...(redis && {
-    store: redisStore(redis, { name: `capped-${process.pid}`, durability: 'relaxed' }),
+    store: redisStore(redis),
   }),
 })
 await fill('small', entries)

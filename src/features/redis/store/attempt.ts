@@ -8,7 +8,7 @@ import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
 
 /** The most paths that one request may change, since all its changes must fit into one Lua script call. */
-const MAX_CHANGES = 20_000
+export const MAX_CHANGES = 20_000
 
 /** The most attempts to commit a request while other servers keep changing the same paths. */
 const MAX_ATTEMPTS = 64
@@ -19,6 +19,16 @@ export interface Work<T> {
   readonly run: (group: Group) => T | Steps<T>
   /** True if the operation may run only on the server that holds the store's replication lease. */
   readonly fenced?: boolean
+  /** The size of the new data. Default 0. */
+  readonly characters?: number | undefined
+  /** The client whose requests never overtake each other. */
+  readonly sender?: string
+  /** True gives the operation a commit of its own, however light it is. */
+  readonly isHeavy?: boolean
+  /** True for the request of a caller, which is refused if its records don't fit into memory. */
+  readonly mayBeRefused?: boolean
+  /** Commits a heavy operation in two halves, one after the other. Default: the operation is atomic. */
+  inHalves?(commit: (half: Work<T>) => Promise<T>): Promise<T>
   /** Corrects the sequence numbers in the operation's result. They are only guesses until Redis has committed. */
   renumbered?(result: T, renumber: (seq: number) => number): T
 }
@@ -32,54 +42,58 @@ export interface Request {
   attempts: number
 }
 
-export interface Accepted {
-  readonly request: Request
+export interface Accepted<R extends Request = Request> {
+  readonly request: R
   readonly result: unknown
   /** The index of this request's first change among all changes of the commit. */
   readonly from: number
   readonly to: number
 }
 
-export interface Attempt {
+export interface Attempt<R extends Request = Request> {
   readonly group: Group
-  readonly accepted: readonly Accepted[]
+  readonly accepted: readonly Accepted<R>[]
   readonly clock: GroupClock
   readonly readSet: ReadonlyMap<string, Held | undefined>
   readonly provisional: number
   readonly gcRevision: number
-  readonly postponed: readonly Request[]
+  readonly postponed: readonly R[]
 }
 
 export interface AttemptContext {
   readonly clock: HybridClock
   /**
-   * Timestamps that Redis has reserved for this attempt, because another server had overtaken those of the last one.
+   * Timestamps that Redis has reserved for this attempt: it is heavy, or another server had overtaken those of the
+   * last one.
    */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
-  /**
-   * The newest sequence number known to this server. New changes are provisionally numbered from here. Redis assigns
-   * their final numbers at commit.
-   */
-  readonly provisional: number
+  /** The newest sequence number that this server has seen in the change feed. */
+  readonly seq: number
   readonly gcRevision: number
   known(path: string): Held | undefined
 }
 
 /** Stages write requests into a new group commit until it is full. A request that throws is rejected. */
-export function* attempt(requests: readonly Request[], context: AttemptContext): Steps<Attempt> {
-  const { provisional, gcRevision } = context
+export function* attempt<R extends Request>(
+  requests: readonly R[],
+  context: AttemptContext,
+): Steps<Attempt<R>> {
+  const { gcRevision } = context
   const clock = new GroupClock(context.clock, context.grant)
   const readSet = new Map<string, Held | undefined>()
   const loaded = newestOf(requests)
+  // Number new changes above all records, which may be newer than this server's place in the feed. Redis renumbers them.
+  let provisional = context.seq
+  for (const record of loaded.values()) provisional = Math.max(provisional, record?.seq ?? 0)
   const held = (path: string): Held | undefined => {
     const found = newer(loaded.get(path), context.known(path))
     readSet.set(path, found)
     return found
   }
   const group = new Group({ ...context.context, clock, held }, provisional)
-  const accepted: Accepted[] = []
-  const postponed: Request[] = []
+  const accepted: Accepted<R>[] = []
+  const postponed: R[] = []
   for (const request of requests) {
     const ran = group.isFull ? 'postponed' : yield* run(request, group)
     if (ran === 'postponed') postponed.push(request)
@@ -89,6 +103,12 @@ export function* attempt(requests: readonly Request[], context: AttemptContext):
   return { group, accepted, clock, readSet, provisional, gcRevision, postponed }
 }
 
+/** @throws SKERRY_WRITE_FAILED if one request may not change so many paths */
+export function assertFits(changes: number): void {
+  if (changes <= MAX_CHANGES) return
+  throw skerryError('WRITE_FAILED', `one call may change ${MAX_CHANGES} paths; split it`)
+}
+
 /** Counts a request's failed commit attempt. At `MAX_ATTEMPTS`, rejects the request and returns false. */
 export function mayTryAgain(request: Request): boolean {
   if (++request.attempts < MAX_ATTEMPTS) return true
@@ -96,14 +116,15 @@ export function mayTryAgain(request: Request): boolean {
   return false
 }
 
-function* run(request: Request, group: Group): Steps<Accepted | 'postponed' | undefined> {
+function* run<R extends Request>(
+  request: R,
+  group: Group,
+): Steps<Accepted<R> | 'postponed' | undefined> {
   const from = group.changes.length
   const before = countChanges(group)
   try {
     const result = yield* group.attempt(request.work.run, () => {
-      if (countChanges(group) - before > MAX_CHANGES) {
-        throw skerryError('WRITE_FAILED', `one call may change ${MAX_CHANGES} paths; split it`)
-      }
+      assertFits(countChanges(group) - before)
     })
     return { request, result, from, to: group.changes.length }
   } catch (error) {

@@ -8,14 +8,17 @@ import {
   escapePath,
   heldKey,
   INDEX_KIND,
+  KIND,
   packHeld,
   unescapePath,
 } from '../../../store/layout.ts'
 import { seqAndPath } from './layout.ts'
 import { type Hash, stampOf } from '../../../core/entry.ts'
 import type { Steps } from '../../../core/turns.ts'
+import { changesGcMetadata } from './gc-metadata.ts'
 import { type Point, stampDigits } from './head.ts'
-import { parseHeld } from './keyspace.ts'
+import { type Argument, parseHeld } from './keyspace.ts'
+import { Rows } from './rows.ts'
 
 export interface Commit {
   readonly group: Group
@@ -48,45 +51,46 @@ export interface Commit {
   readonly message: Buffer
 }
 
-type Argument = string | number | Buffer
-
 export function countChanges(group: Group): number {
   return group.records.size + group.collected.size
 }
 
+/** Builds the arguments of the commit script: a header, the rows to check, and the rows to write. */
 export function* commitArguments(commit: Commit): Steps<Argument[]> {
   const { group, provisional, first } = commit
-  const readSet: Argument[] = []
-  const deferredChecks: Argument[] = []
+  const [checks, writes] = [new Rows(), new Rows()]
   for (const [path, held] of commit.readSet) {
-    const name = escapePath(path)
-    readSet.push(name, held?.seq ?? '')
-    if (held?.visibleEntry !== undefined)
-      deferredChecks.push(deferredKey(stampOf(held.entry), path), name)
-  }
-  const records: Argument[] = []
-  const ops = yield* opArguments(commit)
-  for (const [path, held] of group.records) {
-    const place = held.seq > provisional ? `+${held.seq - provisional}` : `${held.seq}`
-    records.push(escapePath(path), place, packHeld(held) as Buffer)
-    if (group.replaced(path) === undefined) ops.push(heldKey(path), '+', '')
+    checks.add('read', escapePath(path), held?.seq ?? 0)
+    if (held?.visibleEntry !== undefined) {
+      checks.add('deferred', deferredKey(stampOf(held.entry), path), escapePath(path))
+    }
     yield
   }
-  for (const [path] of group.collected) {
-    records.push(escapePath(path), '-', '')
-    ops.push(heldKey(path), '-', '')
+  let storesNoData = true
+  for (const [path, held] of group.records) {
+    const isNew = held.seq > provisional
+    const seq = isNew ? held.seq - provisional : held.seq
+    const record = packHeld(held)
+    yield
+    writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
+    if (group.replaced(path) === undefined) writes.add('index', '0', heldKey(path))
+    storesNoData &&= held.entry.data === null
   }
-  const storesNoData = [...group.records.values()].every(({ entry }) => entry.data === null)
+  for (const [path] of group.collected) {
+    writes.add('purge', escapePath(path))
+    writes.add('unindex', heldKey(path))
+  }
+  // Keep only the last operation on each key, since the script runs them by kind and not in order.
+  const last = new Map<string, EngineOp>()
+  for (const op of commit.ops) yield void last.set(op.key, op)
+  for (const op of last.values()) yield addOp(writes, op, provisional)
+  const checked = checks.arguments()
   return [
     ...[group.epoch, commit.seen, commit.term, commit.server, commit.gcRevision],
     ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
     ...[commit.channel, commit.commit, commit.message],
-    ...[group.seq - provisional, readSet.length / 2, deferredChecks.length / 2],
-    ...[records.length / 3, ops.length / 3, storesNoData ? 1 : 0],
-    ...readSet,
-    ...deferredChecks,
-    ...records,
-    ...ops,
+    ...[group.seq - provisional, storesNoData ? 1 : 0, checked.length],
+    ...[commit.ops.some(changesGcMetadata) ? 1 : 0, ...checked, ...writes.arguments()],
   ]
 }
 
@@ -99,19 +103,19 @@ export function* storageOps(group: Group, hash: Hash): Steps<EngineOp[]> {
   return ops
 }
 
-function* opArguments(commit: Commit): Steps<Argument[]> {
-  const { provisional } = commit
-  const ops: Argument[] = []
-  for (const { key, value } of commit.ops) {
-    yield
-    const bytes = Buffer.from(value ?? [])
-    const tombstone = key.startsWith(INDEX_KIND.tombstone) ? seqAndPath(key) : undefined
-    // A new tombstone's key contains its sequence number, which only the script knows.
-    if (tombstone !== undefined && tombstone.seq > provisional) {
-      ops.push(escapePath(tombstone.path), `t${tombstone.seq - provisional}`, bytes)
-    } else ops.push(key, value === undefined ? '-' : '+', bytes)
+function addOp(writes: Rows, { key, value }: EngineOp, provisional: number): void {
+  if (value === undefined) {
+    writes.add('unindex', key)
+    if (!key.startsWith(INDEX_KIND.creation)) writes.add('unset', key)
+    return
   }
-  return ops
+  const tombstone = key.startsWith(INDEX_KIND.tombstone) ? seqAndPath(key) : undefined
+  // A new tombstone's key contains its sequence number, which only the script knows.
+  if (tombstone !== undefined && tombstone.seq > provisional) {
+    return writes.add('bury', escapePath(tombstone.path), tombstone.seq - provisional, value)
+  }
+  writes.add('index', '0', key)
+  if (value.length > 0 || key.startsWith(KIND.note)) writes.add('set', key, value)
 }
 
 export type Outcome =

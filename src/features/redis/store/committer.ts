@@ -7,37 +7,39 @@ import { ClockCache } from '../../../store/reads/cache.ts'
 import type { GroupContext } from '../../../store/commit/group-context.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
+import { summarizing } from '../../../store/feed/bulk.ts'
 import type { Held } from '../../../store/held.ts'
 import { isRefusal } from '../connection.ts'
 import {
   type Accepted,
   type Attempt,
   attempt,
+  type AttemptContext,
+  MAX_CHANGES,
   mayTryAgain,
   type Request,
-  type Work,
 } from './attempt.ts'
 import type { Grant } from './clock.ts'
 import { commitArguments, readOutcome, storageOps } from './commit.ts'
-import type { GcUpdate } from './gc-metadata.ts'
-import type { Point } from './head.ts'
+import { changesGcMetadata, type GcUpdate } from './gc-metadata.ts'
+import { stampDigits } from './head.ts'
 import type { RedisHealth } from './health.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { CommitNotice } from './follower.ts'
 import { packSteps, stepsOf } from './steps.ts'
-
-/** The most requests that may wait for Redis. Further ones are refused. */
-const MAX_QUEUED = 100_000
-
-/** The most requests that share one commit. */
-const MAX_GROUP = 1024
+import { awaited } from './waits.ts'
 
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
 
+/** The most changes of a heavy commit that listeners get at once. */
+const CHANGES_AT_ONCE = 2048
+
 /** Size of the record cache, in characters of paths and data. */
 const CACHE_CHARACTERS = 8 * 1024 * 1024
 const RECORD_OVERHEAD = 200
+
+type Reached = Pick<CommitNotice, 'from' | 'to'>
 
 export interface CommitHost {
   readonly env: Env
@@ -45,60 +47,33 @@ export interface CommitHost {
   readonly clock: HybridClock
   readonly health: RedisHealth
   seq(): number
+  epoch(): string
   term(): string | undefined
   gcRevision(): number
   /** Reloads the metadata about purged tombstones, after Redis refused a commit because the cached copy was stale. */
   reloadGcMetadata(): Promise<void>
   context(): Omit<GroupContext, 'held' | 'clock'>
-  committed(group: Group, reached: CommitNotice, gc: GcUpdate): void
+  /** Passes a commit to the listeners. Returns a promise if that takes several turns. */
+  committed(group: Group, reached: CommitNotice, gc: GcUpdate): Promise<void> | undefined
   /** Brings this server's change feed id up to date, after Redis rejected a commit because of data loss or a new id. */
   syncEpoch(): Promise<void>
 }
 
 /**
  * Optimistic group commit. Writes are computed locally from prefetched records, and a Lua script applies them only if
- * those records are unchanged. The next commit's records are fetched while a commit is in flight.
+ * those records are unchanged.
  */
 export class Committer {
   readonly #keyspace: Keyspace
   readonly #host: CommitHost
-  #toPrefetch = new Set<string>()
-  #prefetching: Promise<ReadonlyMap<string, Held | undefined>> | undefined
   #cache = new ClockCache<Held>(CACHE_CHARACTERS)
-  #waiting: Request[] = []
-  #draining: Promise<void> | undefined
-  #unfinished = 0
   #commits = 0
-  /** The id of the commit awaiting Redis's reply. `notified` is set if pub/sub announces the commit first. */
-  #sent: { readonly commit: number; notified?: { from: Point; to: Point } } = { commit: 0 }
-  #closed = false
-  #finished: () => void = () => undefined
+  /** The commits that await Redis's reply, by id. Each has its place in the feed, if pub/sub has announced it first. */
+  readonly #sent = new Map<number, Reached | undefined>()
 
   constructor(keyspace: Keyspace, host: CommitHost) {
     this.#keyspace = keyspace
     this.#host = host
-  }
-
-  /**
-   * Runs the operation in a group commit, and resolves once Redis has stored the result.
-   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_FULL if not applied
-   * @throws SKERRY_WRITE_UNCERTAIN if Redis did not reply
-   * @throws SKERRY_WRITE_FAILED, SKERRY_WRITE_CONTENDED, SKERRY_LEASE_LOST, or what the operation throws
-   */
-  async submit<T>(work: Work<T>): Promise<T> {
-    if (this.#closed) throw skerryError('STORE_CLOSED')
-    if (this.#unfinished >= MAX_QUEUED) throw skerryError('STORE_BUSY')
-    this.#unfinished++
-    try {
-      const records = await this.#prefetch(work.paths)
-      const loaded = new Map(work.paths.map((path) => [path, records.get(path)]))
-      return await new Promise<T>((resolve, reject) => {
-        this.#waiting.push({ work, resolve, reject, loaded, attempts: 0 })
-        this.#draining ??= this.#drain()
-      })
-    } finally {
-      if (--this.#unfinished === 0) this.#finished()
-    }
   }
 
   known(path: string): Held | undefined {
@@ -123,87 +98,95 @@ export class Committer {
    * Notes that pub/sub has announced the commit in flight, in case Redis's reply is lost. Returns false if the
    * announcement is about an earlier commit.
    */
-  notified(commit: number, at: { from: Point; to: Point }): boolean {
-    if (commit !== this.#sent.commit) return false
-    this.#sent.notified = at
+  notified(commit: number, reached: Reached): boolean {
+    if (!this.#sent.has(commit)) return false
+    this.#sent.set(commit, reached)
     return true
   }
 
-  /** Refuses further work, and finishes pending requests. */
-  async close(): Promise<void> {
-    this.#closed = true
-    if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#finished = resolve))
+  /** Commits one heavy request while light commits go on. */
+  async commitHeavy(request: Request): Promise<void> {
+    for (let rest = [request]; rest.length > 0;) {
+      // Reserve timestamps first, or the light commits would overtake them. Peers' entries need none.
+      const grant = request.work.fenced ? undefined : await this.#reserve(request)
+      rest = await this.commit(rest, { grant })
+    }
+  }
+
+  async #reserve({ work }: Request): Promise<Grant | undefined> {
+    const { clock } = this.#host
+    const count = work.paths.length + MAX_CHANGES + SPARE_STAMPS
+    const given = [this.#host.epoch(), stampDigits(clock.next()), count]
+    const first = (await this.#keyspace.script('skerryReserve', given)) as string | null
+    // Leave a changed epoch to the commit, which handles it.
+    if (first === null) return undefined
+    clock.observe(BigInt(first) + BigInt(count))
+    return { first: BigInt(first), count }
   }
 
   /**
-   * Fetches the records of these paths from Redis. Calls within one event loop turn share a round trip, and resolve in
-   * order.
+   * Commits as many of the requests as it can, and settles them. Resolves to those that must wait for a later commit.
+   * @param heavy is given for the commit of a heavy request, with its reserved timestamps
    */
-  #prefetch(paths: readonly string[]): Promise<ReadonlyMap<string, Held | undefined>> {
-    for (const path of paths) this.#toPrefetch.add(path)
-    return (this.#prefetching ??= Promise.resolve().then(async () => {
-      const all = [...this.#toPrefetch]
-      this.#toPrefetch = new Set()
-      this.#prefetching = undefined
-      const records = all.length === 0 ? [] : await this.#keyspace.heldMany(all)
-      return new Map(all.map((path, i) => [path, records[i]]))
-    }))
-  }
-
-  async #drain(): Promise<void> {
-    // Lets requests of the same event-loop turn share a group commit.
-    await Promise.resolve()
-    while (this.#waiting.length > 0) await this.#commit(this.#waiting.splice(0, MAX_GROUP))
-    this.#draining = undefined
-  }
-
-  async #commit(requests: readonly Request[]): Promise<void> {
-    let grant: Grant | undefined
+  async commit<R extends Request>(
+    requests: readonly R[],
+    heavy?: { grant: Grant | undefined },
+  ): Promise<R[]> {
+    const postponed: R[] = []
+    let grant = heavy?.grant
     let rest = requests
     while (rest.length > 0) {
-      const turns = new Turns(this.#host.env, true)
-      const tried = await this.#attempt(rest, grant, turns)
+      const turns = new Turns(this.#host.env, heavy === undefined)
+      const tried = await turns.run(attempt(rest, this.#attemptContext(grant)))
+      postponed.unshift(...tried.postponed)
       grant = undefined
-      const { group, accepted, clock } = tried
-      if (accepted.length === 0) return
-      // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
-      const fenced = accepted.some(({ request }) => request.work.fenced === true)
-      if (group.isEmpty && !fenced) return accepted.forEach(settle)
-      const ops = await turns.run(storageOps(group, this.#host.env.hash))
-      const outcome = await this.#send(tried, ops, turns)
-      if (outcome === undefined) return
-      rest = accepted.map(({ request }) => request)
-      if (outcome.kind === 'done') return this.#done(tried, ops, outcome)
+      const outcome = await this.#store(tried, turns, heavy !== undefined)
+      if (outcome === undefined) break
+      rest = tried.accepted.map(({ request }) => request)
       if (outcome.kind === 'stamps') {
-        grant = { first: outcome.first, count: clock.issued + SPARE_STAMPS }
+        grant = { first: outcome.first, count: tried.clock.issued + SPARE_STAMPS }
       } else if (outcome.kind === 'conflict') {
-        rest = this.#withoutConflicts(tried, outcome.records)
+        rest = this.#withoutConflicts(tried, outcome.records, postponed)
       } else if (outcome.kind === 'fenced') {
         rest = refuse(rest, ({ work }) => work.fenced === true)
       } else {
         rest = await this.#reload(rest, outcome.kind)
       }
     }
+    return postponed
   }
 
-  async #attempt(requests: readonly Request[], grant: Grant | undefined, turns: Turns) {
-    const steps = attempt(requests, {
+  /** Stores an attempt and settles its requests. Resolves to Redis's objection instead, if they can be tried again. */
+  async #store(tried: Attempt, turns: Turns, isHeavy: boolean) {
+    const { group, accepted } = tried
+    // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
+    const fenced = accepted.some(({ request }) => request.work.fenced === true)
+    if (accepted.length === 0 || (group.isEmpty && !fenced)) return void accepted.forEach(settle)
+    const ops = await turns.run(storageOps(group, this.#host.env.hash))
+    const gc = { revision: tried.gcRevision, ops: ops.filter(changesGcMetadata) }
+    const isBulk = isHeavy && group.changes.length > CHANGES_AT_ONCE
+    const bulk = isBulk ? await turns.run(summarizing(group)) : undefined
+    const outcome = await this.#send(tried, ops, turns, isHeavy)
+    if (outcome?.kind !== 'done') return outcome
+    await this.#done(tried, gc, { from: outcome.from, to: outcome.to, isHeavy, bulk })
+    return undefined
+  }
+
+  #attemptContext(grant: Grant | undefined): AttemptContext {
+    return {
       clock: this.#host.clock,
       grant,
       context: this.#host.context(),
-      provisional: this.#host.seq(),
+      seq: this.#host.seq(),
       gcRevision: this.#host.gcRevision(),
       known: (path) => this.#cache.get(path),
-    })
-    const tried = await turns.run(steps)
-    this.#waiting.unshift(...tried.postponed)
-    return tried
+    }
   }
 
   /** Sends a commit. On failure, rejects its requests and returns undefined. */
-  async #send(tried: Attempt, ops: readonly EngineOp[], turns: Turns) {
+  async #send(tried: Attempt, ops: readonly EngineOp[], turns: Turns, isHeavy: boolean) {
     const { group, accepted, clock, readSet, provisional, gcRevision } = tried
-    const sent = (this.#sent = { commit: ++this.#commits })
+    const commit = ++this.#commits
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
     const encoding = commitArguments({
@@ -219,61 +202,70 @@ export class Committer {
       stamps: clock.issued + SPARE_STAMPS,
       mark: clock.mark,
       channel: this.#keyspace.channel,
-      commit: sent.commit,
+      commit,
       message: packSteps(group, provisional),
     })
     const given = await turns.run(encoding)
+    // Let waiting light requests reach Redis first.
+    if (isHeavy) await this.#host.env.nextSlice?.(false)
+    this.#sent.set(commit, undefined)
     try {
-      return readOutcome(await this.#keyspace.binaryScript('skerryCommit', given))
+      const reply = this.#keyspace.binaryScript('skerryCommit', given)
+      // Hold long work back, since its steps would add to the time for which Redis is busy.
+      return readOutcome(await (isHeavy ? awaited(this.#host.env, reply, true) : reply))
     } catch (error) {
-      const { notified } = sent as { notified?: { from: Point; to: Point } }
+      const notified = this.#sent.get(commit)
       if (notified !== undefined) return { kind: 'done' as const, ...notified }
       const failure = failureOf(error)
       if (failure.code === 'SKERRY_REDIS_FULL') this.#host.health.noteOutOfMemory()
       for (const { request } of accepted) request.reject(failure)
       return undefined
     } finally {
-      this.#sent = { commit: 0 }
+      this.#sent.delete(commit)
     }
   }
 
-  #done(
-    { group, accepted, provisional, gcRevision }: Attempt,
-    ops: readonly EngineOp[],
-    { from, to }: { from: Point; to: Point },
-  ): void {
+  async #done(
+    { group, accepted, provisional }: Attempt,
+    gc: GcUpdate,
+    reached: Omit<CommitNotice, 'steps'>,
+  ): Promise<void> {
+    const { from } = reached
     const renumber = (seq: number): number =>
       seq > provisional ? seq - provisional + from.seq : seq
     for (const path of group.collected.keys()) this.#cache.delete(path)
-    for (const held of group.records.values()) {
+    for (const held of reached.bulk ? [] : group.records.values()) {
       const seq = renumber(held.seq)
       this.cache(seq === held.seq ? held : { ...held, seq })
     }
     const steps = stepsOf(group, provisional, from.seq)
-    this.#host.committed(group, { from, to, steps }, { revision: gcRevision, ops })
-    for (const { request, result } of accepted) {
-      request.resolve((request.work.renumbered?.(result, renumber) ?? result) as never)
+    await this.#host.committed(group, { ...reached, steps, delay: group.delay }, gc)
+    for (const { request, result, ...span } of accepted) {
+      const final = request.work.renumbered?.(result, renumber) ?? result
+      request.resolve((group.delayOf(span.from, span.to)?.then(() => final) ?? final) as never)
     }
   }
 
-  #withoutConflicts(
-    { group, accepted }: Attempt,
+  /** Returns the requests that met no conflict, and puts the others at the front of `postponed`. */
+  #withoutConflicts<R extends Request>(
+    { group, accepted }: Attempt<R>,
     records: ReadonlyMap<string, Held | undefined>,
-  ): Request[] {
+    postponed: R[],
+  ): R[] {
     for (const [path, held] of records) {
       if (held === undefined) this.#cache.delete(path)
       else this.cache(held)
     }
-    const postponed: Request[] = []
-    const rest: Request[] = []
+    const conflicting: R[] = []
+    const rest: R[] = []
     for (const { request, from, to } of accepted) {
       const issued = group.changes.slice(from, to).map(({ entry }) => entry.path)
       const touched = [...request.work.paths, ...issued].filter((path) => records.has(path))
       for (const path of touched) request.loaded.set(path, records.get(path))
       if (touched.length === 0) rest.push(request)
-      else if (mayTryAgain(request)) postponed.push(request)
+      else if (mayTryAgain(request)) conflicting.push(request)
     }
-    this.#waiting.unshift(...postponed)
+    postponed.unshift(...conflicting)
     return rest
   }
 
@@ -281,7 +273,7 @@ export class Committer {
    * Reloads cached metadata after Redis rejected a commit as stale. Returns the requests to retry.
    * @param what `epoch` to reload the change feed's id, `gc` to reload the metadata on purged tombstones
    */
-  async #reload(requests: readonly Request[], what: 'epoch' | 'gc'): Promise<readonly Request[]> {
+  async #reload<R extends Request>(requests: readonly R[], what: 'epoch' | 'gc'): Promise<R[]> {
     try {
       await (what === 'gc' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
     } catch (error) {
@@ -305,7 +297,7 @@ function settle({ request, result }: Accepted): void {
   request.resolve(result as never)
 }
 
-function refuse(requests: readonly Request[], when: (request: Request) => boolean): Request[] {
+function refuse<R extends Request>(requests: readonly R[], when: (request: R) => boolean): R[] {
   return requests.filter((request) => {
     const refused = when(request)
     if (refused) request.reject(skerryError('LEASE_LOST'))

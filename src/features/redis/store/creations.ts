@@ -3,7 +3,7 @@ import type { CreationIndex, CreationRange } from '../../../store/creation-index
 import { visible } from '../../../store/held.ts'
 import { creationKey, creationRange, escapePath } from '../../../store/layout.ts'
 import { creationKeys } from '../../../store/index-keys.ts'
-import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
+import { afterKey, type Keyspace, parseInTurn } from './keyspace.ts'
 
 const PAGE_ITEMS = 1000
 
@@ -35,10 +35,10 @@ export class RedisCreations implements CreationIndex {
     const segmentAt = from.length + 1
     for (let most = Math.min((range.expected ?? PAGE_ITEMS) + 1, MAX_ITEMS); ; most = PAGE_ITEMS) {
       const given = [from, to, range.reverse ? 1 : 0, most, PAGE_BYTES, parent, segmentAt]
-      const [isLast, ...pairs] = await this.#keyspace.binaryScript('skerryCreations', given)
+      const [isLast, ...pairs] = await this.#keyspace.pageScript('skerryCreations', given)
       for (let at = 0; at < pairs.length; at += 2) {
         const [key, record] = [String(pairs[at]), pairs[at + 1]!]
-        const entry = record.length === 0 ? undefined : visible(parseHeld(record))
+        const entry = record.length === 0 ? undefined : visible(await parseInTurn(record))
         // Skips keys of deferred versions, and stale keys left by deletes of a 0.1.0 server.
         if (entry !== undefined && creationKey(entry.path, entry.created) === key) yield entry
         if (range.reverse) to = key

@@ -1,9 +1,11 @@
-import type { Hash } from '../../../core/entry.ts'
+import type { Entry, Hash } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
 import { matches } from '../../../core/path.ts'
+import { atOnce, type Steps, Turns } from '../../../core/turns.ts'
 import { Digest } from '../../../store/digest.ts'
 import { heldKey, patternRange } from '../../../store/layout.ts'
 import type { Point } from './head.ts'
-import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
+import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 import type { Step } from './steps.ts'
 
 /** Limit of attempts to build a hash tree. A build starts over if changes were missed meanwhile. */
@@ -15,6 +17,9 @@ interface ScannedRange {
   readonly seq: number
   readonly released: number
 }
+
+/** The replacement of one version by another in a hash tree. Such updates may be hashed in any order. */
+type Update = readonly [digest: Digest, removed: Entry | undefined, added: Entry | undefined]
 
 class CachedDigest {
   readonly digest: Digest
@@ -36,36 +41,58 @@ class CachedDigest {
  */
 export class RedisDigests {
   readonly #keyspace: Keyspace
-  readonly #hash: Hash
+  readonly #env: Env
   readonly #digests = new Map<string, CachedDigest>()
+  #hashed = Promise.resolve()
 
-  constructor(keyspace: Keyspace, hash: Hash) {
+  constructor(keyspace: Keyspace, env: Env) {
     this.#keyspace = keyspace
-    this.#hash = hash
+    this.#env = env
   }
 
+  /** Resolves once the trees include all heavy commits so far. */
+  hashed(): Promise<void> {
+    return this.#hashed
+  }
+
+  /** Resolves to the tree of a key, once it includes all commits so far. It may lag behind later heavy commits. */
   async of(key: string): Promise<Digest> {
     for (let build = 1; ; build++) {
       let cached = this.#digests.get(key)
       if (cached === undefined) {
-        cached = new CachedDigest(this.#hash, (made) => this.#build(key, made))
+        cached = new CachedDigest(this.#env.hash, (made) => this.#build(key, made))
         this.#digests.set(key, cached)
         cached.ready.catch(() => this.#drop(key, cached!))
       }
       const digest = await cached.ready
+      await this.#hashed
       if (this.#digests.get(key) === cached || build === MAX_BUILDS) return digest
     }
   }
 
-  /** Applies a change to the hash trees. Call it in feed order. */
-  apply(step: Step): void {
+  /**
+   * Applies a commit to the hash trees. Call it in feed order.
+   * @param isHeavy true hashes the commit afterwards in slices, so that small writes need not wait
+   */
+  follow(steps: readonly Step[], point: Point, isHeavy: boolean): void {
+    const updates: Update[] = []
+    for (const step of steps) this.#note(step, updates)
+    this.#reached(point)
+    if (!isHeavy) return atOnce(hashing(updates))
+    this.#hashed = this.#hashed.then(async () => {
+      await this.#env.nextSlice?.(false)
+      await new Turns(this.#env).run(hashing(updates))
+    })
+  }
+
+  #note(step: Step, updates: Update[]): void {
     if (step.release) return
     for (const [key, cached] of this.#digests) {
       if (!matches(key, step.change.entry.path)) continue
-      if (!step.collected) follow(cached, step)
+      if (!step.collected) note(cached, step, updates)
       // Rebuilds the digest, since scanned pages may or may not include this removal.
       else if (cached.building || cached.scanned.length > 0) this.#digests.delete(key)
-      else cached.digest.remove(step.change.entry)
+      else updates.push([cached.digest, step.change.entry, undefined])
     }
   }
 
@@ -73,7 +100,7 @@ export class RedisDigests {
    * Tells the hash trees that the change feed has reached `point`. A finished tree then forgets which pages it has
    * read, once no change can arrive that those pages already contained.
    */
-  reached(point: Point): void {
+  #reached(point: Point): void {
     for (const cached of this.#digests.values()) {
       const passed = ({ seq, released }: ScannedRange) =>
         seq <= point.seq && released <= point.released
@@ -93,33 +120,44 @@ export class RedisDigests {
     const { from, to } = patternRange(key)
     for (let next = from; ;) {
       const { items, seq, released, last } = await this.#keyspace.page({ from: next, to })
-      for (const [, value] of items) {
-        const { entry } = parseHeld(value)
-        if (matches(key, entry.path)) cached.digest.add(entry)
-      }
+      await new Turns(this.#env).run(adding(cached.digest, key, items))
       next = last ? to : afterKey(items.at(-1)![0])
       cached.scanned.push({ to: next, seq, released })
       const arrived = cached.waiting
       cached.waiting = []
       cached.building = !last
       // Applies changes within the scanned range; later pages already include the others.
-      for (const step of arrived) if (heldKey(step.change.entry.path) < next) apply(cached, step)
+      const due = arrived.filter(({ change }) => heldKey(change.entry.path) < next)
+      await new Turns(this.#env).run(hashing(due.flatMap((step) => updatesOf(cached, step))))
       if (last) return cached.digest
     }
   }
 }
 
-function follow(cached: CachedDigest, step: Step): void {
+function* adding(digest: Digest, key: string, items: KeyPage['items']): Steps<void> {
+  for (const [, value] of items) {
+    const { entry } = parseHeld(value)
+    yield
+    if (matches(key, entry.path)) yield digest.add(entry)
+  }
+}
+
+function* hashing(updates: readonly Update[]): Steps<void> {
+  for (const [digest, removed, added] of updates) {
+    if (removed !== undefined) yield digest.remove(removed)
+    if (added !== undefined) yield digest.add(added)
+  }
+}
+
+function note(cached: CachedDigest, step: Step, updates: Update[]): void {
   const read = cached.scanned.at(-1)?.to ?? ''
-  if (!cached.building || heldKey(step.change.entry.path) < read) apply(cached, step)
+  if (!cached.building || heldKey(step.change.entry.path) < read)
+    updates.push(...updatesOf(cached, step))
   else cached.waiting.push(step)
 }
 
-/** Updates a hash tree with one change, unless the tree's initial scan of the store already saw that change. */
-function apply({ digest, scanned }: CachedDigest, { change, old }: Step): void {
-  const key = heldKey(change.entry.path)
-  const range = scanned.find(({ to }) => key < to)
-  if (range !== undefined && change.seq <= range.seq) return
-  if (old !== undefined) digest.remove(old)
-  digest.add(change.entry)
+/** Returns a change's update of a hash tree; none if the tree's initial scan of the store already saw that change. */
+function updatesOf({ digest, scanned }: CachedDigest, { change, old }: Step): Update[] {
+  const range = scanned.find(({ to }) => heldKey(change.entry.path) < to)
+  return range !== undefined && change.seq <= range.seq ? [] : [[digest, old, change.entry]]
 }

@@ -1,13 +1,14 @@
 import { type Client, connect, newClient, subscribe } from '../connection.ts'
 import type { Env } from '../../../core/env.ts'
+import type { Bulk, CommitListener, Delay } from '../../../store/entry-store.ts'
 import { Feed } from '../../../store/feed/feed.ts'
 import { type Held, visible } from '../../../store/held.ts'
-import type { Change, Commit, FeedPage } from '../../../store/store.ts'
+import type { Change, FeedPage } from '../../../store/store.ts'
+import { RELEASED_KEPT } from './commit-script.ts'
 import type { Point } from './head.ts'
-import type { Keyspace } from './keyspace.ts'
+import { batchesOf, type Keyspace } from './keyspace.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { RELAYED } from './relay.ts'
-import { RELEASED_KEPT } from './scripts.ts'
 import { type Step, unpackSteps } from './steps.ts'
 
 /** Time that an out-of-order commit notification waits for its predecessor. */
@@ -19,11 +20,20 @@ const GAP_MS = 50
  */
 const MAX_WAITING = 1000
 
+/** The number of changes in each batch of a bulk commit. */
+const BATCH_CHANGES = 500
+
 export interface CommitNotice {
   readonly from: Point
   readonly to: Point
   /** The commit's changes; undefined if the notification did not include them. */
-  readonly steps: readonly Step[] | undefined
+  readonly steps: Iterable<Step> | undefined
+  /** True for the commit of a heavy request of this server. */
+  readonly isHeavy?: boolean
+  /** The summary of an own commit that is too large for one turn of the event loop. */
+  readonly bulk?: Bulk | undefined
+  /** Lets listeners hold back the answers to this server's own commit. */
+  readonly delay?: Delay
   /** Runs when this server applies its own commit, just before it notifies listeners. */
   readonly afterwards?: () => void
 }
@@ -34,10 +44,8 @@ export interface FollowerHost {
   readonly server: string
   epoch(): string
   known(path: string): Held | undefined
-  /** Called for each change, in feed order. */
-  seen(step: Step): void
-  /** Called once all changes up to this feed position have been delivered. */
-  reached(point: Point): void
+  /** Called for each commit, in feed order. `point` is the feed position after it. */
+  seen(steps: readonly Step[], point: Point, isHeavy: boolean): void
   /** Called when this server has skipped changes, so that whatever it derived from the change feed must be rebuilt. */
   missed(): void
   /** Called when pub/sub announces a commit of this server. That may happen before Redis's reply, or instead of it. */
@@ -64,6 +72,10 @@ export class Follower {
   #position: Point = { seq: 0, released: 0 }
   #reading: Promise<void> | undefined
   #readAgain = false
+  /** Set while a bulk commit is passed to the listeners. Later commits and reads of the feed wait for it. */
+  #publishing: Promise<void> | undefined
+  /** The work of listeners on the last changes that were read from Redis. The next read waits for it. */
+  readonly #delays: Promise<void>[] = []
   #gapTimer: NodeJS.Timeout | undefined
   #closed = false
 
@@ -98,13 +110,17 @@ export class Follower {
     return this.#position
   }
 
-  watch(listener: (commit: Commit) => void): () => void {
+  watch(listener: CommitListener): () => void {
     return this.#feed.watch(listener)
   }
 
   /** Reads the changes after `seq` from memory; undefined if memory no longer has them all. */
   recent(seq: number, limit: number): FeedPage | undefined {
-    return this.#feed.after(seq, limit)
+    const page = this.#feed.after(seq, limit)
+    if (page === undefined || page.upTo <= this.seq) return page
+    // Leave out the batches of a bulk commit, which are ahead of the position.
+    const upTo = Math.max(seq, this.seq)
+    return { changes: page.changes.filter((change) => change.seq <= upTo), upTo }
   }
 
   /**
@@ -114,13 +130,22 @@ export class Follower {
     const { from, to } = reached
     // A commit with only metadata does not advance the feed, and needs no ordering.
     if (isSame(from, to) || isWithin(to, this.#position)) return reached.afterwards?.()
-    if (!isSame(from, this.#position) || this.#reading !== undefined) {
+    if (!isSame(from, this.#position) || this.#isBusy) {
       this.#buffer(reached)
       this.#gapTimer ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
       return
     }
     this.#publish(reached)
     this.#publishBuffered()
+  }
+
+  /** Resolves once the listeners have all batches of a bulk commit; undefined if none is being passed on. */
+  get publishing(): Promise<void> | undefined {
+    return this.#publishing
+  }
+
+  get #isBusy(): boolean {
+    return this.#reading !== undefined || this.#publishing !== undefined
   }
 
   catchUp(): Promise<void> {
@@ -200,7 +225,7 @@ export class Follower {
   #publishBuffered(): void {
     for (;;) {
       const next = this.#buffered.get(keyOf(this.#position))
-      if (next === undefined || this.#reading !== undefined) break
+      if (next === undefined || this.#isBusy) break
       this.#buffered.delete(keyOf(this.#position))
       this.#publish(next)
     }
@@ -218,27 +243,61 @@ export class Follower {
     const at = this.#position
     // Reads the socket first: after a stall of this process, the missing message may wait there.
     setImmediate(() => {
-      if (this.#buffered.size > 0 && this.#position === at) this.catchUpSoon()
+      const isStuck = this.#position === at && this.#publishing === undefined
+      if (this.#buffered.size > 0 && isStuck) this.catchUpSoon()
       else this.#publishBuffered()
     })
   }
 
-  #publish({ to, steps, afterwards }: CommitNotice): void {
+  #publish(notice: CommitNotice): void {
+    const { to, steps, bulk, isHeavy = false, delay, afterwards } = notice
     if (steps === undefined) return this.catchUpSoon()
+    if (bulk) {
+      this.#publishing = this.#publishBulk(notice, steps, bulk).finally(() => {
+        this.#publishing = undefined
+        this.#publishBuffered()
+      })
+      return
+    }
     this.#position = to
-    for (const step of steps) this.#host.seen(step)
-    this.#host.reached(to)
+    const changes = this.#see([...steps], to, isHeavy)
+    afterwards?.()
+    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq }, delay)
+  }
+
+  /** Passes a commit on in batches. The position moves after the last, so indexes are not read in between. */
+  async #publishBulk({ to, afterwards }: CommitNotice, steps: Iterable<Step>, bulk: Bulk) {
+    const from = this.#position
+    const { seq } = to
+    afterwards?.()
+    await this.#host.env.nextSlice?.(true)
+    this.#feed.publish({ changes: [], seq, bulk })
+    for (const batch of batchesOf(steps, BATCH_CHANGES)) {
+      await this.#host.env.nextSlice?.(true)
+      // Stop if the feed was reset meanwhile. Listeners then reload, or get these changes from the next read.
+      if (this.#position !== from) return
+      const changes = this.#see(batch, from, true)
+      this.#feed.publish({ changes, seq, late: true })
+    }
+    this.#position = to
+    this.#host.seen([], to, false)
+    this.#feed.publish({ changes: [], seq })
+  }
+
+  /** Updates what this server derives from the feed, and returns the changes for the listeners. */
+  #see(steps: readonly Step[], point: Point, isHeavy: boolean): Change[] {
+    this.#host.seen(steps, point, isHeavy)
     for (const { change, collected } of steps) {
       if (collected) this.#feed.drop(change.entry.path, change.seq)
     }
-    afterwards?.()
-    const changes = steps.flatMap(({ change, collected }) => (collected ? [] : [change]))
-    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq })
+    return steps.flatMap(({ change, collected }) => (collected ? [] : [change]))
   }
 
   async #readFeed(): Promise<void> {
     while (this.#readAgain) {
       this.#readAgain = false
+      if (this.#delays.length > 0) await Promise.all(this.#delays.splice(0))
+      if (this.#publishing) await this.#publishing
       const from = this.#position
       // Publishes all pages as one commit, since only the last one completes a consistent state.
       const records = new Map<string, Held>()
@@ -282,7 +341,8 @@ export class Follower {
     const changes = records.map((held) => this.#changeTo(held))
     this.#restart(to)
     this.#host.missed()
-    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq, summarized: true })
+    const delay: Delay = (work) => void this.#delays.push(work)
+    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq, summarized: true }, delay)
   }
 
   #changeTo(held: Held): Change {

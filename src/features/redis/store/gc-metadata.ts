@@ -9,10 +9,14 @@ import type { Keyspace } from './keyspace.ts'
 /** Limit of attempts to read the tombstone metadata while other servers change it. */
 const MAX_READS = 64
 
-/** The storage operations of a commit, and the revision of the tombstone metadata that they were computed from. */
+/** A commit's changes to the tombstone metadata, and the revision that they were computed from. */
 export interface GcUpdate {
   readonly revision: number
   readonly ops: readonly EngineOp[]
+}
+
+export function changesGcMetadata({ key }: EngineOp): boolean {
+  return key[0] === KIND.withheld || key[0] === KIND.horizon
 }
 
 /**
@@ -77,8 +81,7 @@ export class GcMetadata {
   }
 
   /** Applies a commit of this server to the cache, unless the cache has been reloaded since the commit began. */
-  apply({ revision, ops: all }: GcUpdate): void {
-    const ops = all.filter(({ key }) => key[0] === KIND.withheld || key[0] === KIND.horizon)
+  apply({ revision, ops }: GcUpdate): void {
     if (ops.length === 0 || revision !== this.#revision) return
     this.#revision = revision + 1
     for (const { key, value } of ops) {

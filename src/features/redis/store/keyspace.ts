@@ -12,6 +12,7 @@ import {
 } from '../../../store/layout.ts'
 import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
 import { pathOfDeferredKey, seqAndPath } from './layout.ts'
+import { nextSlice } from '../../../runtime/event-loop.ts'
 import type { Walk } from '../../../store/store-engine.ts'
 import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
@@ -24,11 +25,20 @@ const PAGE_ITEMS = 1000
 /** The size limit of one paginated read from Redis, in bytes. The last item may take the total over this limit. */
 const PAGE_BYTES = 1024 * 1024
 
+/** The size from which a record is decoded in a time slice of its own, in bytes. */
+const LONG_RECORD = 256 * 1024
+
+/** The number of keys and values beyond which a reply is processed in a time slice. */
+const LONG_REPLY = 512
+
 /** The position at which the path begins within an entry's key, counted from 1 as in Lua. */
 const PATH_AT = heldKey('a').length
 const HASHED_AT = hashKey('0'.repeat(16), 'a').length
 
-type Argument = string | number | Buffer
+export type Argument = string | number | Buffer
+
+/** The record of a path; only its size in bytes if it did not fit into the reply; undefined if there is none. */
+export type Peeked = Held | number | undefined
 
 /** A page of keys and values, with the feed position at the time of the read. */
 export interface KeyPage extends Point {
@@ -101,29 +111,59 @@ export class Keyspace {
   }
 
   async held(path: string): Promise<Held | undefined> {
-    const value = await this.try(() =>
-      this.#client.hgetBuffer(this.#key('entries'), escapePath(path)),
-    )
-    return value === null ? undefined : parseHeld(value)
+    const value = await this.record(path)
+    return value && parseInTurn(value)
+  }
+
+  /** Reads a path's record without decoding it. */
+  async record(path: string): Promise<Buffer | undefined> {
+    const read = () => this.#client.hgetBuffer(this.#key('entries'), escapePath(path))
+    return (await this.try(read)) ?? undefined
   }
 
   async data(key: string): Promise<Buffer | undefined> {
     return (await this.try(() => this.#client.hgetBuffer(this.#key('data'), key))) ?? undefined
   }
 
-  async heldMany(paths: readonly string[]): Promise<(Held | undefined)[]> {
-    const batches: Promise<(Buffer | null)[]>[] = []
-    for (let at = 0; at < paths.length; at += LOAD_BATCH) {
-      const batch = paths.slice(at, at + LOAD_BATCH).map(escapePath)
-      batches.push(this.try(() => this.#client.hmgetBuffer(this.#key('entries'), ...batch)))
+  /** Reads as many records as fit into short replies, in one round trip. */
+  async peek(paths: readonly string[]): Promise<Peeked[]> {
+    const pages = Array.from(batchesOf(paths, LOAD_BATCH), (batch) => this.#peek(batch, PAGE_BYTES))
+    return (await Promise.all(pages)).flat()
+  }
+
+  /** Sums the sizes of the paths' records, in bytes. */
+  async sizeOf(paths: readonly string[]): Promise<number> {
+    let bytes = 0
+    for (const batch of batchesOf(new Set(paths), LOAD_BATCH)) {
+      for (const size of await this.#peek(batch, 0)) if (typeof size === 'number') bytes += size
     }
-    const values = (await Promise.all(batches)).flat()
-    return values.map((value) => (value === null ? undefined : parseHeld(value)))
+    return bytes
+  }
+
+  /** Reads records page by page, so that other commands go between. The pages do not share a snapshot. */
+  async heldMany(paths: readonly string[]): Promise<(Held | undefined)[]> {
+    const records: (Held | undefined)[] = []
+    while (records.length < paths.length) {
+      const batch = paths.slice(records.length, records.length + LOAD_BATCH)
+      const page = await this.#peek(batch, PAGE_BYTES, 'stop')
+      for (const record of page) {
+        records.push(typeof record === 'number' ? await this.held(paths[records.length]!) : record)
+      }
+    }
+    return records
+  }
+
+  async #peek(paths: readonly string[], bytes: number, whenFull = 'go on'): Promise<Peeked[]> {
+    const given = [bytes, whenFull, ...paths.map(escapePath)]
+    const values: readonly (Buffer | number)[] = await this.binaryScript('skerryPeek', given)
+    return values.map((value) =>
+      typeof value === 'number' ? value || undefined : parseHeld(value),
+    )
   }
 
   async page({ from, to, limit = PAGE_ITEMS }: EngineRange): Promise<KeyPage> {
     const given = [from, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES, PATH_AT, HASHED_AT]
-    const [point, flat] = readPage(await this.binaryScript('skerryPage', given))
+    const [point, flat] = readPage(await this.pageScript('skerryPage', given))
     const items: [string, Buffer][] = []
     for (let at = 0; at < flat.length; at += 2) items.push([String(flat[at]), flat[at + 1]!])
     return { ...point, items }
@@ -133,9 +173,9 @@ export class Keyspace {
   async changes(seq: number, upTo: number, limit = PAGE_ITEMS): Promise<ChangePage> {
     const to = upTo === Infinity ? '+inf' : upTo
     const given = [seq, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES]
-    const [point, flat] = readPage(await this.binaryScript('skerryChanges', given))
+    const [point, flat] = readPage(await this.pageScript('skerryChanges', given))
     const changes: Held[] = []
-    for (let at = 1; at < flat.length; at += 2) changes.push(parseHeld(flat[at]!))
+    for (let at = 1; at < flat.length; at += 2) changes.push(await parseInTurn(flat[at]!))
     return { ...point, changes }
   }
 
@@ -191,6 +231,13 @@ export class Keyspace {
     return (await this.#run(`${name}Buffer`, given)) as Buffer[]
   }
 
+  /** Runs a script that reads a page. A long reply waits for a time slice, so that small requests go first. */
+  async pageScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
+    const reply = await this.binaryScript(name, given)
+    if (reply.length > LONG_REPLY) await nextSlice()
+    return reply
+  }
+
   async try<T>(step: () => Promise<T>): Promise<T> {
     if (this.#closed) throw skerryError('STORE_CLOSED')
     try {
@@ -229,6 +276,21 @@ export function parseHeld(value: Buffer): Held {
   const space = value.indexOf(' ')
   const seq = Number(value.toString('latin1', 0, space))
   return { ...unpackHeld(value.subarray(space + 1)), seq }
+}
+
+/** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
+export function parseInTurn(value: Buffer): Held | Promise<Held> {
+  return value.length < LONG_RECORD ? parseHeld(value) : nextSlice().then(() => parseHeld(value))
+}
+
+export function* batchesOf<T>(items: Iterable<T>, size: number): Iterable<T[]> {
+  let batch: T[] = []
+  for (const item of items) {
+    if (batch.push(item) < size) continue
+    yield batch
+    batch = []
+  }
+  if (batch.length > 0) yield batch
 }
 
 function readPage(answer: Buffer[]): [Point & { last: boolean; epoch: string }, Buffer[]] {

@@ -1,16 +1,12 @@
-import { sizeOf } from '../../../core/entry.ts'
+import { type Entry, sizeOf } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { isGlob, matches } from '../../../core/path.ts'
+import type { Turns } from '../../../core/turns.ts'
 import { type Held, visible } from '../../../store/held.ts'
-import { heldKey, patternRange } from '../../../store/layout.ts'
+import { heldKey, pathOfHeldKey, patternRange } from '../../../store/layout.ts'
 import { afterHash, hashAndPath, hashRange } from './layout.ts'
-import {
-  type HashedEntry,
-  type HashedPage,
-  type Listing,
-  MAX_PAGE_CHARACTERS,
-} from '../../../store/store.ts'
-import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
+import { type HashedEntry, type HashedPage, MAX_PAGE_CHARACTERS } from '../../../store/store.ts'
+import { afterKey, type KeyPage, type Keyspace, parseHeld, parseInTurn } from './keyspace.ts'
 
 /**
  * Limit on attempts to read a consistent list of entries. An attempt fails if a tombstone is purged, or a future-dated
@@ -18,59 +14,70 @@ import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
  */
 const MAX_ATTEMPTS = 16
 
+/** The records of a pattern at one sequence number. They stay encoded, and so outside the heap, until their visit. */
+interface Snapshot {
+  readonly seq: number
+  readonly records: Iterable<Buffer | Held>
+}
+
 /**
- * Lists the visible entries of a path or glob as a consistent snapshot. Reads pages without
- * blocking writers, then applies the changes since the first page.
+ * Calls `visitor` for the visible entries of a path or glob, and resolves to the sequence number of that snapshot.
  * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_STORE_BUSY
  */
-export async function listing(keyspace: Keyspace, pattern: string): Promise<Listing> {
-  if (!isGlob(pattern)) return listingOfPath(keyspace, pattern)
+export async function visit(
+  keyspace: Keyspace,
+  pattern: string,
+  visitor: (entry: Entry) => unknown,
+  turns: Turns,
+): Promise<number> {
+  const { seq, records } = await snapshotOf(keyspace, pattern)
+  for (const record of records) {
+    if (turns.isOver) await turns.next()
+    const entry = visible(Buffer.isBuffer(record) ? parseHeld(record) : record)
+    if (turns.isOver) await turns.next()
+    const visiting = entry && visitor(entry)
+    if (visiting instanceof Promise) await visiting
+  }
+  return seq
+}
+
+async function snapshotOf(keyspace: Keyspace, pattern: string): Promise<Snapshot> {
+  if (!isGlob(pattern)) {
+    const key = heldKey(pattern)
+    const { items, seq } = await keyspace.page({ from: key, to: afterKey(key) })
+    return { seq, records: items.map(([, value]) => value) }
+  }
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const listed = await attemptListing(keyspace, pattern)
-    if (listed !== undefined) return listed
+    const snapshot = await attemptSnapshot(keyspace, pattern)
+    if (snapshot !== undefined) return snapshot
   }
   throw skerryError('STORE_BUSY')
 }
 
-async function listingOfPath(keyspace: Keyspace, path: string): Promise<Listing> {
-  const key = heldKey(path)
-  const { items, seq } = await keyspace.page({ from: key, to: afterKey(key) })
-  const entry = items.length === 0 ? undefined : visible(parseHeld(items[0]![1]))
-  return { seq, entries: entry === undefined ? [] : [entry] }
-}
-
-async function attemptListing(keyspace: Keyspace, pattern: string): Promise<Listing | undefined> {
-  const found = new Map<string, Held>()
-  const take = (held: Held) => {
-    if (matches(pattern, held.entry.path)) found.set(held.entry.path, held)
+/** Reads pages without blocking writers, then applies the changes since the first page. */
+async function attemptSnapshot(keyspace: Keyspace, pattern: string): Promise<Snapshot | undefined> {
+  const found = new Map<string, Buffer | Held>()
+  const take = (path: string, record: Buffer | Held): void => {
+    if (matches(pattern, path)) found.set(path, record)
   }
   const { from, to } = patternRange(pattern)
   let first: KeyPage | undefined
   for (let next = from; ;) {
     const page = await keyspace.page({ from: next, to })
-    for (const [, value] of page.items) take(parseHeld(value))
-    if (first === undefined && page.last) return visibleListing(found, page.seq)
+    for (const [key, value] of page.items) take(pathOfHeldKey(key)!, value)
+    if (first === undefined && page.last) return { seq: page.seq, records: found.values() }
     first ??= page
     if (page.last) break
     next = afterKey(page.items.at(-1)![0])
   }
   for (let seq = first.seq; ;) {
     const page = await keyspace.changes(seq, Infinity)
-    page.changes.forEach(take)
+    for (const held of page.changes) take(held.entry.path, held)
     // A deferred version became visible or a tombstone was removed; the feed shows neither.
     if (page.released !== first.released) return undefined
-    if (page.last) return visibleListing(found, page.seq)
+    if (page.last) return { seq: page.seq, records: found.values() }
     seq = page.changes.at(-1)!.seq
   }
-}
-
-function visibleListing(found: ReadonlyMap<string, Held>, seq: number): Listing {
-  const entries = []
-  for (const held of found.values()) {
-    const entry = visible(held)
-    if (entry !== undefined) entries.push(entry)
-  }
-  return { seq, entries }
 }
 
 /** A page of the entries that match `key`, with `from` ≤ path hash < `to`, in hash order. */
@@ -89,7 +96,7 @@ export async function hashedPage(
       // Keeps paths of one hash on one page, since the next page begins above that hash.
       const last = entries.at(-1)?.hash
       if (full && hash !== last) return { entries, upTo: afterHash(last!) }
-      const { entry, seq, from } = parseHeld(value as Buffer)
+      const { entry, seq, from } = await parseInTurn(value as Buffer)
       entries.push({ hash, entry, seq, from })
       characters += sizeOf(entry)
       full = entries.length >= limit || characters >= MAX_PAGE_CHARACTERS

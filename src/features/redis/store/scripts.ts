@@ -3,14 +3,10 @@
  * page, or the checkpoints.
  */
 
+import { COMMIT, EVEN_IF_FULL } from './commit-script.ts'
+
 /** The Redis keys that every script receives, in this order. */
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
-
-/**
- * The number of tombstone purges and revealed future-dated versions that Redis logs. These are not in the change feed,
- * so a server reads this log after missing a pub/sub message.
- */
-export const RELEASED_KEPT = 10_000
 
 /**
  * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they are passed as 19
@@ -53,12 +49,6 @@ local function sameRedis()
 end
 `
 
-/**
- * A Lua write that changes nothing, and that a full Redis allows. Redis checks its memory limit only at a script's
- * first write, so all later writes of the script succeed too.
- */
-const EVEN_IF_FULL = `redis.call('HDEL', head, '')`
-
 const PRELUDE = `
 local head, entries, index, data, feed, released = unpack(KEYS)
 local function field(name) return redis.call('HGET', head, name) or '' end
@@ -100,105 +90,6 @@ local function addRun(runs, id, firstSeq)
 end
 `
 
-const COMMIT = `
-local epoch, seen, term, me = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
-local gcRevision = tonumber(ARGV[5])
-local first, stamps, mark = ARGV[6], tonumber(ARGV[7]), ARGV[8]
-local channel, number_, payload, seqs = ARGV[9], ARGV[10], ARGV[11], tonumber(ARGV[12])
-local checks, deferredChecks, records, ops =
-  tonumber(ARGV[13]), tonumber(ARGV[14]), tonumber(ARGV[15]), tonumber(ARGV[16])
-if field('epoch') ~= epoch then return { 'epoch' } end
-local seq = number('seq')
-if seq < seen or not sameRedis() then return { 'rewound' } end
-if term ~= '' and (field('term') ~= term or field('holder') ~= me) then return { 'fenced' } end
-if number('remains') ~= gcRevision then return { 'gc' } end
-
-local at = 18
-local conflicts = { 'conflict' }
-for i = 1, checks do
-  local path, expected = ARGV[at], ARGV[at + 1]
-  local score = redis.call('ZSCORE', feed, path)
-  local found = score and whole(tonumber(score)) or ''
-  if found ~= expected and #conflicts < 2000 then
-    conflicts[#conflicts + 1] = path
-    conflicts[#conflicts + 1] = redis.call('HGET', entries, path)
-  end
-  at = at + 2
-end
-for i = 1, deferredChecks do
-  if not redis.call('ZSCORE', index, ARGV[at]) and #conflicts < 2000 then
-    conflicts[#conflicts + 1] = ARGV[at + 1]
-    conflicts[#conflicts + 1] = redis.call('HGET', entries, ARGV[at + 1])
-  end
-  at = at + 2
-end
-if #conflicts > 1 then return conflicts end
-
-if ARGV[17] == '1' then ${EVEN_IF_FULL} end
-local held = field('mark')
-if first ~= '' and not later(first, held) then
-  redis.call('HSET', head, 'mark', plus(held, stamps))
-  return { 'stamps', plus(held, 1) }
-end
-if later(mark, held) then redis.call('HSET', head, 'mark', mark) end
-
-local releasedBefore = number('released')
-local releases = releasedBefore
-for i = 1, records do
-  local path, place, value = ARGV[at], ARGV[at + 1], ARGV[at + 2]
-  if place == '-' then
-    redis.call('HDEL', entries, path)
-    redis.call('ZREM', feed, path)
-    releases = releases + 1
-    redis.call('ZADD', released, releases, path)
-  elseif string.sub(place, 1, 1) == '+' then
-    local own = whole(seq + tonumber(string.sub(place, 2)))
-    redis.call('HSET', entries, path, own .. ' ' .. value)
-    redis.call('ZADD', feed, own, path)
-  else
-    releases = releases + 1
-    redis.call('HSET', entries, path, place .. ' ' .. value)
-    redis.call('ZADD', released, releases, path)
-  end
-  at = at + 3
-end
-local isGcChanged = false
-for i = 1, ops do
-  local key, kind, value = ARGV[at], ARGV[at + 1], ARGV[at + 2]
-  if string.sub(kind, 1, 1) == 't' then
-    key = 't' .. string.format('%014x', seq + tonumber(string.sub(kind, 2))) .. key
-    kind = '+'
-  end
-  local letter = string.sub(key, 1, 1)
-  if letter == 'w' or letter == 'z' then isGcChanged = true end
-  if kind == '+' then
-    redis.call('ZADD', index, 0, key)
-    if value ~= '' or letter == 'n' then redis.call('HSET', data, key, value) end
-  else
-    redis.call('ZREM', index, key)
-    redis.call('HDEL', data, key)
-  end
-  at = at + 3
-end
-if isGcChanged then redis.call('HINCRBY', head, 'remains', 1) end
-if releases ~= releasedBefore then
-  redis.call('HSET', head, 'released', whole(releases))
-  redis.call('ZREMRANGEBYSCORE', released, '-inf', releases - ${RELEASED_KEPT})
-end
-if seqs > 0 then
-  local indexed = number('indexedTo')
-  redis.call('HSET', head, 'seq', whole(seq + seqs),
-    'indexedTo', whole(indexed == seq and seq + seqs or indexed))
-end
-local reached = { whole(seq), whole(releasedBefore), whole(seq + seqs), whole(releases) }
-if seqs > 0 or releases ~= releasedBefore then
-  redis.call('PUBLISH', channel,
-    'commit ' .. table.concat(reached, ' ') .. ' ' .. me .. ' ' .. number_ .. ' ' .. epoch ..
-    '\\n' .. payload)
-end
-return { 'done', unpack(reached) }
-`
-
 const verbs = {
   /** Lua script: creates the store if missing, returns its metadata. Arguments: format, node id, epoch, sequence. */
   skerryFound: `
@@ -218,6 +109,38 @@ return tellHead()
    * Lua script that commits writes, unless a record that they have read has changed. `commit.ts` builds its arguments.
    */
   skerryCommit: COMMIT,
+
+  /**
+   * Reserves a range of timestamps, and returns the first; nothing if the epoch has changed.
+   * Arguments: the change feed's epoch, the lowest timestamp that will do, the count.
+   */
+  skerryReserve: `
+if field('epoch') ~= ARGV[1] then return false end
+${EVEN_IF_FULL}
+local held = field('mark')
+local first = later(ARGV[2], held) and ARGV[2] or plus(held, 1)
+redis.call('HSET', head, 'mark', plus(first, tonumber(ARGV[3])))
+return first
+`,
+
+  /**
+   * Reads records while they fit into the reply. Gives only the size of any other, and 0 for a missing one.
+   * Arguments: the byte limit; `stop` to end the reply after the first record that does not fit; then the paths.
+   */
+  skerryPeek: `
+local room, found = tonumber(ARGV[1]), {}
+for at = 3, #ARGV do
+  local size = redis.call('HSTRLEN', entries, ARGV[at])
+  if size == 0 or size > room then
+    found[at - 2] = size
+    if size > 0 and ARGV[2] == 'stop' then break end
+  else
+    room = room - size
+    found[at - 2] = redis.call('HGET', entries, ARGV[at])
+  end
+end
+return found
+`,
 
   /**
    * A Lua script that starts a new epoch (identity) of the change feed, if the stored epoch is still the expected one.

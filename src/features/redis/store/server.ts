@@ -13,7 +13,9 @@ import type { Head } from './head.ts'
 import { RedisHealth } from './health.ts'
 import { Epochs } from './epochs.ts'
 import type { Keyspace } from './keyspace.ts'
+import { Lanes } from './lanes.ts'
 import { Lease } from './lease.ts'
+import { merging } from './merge.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { RedisRelay } from './relay.ts'
 import { GcMetadata, type GcUpdate } from './gc-metadata.ts'
@@ -38,6 +40,7 @@ export class NodeServer {
   readonly clock: HybridClock
   readonly epochs: Epochs
   readonly committer: Committer
+  readonly lanes: Lanes
   readonly follower: Follower
   readonly lease: Lease
   readonly digests: RedisDigests
@@ -77,10 +80,11 @@ export class NodeServer {
     this.clock = new HybridClock(() => env.now(), head.mark, drift)
     this.#ledger = new PeerLedger(head.identity.acknowledgedTo)
     this.gcMetadata = new GcMetadata(keyspace)
-    this.digests = new RedisDigests(keyspace, env.hash)
+    this.digests = new RedisDigests(keyspace, env)
     this.follower = new Follower(keyspace, options, this.#followerHost())
     this.epochs = new Epochs(keyspace, env, this.#epochHost(), head.identity)
     this.committer = new Committer(keyspace, this.#commitHost())
+    this.lanes = new Lanes(keyspace, env, this.committer, () => this.digests.hashed())
     this.lease = new Lease(keyspace, options.leaseMs, this.#leaseHost())
     this.#deferred = this.#newDeferred()
   }
@@ -130,7 +134,7 @@ export class NodeServer {
   }
 
   async #close(): Promise<void> {
-    await this.committer.close()
+    await this.lanes.close()
     await this.lease.close()
     this.#deferred.close()
     this.follower.close()
@@ -138,7 +142,7 @@ export class NodeServer {
   }
 
   submitFenced<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T> {
-    return this.committer.submit({ paths, fenced: true, run })
+    return this.lanes.submit({ paths, fenced: true, run })
   }
 
   /**
@@ -169,6 +173,7 @@ export class NodeServer {
       clock: this.clock,
       health: this.health,
       seq: () => this.follower.seq,
+      epoch: () => this.epochs.epoch,
       term: () => this.lease.term,
       context: () => ({
         nodeId: this.epochs.nodeId,
@@ -186,13 +191,14 @@ export class NodeServer {
     }
   }
 
-  #committed(group: Group, reached: CommitNotice, gc: GcUpdate): void {
+  #committed(group: Group, reached: CommitNotice, gc: GcUpdate): Promise<void> | undefined {
     const afterwards = (): void => {
       this.gcMetadata.apply(gc)
       group.finish()
       if (this.lease.holds) this.#deferred.follow(group)
     }
     this.follower.take({ ...reached, afterwards })
+    return reached.bulk && this.follower.publishing
   }
 
   #followerHost(): ConstructorParameters<typeof Follower>[2] {
@@ -201,8 +207,10 @@ export class NodeServer {
       server: this.id,
       epoch: () => this.epochs.epoch,
       known: (path) => this.committer.known(path),
-      seen: (step) => this.#applyStep(step),
-      reached: (point) => this.digests.reached(point),
+      seen: (steps, point, isHeavy) => {
+        for (const step of steps) this.#applyStep(step)
+        this.digests.follow(steps, point, isHeavy)
+      },
       missed: () => {
         this.digests.reset()
         this.#mayHaveDeferred = true
@@ -228,7 +236,6 @@ export class NodeServer {
       this.#mayHaveDeferred ||= held.visibleEntry !== undefined
     }
     this.clock.observe(stampOf(step.change.entry))
-    this.digests.apply(step)
   }
 
   #epochHost(): ConstructorParameters<typeof Epochs>[2] {
@@ -286,10 +293,7 @@ export class NodeServer {
   async #restore(): Promise<void> {
     const lost = this.#lost
     if (lost.length === 0) return
-    await this.committer.submit({
-      paths: lost.map(({ path }) => path),
-      run: (group) => group.merge(lost, { peer: '' }),
-    })
+    await this.lanes.submit(merging(lost, { peer: '' }, this.#ledger, 'in parts'))
     this.#lost = this.#lost.slice(lost.length)
   }
 

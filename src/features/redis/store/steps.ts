@@ -31,14 +31,14 @@ export interface Step {
 }
 
 /**
- * Returns a commit's changes, with their provisional sequence numbers replaced by the final ones from Redis.
+ * Yields a commit's changes, with their provisional sequence numbers replaced by the final ones from Redis.
  * @param provisional the last sequence number before the commit, as guessed by this server
  * @param seq the last sequence number before the commit, as reported by Redis
  */
-export function stepsOf(group: Group, provisional: number, seq: number): Step[] {
+export function* stepsOf(group: Group, provisional: number, seq: number): Iterable<Step> {
   const newest = new Map<string, Entry | undefined>()
-  const gone = [...group.collected.values()].map(collectedStep)
-  const done = group.changes.map((change) => {
+  for (const held of group.collected.values()) yield collectedStep(held)
+  for (const change of group.changes) {
     const { path } = change.entry
     const old = newest.has(path) ? newest.get(path) : group.replaced(path)?.entry
     newest.set(path, change.entry)
@@ -48,15 +48,14 @@ export function stepsOf(group: Group, provisional: number, seq: number): Step[] 
     const record = newestOf?.entry === change.entry ? newestOf : undefined
     const isDeferred = record?.visibleEntry !== undefined
     const { replaced } = record ?? {}
-    return { change: { ...change, seq: at }, old, isDeferred, replaced, release, collected: false }
-  })
-  return [...gone, ...done]
+    yield { change: { ...change, seq: at }, old, isDeferred, replaced, release, collected: false }
+  }
 }
 
 /** Encodes a commit's changes for publishing to other servers. Returns an empty buffer for a large commit. */
 export function packSteps(group: Group, provisional: number): Buffer {
   if (group.characters > MAX_MESSAGE_CHARACTERS) return Buffer.alloc(0)
-  return pack(stepsOf(group, provisional, 0).map(packStep)) as Buffer
+  return pack(Array.from(stepsOf(group, provisional, 0), packStep)) as Buffer
 }
 
 export function unpackSteps(bytes: Buffer, seq: number): Step[] {

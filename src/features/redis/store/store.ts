@@ -5,19 +5,23 @@ import { Turns } from '../../../core/turns.ts'
 import { Collection, takeHorizonsOver } from '../../../store/tombstones/collection.ts'
 import { deliver, markKey, outboxesOf, spansKey } from '../../../store/feed/delivery.ts'
 import type { Digest } from '../../../store/digest.ts'
+import type { CommitListener } from '../../../store/entry-store.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { visible } from '../../../store/held.ts'
 import * as layout from '../../../store/layout.ts'
 import type { StoreNode } from '../../../store/opener.ts'
 import type { DiskHealth } from '../../../store/disk-health.ts'
+import { assertFits } from './attempt.ts'
 import { RedisCreations } from './creations.ts'
 import { checkDurability } from './durability.ts'
 import { findOrCreate } from './epochs.ts'
-import { Keyspace } from './keyspace.ts'
-import { hashedPage, listing } from './listing.ts'
+import { Keyspace, parseInTurn } from './keyspace.ts'
+import { hashedPage, visit } from './listing.ts'
+import { merging } from './merge.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { restamp } from './restamp.ts'
 import { NodeServer } from './server.ts'
+import { awaited } from './waits.ts'
 import type { CollectionRule } from '../../../store/replication.ts'
 import type * as port from '../../../store/store.ts'
 import { unpackWithheld, withheldAfter } from '../../../store/withheld/withheld.ts'
@@ -31,6 +35,7 @@ export class RedisStore implements port.Store {
   readonly relay: port.LeaderRelay
   readonly creations: RedisCreations
   readonly #server: NodeServer
+  #oldestRead: Promise<undefined> | undefined
 
   /**
    * Opens the store, and creates it if there is none.
@@ -106,7 +111,14 @@ export class RedisStore implements port.Store {
   }
 
   async read(path: string): Promise<Entry | undefined> {
-    return visible(await this.#server.keyspace.held(path))
+    const { keyspace, env } = this.#server
+    const reading = keyspace.record(path)
+    // Register only the oldest read with the scheduler, since replies come in order.
+    this.#oldestRead ??= Promise.allSettled([awaited(env, reading)]).then(
+      () => (this.#oldestRead = undefined),
+    )
+    const record = await reading
+    return visible(record && (await parseInTurn(record)))
   }
 
   async newest(path: string): Promise<Entry | undefined> {
@@ -117,19 +129,21 @@ export class RedisStore implements port.Store {
     return this.#server.keyspace.held(path)
   }
 
-  list(pattern: string): Promise<port.Listing> {
-    return listing(this.#server.keyspace, pattern)
+  async list(pattern: string): Promise<port.Listing> {
+    const entries: Entry[] = []
+    return { seq: await this.visit(pattern, (entry) => entries.push(entry)), entries }
   }
 
-  /** Calls `visitor` for each matching entry. Loads all matches into memory first, to get a consistent snapshot. */
-  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
-    const { seq, entries } = await this.list(pattern)
-    await (turns ?? new Turns(this.#server.env)).each(entries, visitor)
-    return seq
+  visit(pattern: string, visitor: (entry: Entry) => unknown, turns?: Turns): Promise<number> {
+    const { keyspace, env } = this.#server
+    return visit(keyspace, pattern, visitor, turns ?? new Turns(env))
   }
 
-  write(writes: readonly port.Write[]): Promise<port.Written[]> {
-    return this.#server.committer.submit({
+  async write(writes: readonly port.Write[], characters?: number): Promise<port.Written[]> {
+    assertGlobsFit(writes)
+    return this.#server.lanes.submit({
+      characters,
+      mayBeRefused: true,
       paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
       run: (group) => group.writeAll(writes),
       renumbered: (written, renumber) =>
@@ -137,41 +151,32 @@ export class RedisStore implements port.Store {
     })
   }
 
-  async deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
+  async deliver(
+    origin: string,
+    deliveries: readonly port.Delivery[],
+    characters?: number,
+  ): Promise<port.Delivered[]> {
+    assertGlobsFit(deliveries)
     // Load the deduplication records that `deliver` reads.
     const keys = [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
     const notes = await Promise.all(keys.map((key) => this.#server.keyspace.data(key)))
     const engine = { get: (key: string) => notes[keys.indexOf(key)] }
     const { clock } = this.#server
-    return this.#server.committer.submit({
+    return this.#server.lanes.submit({
+      characters,
+      sender: origin,
+      mayBeRefused: true,
       paths: deliveries.map(({ path }) => path),
       run: (group) => deliver(group, origin, deliveries, { engine, clock }),
     })
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
-    const { committer, ledger } = this.#server
-    return committer.submit({
-      paths: entries.map(({ path }) => path),
-      // An import comes from no peer, so it needs no lease.
-      fenced: source.peer !== '',
-      *run(group) {
-        const merged = yield* group.merge(entries, source)
-        ledger.keepCheckpoints(group, source.checkpoints ?? [])
-        return merged
-      },
-      renumbered: (merged, renumber) => ({
-        ...merged,
-        contests: merged.contests.map((each) => ({ ...each, seq: renumber(each.seq) })),
-        beaten: merged.beaten.map(({ entry, by }) => ({
-          entry,
-          by: { ...by, seq: renumber(by.seq) },
-        })),
-      }),
-    })
+    const how = source.peer === '' ? 'atomic' : 'in parts'
+    return this.#server.lanes.submit(merging(entries, source, this.#server.ledger, how))
   }
 
-  watch(listener: (commit: port.Commit) => void): () => void {
+  watch(listener: CommitListener): () => void {
     return this.#server.follower.watch(listener)
   }
 
@@ -255,7 +260,8 @@ export class RedisStore implements port.Store {
       get horizons() {
         return server.gcMetadata.horizons
       },
-      submit: (run, paths) => server.submitFenced(run, paths),
+      // Purge in the heavy lane, since each purge makes Redis refuse a commit that was prepared before it.
+      submit: (run, paths) => server.lanes.submit({ paths, run, fenced: true, isHeavy: true }),
     }).run(rule)
   }
 
@@ -323,4 +329,9 @@ export class RedisStore implements port.Store {
   #keep(run: (group: Group) => void): Promise<void> {
     return this.#server.submitFenced(run, [])
   }
+}
+
+/** Refuses the delete of too large a glob before its records are read. */
+function assertGlobsFit(writes: readonly Pick<port.Write, 'expansion'>[]): void {
+  for (const { expansion } of writes) assertFits(expansion?.count ?? 0)
 }

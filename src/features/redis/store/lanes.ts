@@ -1,0 +1,228 @@
+import { getHeapStatistics } from 'node:v8'
+import { sizeOf } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { HEAVY, PART, ROW_WEIGHT } from '../../../store/commit/loads.ts'
+import type { Request, Work } from './attempt.ts'
+import type { Committer } from './committer.ts'
+import type { Keyspace, Peeked } from './keyspace.ts'
+import { awaited } from './waits.ts'
+
+/** The most requests that may wait for Redis. Further ones are refused. */
+const MAX_QUEUED = 100_000
+
+/** The most requests that share one commit. */
+const MAX_GROUP = 1024
+
+/** The most bytes of records that the request of a caller may replace. */
+const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
+
+/** The locks that stand for no path. No path begins with a slash. */
+const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']
+
+interface Queued extends Request {
+  /** The size of the request's stored records. */
+  stored: number
+  /** False if the prefetch has left out some of those records. */
+  isLoaded: boolean
+}
+
+/**
+ * Orders the requests of one server. Light requests share group commits. Heavy ones are prepared one at a time beside
+ * them, as if by another server, so a light request waits only while Redis runs a heavy commit.
+ *
+ * A heavy request locks its paths, its sender, and the lease if it needs that. A later request that meets a lock waits,
+ * and adds its own locks. So requests that depend on each other keep their order.
+ */
+export class Lanes {
+  readonly #keyspace: Keyspace
+  readonly #env: Env
+  readonly #committer: Committer
+  readonly #hashed: () => Promise<void>
+  readonly #light: Queued[] = []
+  readonly #blocked: Queued[] = []
+  readonly #locks = new Set<string>()
+  #toPrefetch = new Set<string>()
+  #prefetching: Promise<ReadonlyMap<string, Peeked>> | undefined
+  /** Settles after all prefetches so far. */
+  #prefetched: Promise<unknown> = Promise.resolve()
+  #draining: Promise<void> | undefined
+  #unfinished = 0
+  #closed = false
+  #finished: () => void = () => undefined
+
+  /** @param hashed resolves once the digests have let go of the last heavy commit */
+  constructor(keyspace: Keyspace, env: Env, committer: Committer, hashed: () => Promise<void>) {
+    this.#keyspace = keyspace
+    this.#env = env
+    this.#committer = committer
+    this.#hashed = hashed
+  }
+
+  /**
+   * Runs the operation in a commit, and resolves once Redis has stored the result.
+   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_FULL if not applied
+   * @throws SKERRY_WRITE_UNCERTAIN if Redis did not reply
+   * @throws SKERRY_WRITE_FAILED, SKERRY_WRITE_CONTENDED, SKERRY_WRITE_TOO_HEAVY, SKERRY_LEASE_LOST
+   * @throws what the operation throws
+   */
+  async submit<T>(work: Work<T>): Promise<T> {
+    if (this.#closed) throw skerryError('STORE_CLOSED')
+    if (this.#unfinished >= MAX_QUEUED) throw skerryError('STORE_BUSY')
+    this.#unfinished++
+    try {
+      const records = await this.#prefetch([work])
+      return await new Promise<T>((resolve, reject) => {
+        this.#place(withRecords(requestFor(work, resolve, reject), records))
+      })
+    } finally {
+      if (--this.#unfinished === 0) this.#finished()
+    }
+  }
+
+  /** Refuses further work, and finishes pending requests. */
+  async close(): Promise<void> {
+    this.#closed = true
+    if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#finished = resolve))
+  }
+
+  /**
+   * Fetches the records of requests that may be light. Calls within one event loop turn share a round trip, and all
+   * calls resolve in order.
+   */
+  #prefetch(works: readonly Work<unknown>[]): Promise<ReadonlyMap<string, Peeked>> {
+    for (const work of works) {
+      if (!isHeavy(work, 0)) for (const path of work.paths) this.#toPrefetch.add(path)
+    }
+    if (this.#prefetching !== undefined) return this.#prefetching
+    const before = this.#prefetched
+    const prefetching = Promise.resolve().then(async () => {
+      const all = [...this.#toPrefetch]
+      this.#toPrefetch = new Set()
+      this.#prefetching = undefined
+      const [records] = await Promise.all([this.#keyspace.peek(all), before])
+      return new Map(all.map((path, at) => [path, records[at]]))
+    })
+    this.#prefetched = Promise.allSettled([before, prefetching]).then(() => undefined)
+    return (this.#prefetching = this.#awaited(prefetching))
+  }
+
+  #awaited<T>(roundTrip: Promise<T>): Promise<T> {
+    return awaited(this.#env, roundTrip, this.#locks.has(HEAVY_LANE))
+  }
+
+  #place(request: Queued): void {
+    const { work, stored } = request
+    const heavy = isHeavy(work, stored)
+    const locks = heavy || this.#locks.size > 0 ? locksOf(work, heavy) : []
+    const isBlocked = locks.some((lock) => this.#locks.has(lock))
+    if (!heavy && !isBlocked) return this.#enqueue(request)
+    for (const lock of locks) this.#locks.add(lock)
+    if (isBlocked) this.#blocked.push(request)
+    else void this.#runHeavy(request)
+  }
+
+  #enqueue(request: Queued): void {
+    this.#light.push(request)
+    this.#draining ??= this.#drain()
+  }
+
+  async #drain(): Promise<void> {
+    // Let requests of the same event-loop turn share a group commit.
+    await Promise.resolve()
+    while (this.#light.length > 0) await this.#awaited(this.#commitGroup())
+    this.#draining = undefined
+  }
+
+  async #commitGroup(): Promise<void> {
+    let [count, unloaded] = [0, 0]
+    for (const { stored, isLoaded } of this.#light) {
+      if (!isLoaded) unloaded += stored
+      if (++count === MAX_GROUP || unloaded >= HEAVY) break
+    }
+    const group = this.#light.splice(0, count)
+    try {
+      if (unloaded > 0) await this.#load(group.filter(({ isLoaded }) => !isLoaded))
+      this.#light.unshift(...(await this.#committer.commit(group)))
+    } catch (error) {
+      for (const { reject } of group) reject(error)
+    }
+  }
+
+  async #load(requests: readonly Queued[]): Promise<void> {
+    const paths = [...new Set(requests.flatMap(({ work }) => work.paths))]
+    const found = await this.#keyspace.heldMany(paths)
+    const records = new Map(paths.map((path, at) => [path, found[at]]))
+    for (const request of requests) withRecords(request, records)
+  }
+
+  async #runHeavy({ work, resolve, reject }: Queued): Promise<void> {
+    // Queue an empty request first, which ends after all earlier light ones.
+    await new Promise((done, failed) => this.#enqueue(requestFor(NOTHING, done, failed)))
+      .then(() => this.#commitAlone(work))
+      .then((result) => resolve(result as never), reject)
+    await this.#unblock()
+  }
+
+  async #commitAlone<T>(work: Work<T>): Promise<T> {
+    await this.#hashed()
+    const stored = await this.#keyspace.sizeOf(work.paths)
+    if (work.paths.length > 1) {
+      if (work.inHalves && weightOf(work, stored) > PART) {
+        return work.inHalves((half) => this.#commitAlone(half))
+      }
+      if (work.mayBeRefused && stored > MAX_LOADED) throw skerryError('WRITE_TOO_HEAVY', MAX_LOADED)
+    }
+    return new Promise<T>((resolve, reject) => {
+      const request = requestFor(work, resolve, reject)
+      this.#load([request])
+        .then(() => this.#committer.commitHeavy(request))
+        .catch(reject)
+    })
+  }
+
+  /** Drops all locks, and places the blocked requests again. Weighs them anew, since their records have changed. */
+  async #unblock(): Promise<void> {
+    const works = this.#blocked.map(({ work }) => work)
+    const [prefetch] = await Promise.allSettled([this.#prefetch(works)])
+    this.#locks.clear()
+    for (const [at, request] of this.#blocked.splice(0).entries()) {
+      if (at >= works.length) this.#place(request)
+      else if (prefetch.status === 'rejected') request.reject(prefetch.reason)
+      else this.#place(withRecords(request, prefetch.value))
+    }
+  }
+}
+
+const NOTHING: Work<void> = { paths: [], run: () => undefined }
+
+function requestFor<T>(work: Work<T>, resolve: (result: T) => void, reject: Queued['reject']) {
+  const loaded: Queued['loaded'] = new Map()
+  return { work, resolve, reject, loaded, attempts: 0, stored: 0, isLoaded: true }
+}
+
+/** Gives a request its records, and notes their size. */
+function withRecords(request: Queued, records: ReadonlyMap<string, Peeked>): Queued {
+  request.stored = 0
+  request.isLoaded = true
+  for (const path of request.work.paths) {
+    const record = records.get(path)
+    if (typeof record === 'number') request.isLoaded = false
+    else request.loaded.set(path, record)
+    request.stored += typeof record === 'object' ? sizeOf(record.entry) : (record ?? 0)
+  }
+  return request
+}
+
+function weightOf({ paths, characters = 0 }: Work<unknown>, stored: number): number {
+  return ROW_WEIGHT * paths.length + characters + stored
+}
+
+function isHeavy(work: Work<unknown>, stored: number): boolean {
+  return work.isHeavy === true || weightOf(work, stored) >= HEAVY
+}
+
+function locksOf({ paths, fenced, sender }: Work<unknown>, isHeavy: boolean): string[] {
+  const others = [isHeavy && HEAVY_LANE, fenced && LEASE, sender && SENDER + sender]
+  return [...others.filter((lock) => typeof lock === 'string'), ...paths]
+}

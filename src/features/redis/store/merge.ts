@@ -1,0 +1,46 @@
+import { type Entry, sizeOf } from '../../../core/entry.ts'
+import type { PeerLedger } from '../../../store/epochs/peer-ledger.ts'
+import { joinMerged } from '../../../store/feed/merge.ts'
+import type { Merged, MergeSource } from '../../../store/replication.ts'
+import type { Work } from './attempt.ts'
+
+/**
+ * Builds the request that merges entries from a peer, an import or this server's memory.
+ * @param how `in parts` lets a heavy merge take several commits. Its checkpoints are saved with the last one.
+ */
+export function merging(
+  entries: readonly Entry[],
+  source: MergeSource,
+  ledger: PeerLedger,
+  how: 'atomic' | 'in parts',
+): Work<Merged> {
+  const work: Work<Merged> = {
+    paths: entries.map(({ path }) => path),
+    characters: entries.reduce((sum, entry) => sum + sizeOf(entry), 0),
+    // An import comes from no peer, so it needs no lease.
+    fenced: source.peer !== '',
+    *run(group) {
+      const merged = yield* group.merge(entries, source)
+      ledger.keepCheckpoints(group, source.checkpoints ?? [])
+      return merged
+    },
+    renumbered: (merged, renumber) => ({
+      ...merged,
+      contests: merged.contests.map((each) => ({ ...each, seq: renumber(each.seq) })),
+      beaten: merged.beaten.map(({ entry, by }) => ({
+        entry,
+        by: { ...by, seq: renumber(by.seq) },
+      })),
+    }),
+  }
+  if (how === 'atomic') return { ...work, mayBeRefused: true }
+  return {
+    ...work,
+    async inHalves(commit) {
+      const half = entries.length >> 1
+      const unfinished = { ...source, checkpoints: [] }
+      const first = await commit(merging(entries.slice(0, half), unfinished, ledger, how))
+      return joinMerged(first, await commit(merging(entries.slice(half), source, ledger, how)))
+    },
+  }
+}
