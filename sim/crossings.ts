@@ -1,5 +1,5 @@
 import { fingerprint } from '../src/core/entry.ts'
-import { decodeFrame } from '../src/sync/protocol/frame.ts'
+import { decodeFrame } from './frames.ts'
 import { sha256 } from './env.ts'
 import type { Network } from './network.ts'
 

@@ -3,7 +3,8 @@ import { readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { SkerryError } from '../../src/core/errors.ts'
-import { decodeFrame, encodeFrame } from '../../src/sync/protocol/frame.ts'
+import { encodeFrame } from '../../src/sync/protocol/frame.ts'
+import { decodeFrame } from '../../sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 
 const entry = {

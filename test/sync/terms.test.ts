@@ -4,7 +4,8 @@ import { Compression, isWorthDeflating } from '../../src/sync/link/compression.t
 import { nodeZlib } from '../../src/sync/link/zlib.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import { EntryCarrier } from '../../src/sync/protocol/carrier.ts'
-import { decodeFrame, encodeFrame } from '../../src/sync/protocol/frame.ts'
+import { encodeFrame } from '../../src/sync/protocol/frame.ts'
+import { decodeFrame } from '../../sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { bothWays, offerWithin } from '../../src/sync/protocol/sharing.ts'
 import {

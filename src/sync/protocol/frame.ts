@@ -209,12 +209,3 @@ export function openFrame(bytes: Uint8Array): OpenedFrame {
     message: (resolve) => ({ kind, ...FORMATS[kind].body.read(fields, kind, resolve) }) as Message,
   }
 }
-
-/**
- * Decodes a replication frame. Large values that were sent ahead of the frame appear only as their ids.
- * @throws SKERRY_CODEC_INVALID if the bytes are not a frame of this protocol
- */
-export function decodeFrame(bytes: Uint8Array): { frame: number; message: Message } {
-  const { frame, message } = openFrame(bytes)
-  return { frame, message: message((id) => id) }
-}
