@@ -10,6 +10,9 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
+/** The longest name of a member, as written. V8 hashes longer strings by their length alone, so they all collide. */
+const MAX_NAME = 16_000
+
 /** The most fields and array elements of a request outside its `data`. It allows 50 for each write of a full batch. */
 const MAX_ENVELOPE_PARTS = 50_000
 
@@ -90,7 +93,7 @@ const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
 /** Matches up to 256 array elements (numbers or strings), each with its comma. Lets the scanner skip them fast. */
 const ELEMENTS = new RegExp(`(?:${SCALAR},){0,256}`, 'y')
 const MEMBERS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
-const BLANKS = /[ \t\r\n]*/y
+export const BLANKS = /[ \t\r\n]*/y
 const DIGITS = /\d*/y
 
 /** Matches the sticky regex `run` at offset `at`, and returns the end offset. The match may be empty. */
@@ -203,7 +206,10 @@ class JsonScan {
   #name(): void {
     if (++this.#members > this.#bounds.members) this.#refuse('members', MAX_MEMBERS)
     if (this.#next() !== QUOTE) this.#fail()
+    const from = this.#at + 2
     this.#string()
+    const isLong = this.#at - from > MAX_NAME && this.#bounds === DATA_BOUNDS
+    if (isLong) this.#refuse('characters in the name of a member', MAX_NAME)
     if (this.#next() !== COLON) this.#fail()
     this.#at++
   }

@@ -1,5 +1,5 @@
 import { messageOf, skerryError } from './errors.ts'
-import { LONG_RUN, runEnd, scanJson } from './json-scan.ts'
+import { BLANKS, LONG_RUN, runEnd, scanJson } from './json-scan.ts'
 import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
@@ -151,7 +151,8 @@ export function nextPart(text: string, end: number): number {
 
 /** The offset of the first non-blank character from `at` on. */
 export function skipSpace(text: string, at: number): number {
-  while (text.charCodeAt(at) <= SPACE) at++
+  const far = at + LONG_RUN
+  while (text.charCodeAt(at) <= SPACE) at = at < far ? at + 1 : runEnd(BLANKS, text, at + 1)
   return at
 }
 

@@ -1,4 +1,5 @@
 import { Random } from '../../sim/random.ts'
+import { many, SHAPES } from './shapes.ts'
 
 /** A request by HTTP, or a message on the socket of a client. */
 export type Ask = [method: string, path: string, body?: string, type?: string] | string
@@ -42,9 +43,6 @@ const PAGES = [
 ]
 
 const FORMS = ['application/json', 'application/merge-patch+json', 'application/add+json']
-
-const many = (count: number, text: (at: number) => string) =>
-  Array.from({ length: count }, (_, at) => text(at)).join()
 
 /** Requests that keep all stated limits, many of them at those limits. */
 export class Requests {
@@ -211,24 +209,7 @@ export class Requests {
   }
 
   #data(): string {
-    const members = () => this.#upTo(99_990)
-    return this.#pick([
-      () => `{${many(members(), (at) => `"name${at}":${at}`)}}`,
-      () => `[${many(members(), (at) => `{"own${at}":{}}`)}]`,
-      () => `[${many(this.#upTo(500_000), String)}]`,
-      () => {
-        const depth = this.#random.below(64)
-        return `${'{"a":['.repeat(depth)}1${']}'.repeat(depth)}`
-      },
-      () => `{${many(this.#upTo(10_000), (at) => `"name${at}":"${'\\"'.repeat(190)}"`)}}`,
-      () => `{"text":"${'x'.repeat(this.#upTo(9_900_000))}"}`,
-      () => `{${many(members(), (at) => `"name${at}":"${'y'.repeat(80)}"`)}}`,
-      () => `{${many(members(), (at) => `"name${at}": ${at}.0`)}}`,
-      () => `{"list":[${many(this.#upTo(499_000), (at) => `${at}.12345678901`)}]}`,
-      () => `{"list":[${many(this.#upTo(499_000), (at) => `${at}e100`)}]}`,
-      () => `{"text":"${'é€😀'.repeat(this.#upTo(1_100_000))}"}`,
-      () => `{"text":"${'\\u00e9\\"'.repeat(this.#upTo(1_000_000))}"}`,
-    ])()
+    return this.#pick(SHAPES)((limit) => this.#upTo(limit))
   }
 
   /** Data of events and of peers, whose members and depth have no limit. */
@@ -236,6 +217,7 @@ export class Requests {
     const depth = 1 + this.#upTo(4_000_000)
     return this.#pick([
       () => this.#data(),
+      () => `{"${'~/'.repeat(this.#upTo(4_900_000))}":1}`,
       () => `[${'{},\n'.repeat(this.#upTo(2_400_000))}{}]`,
       () => '['.repeat(depth) + ']'.repeat(depth),
     ])()
@@ -263,7 +245,13 @@ export class Requests {
         { op: 'remove', path },
       ])
     }
-    return JSON.stringify(Array.from({ length: 1 + this.#upTo(999) }, one))
+    const count = 1 + this.#upTo(999)
+    const escaped = `{"op":"add","path":"/${'~0~1'.repeat(Math.min(8000, 249_000 / count))}","value":1}`
+    return this.#pick([
+      () => JSON.stringify(Array.from({ length: count }, one)),
+      () => `[${many(count, () => escaped)}]`,
+      () => `[{"op":"add","path":"/text","value":${this.#data()}}]`,
+    ])()
   }
 
   #batch(): string {
@@ -291,9 +279,9 @@ export class Requests {
 
   #lines(): string {
     const line = (path: string, data: string) =>
-      `{"path":"${path}","created":${this.#nextStamp()},"updated":0,"origin":"old","data":${data}}\n`
+      `{"path":"${path}","created":${this.#nextStamp()},"updated":0,"origin":"old","data":${data.split(/[\r\n]+/).join(' ')}}\n`
     if (this.#random.chance(0.5)) return line(this.#path(), this.#data())
-    if (this.#random.chance(0.3)) return line('foreign/a', this.#unbounded().replaceAll('\n', ''))
+    if (this.#random.chance(0.3)) return line('foreign/a', this.#unbounded())
     const data = (at: number) => `{"name7":${at},"text":"${'z'.repeat(this.#pick([1, 900]))}"}`
     return Array.from({ length: 1 + this.#upTo(9999) }, (_, at) =>
       line(`bulk/${at}`, data(at)),

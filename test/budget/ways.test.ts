@@ -129,3 +129,23 @@ test(
     }
   },
 )
+
+test(
+  'millions of line breaks are exported, and millions of slashes in a name are watched',
+  { ...PATIENCE, tags: ['pivot', 'transfer'] },
+  async () => {
+    const node = await CappedNode.start({ keys: ['shared/*'] })
+    const post = (at: number, data: string) =>
+      node.send('POST', '_pivot/pivot/shared/a', `{"created":${at},"data":${data}}`)
+    await post(1, `[${'\n'.repeat(9_000_000)}1]`)
+    const { text } = await node.send('GET', '_skerry/export')
+    expect(text.endsWith(`"data":[${' '.repeat(9_000_000)}1]}\n`)).toBe(true)
+    const name = '/'.repeat(9_000_000)
+    await post(2, `{"${name}":1}`)
+    const watching = await node.socket('shared/a')
+    const patch = once(watching, 'message')
+    await post(3, `{"${name}":2}`)
+    expect(String(await patch).includes(`{"${name}":2}`)).toBe(true)
+    await node.assertShared('long runs')
+  },
+)

@@ -85,10 +85,11 @@ test.each([
   expect(({} as { polluted?: unknown }).polluted).toBeUndefined()
 })
 
-test('too many operations, too deep a pointer, and copies of copies are refused', () => {
+test('too many operations, too deep or long pointers, and copies of copies are refused', () => {
   const many = Array.from({ length: 1001 }, () => ({ op: 'test', path: '', value: {} }))
   expect(() => apply('{}', many)).toThrow('1000')
   expect(() => apply('{}', [{ op: 'remove', path: '/a'.repeat(65) }])).toThrow('deep')
+  expect(() => apply('{}', [{ op: 'remove', path: `/${'~1'.repeat(500_000)}` }])).toThrow('long')
   const copies = Array.from({ length: 100 }, (_, n) => ({ op: 'copy', from: '', path: `/${n}` }))
   expect(() => apply('{"a":"x"}', copies)).toThrow(
     expect.objectContaining({ code: 'SKERRY_DATA_TOO_LARGE' }),

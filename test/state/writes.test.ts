@@ -281,7 +281,9 @@ test('a write weighs its data, a patch also its entry, and a glob delete as much
 })
 
 test('a JSON Patch of a merged entry changes the members that it names, but not those that it tests', () => {
-  const edit = operationsEdit('[{"op":"test","path":"/a"},{"op":"add","path":"/b~1~01/c"}]')
+  const edit = operationsEdit(
+    '[{"op":"test","path":"/a","value":1},{"op":"remove","path":"/b~1~01/c"}]',
+  )
   expect([...edit!]).toEqual([['b/~1', undefined]])
 })
 

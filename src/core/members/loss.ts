@@ -80,13 +80,11 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
  * is returned.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
-  const carried = new Map<string, string>()
   const { text } = after.whole
-  if (text === null || compareWholes(before.whole, after.whole) === 0) return carried
-  if (isSame(before.whole.text ?? undefined, text)) return carried
+  if (text === null || compareWholes(before.whole, after.whole) === 0) return new Map()
   const [old, values] = [valuesOf(before.whole.text), valuesOf(text)]
-  for (const name of before.members.keys()) {
-    if (isSame(old.get(name), values.get(name))) carried.set(name, values.get(name) ?? '0')
-  }
-  return carried
+  const isKept = (name: string): boolean => isSame(old.get(name), values.get(name))
+  if (old.size === values.size && [...old.keys()].every(isKept)) return new Map()
+  const carried = [...before.members.keys()].filter(isKept)
+  return new Map(carried.map((name) => [name, values.get(name) ?? '0']))
 }

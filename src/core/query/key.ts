@@ -7,6 +7,9 @@ export type Key = undefined | null | boolean | number | bigint | string | typeof
 /** The number of leading characters by which queries compare strings. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
+/** Matches the part of a JSON string that holds those characters. */
+const KEY_PREFIX = new RegExp(String.raw`^"(?:[^"\\]|\\u.{4}|\\.){0,${MAX_KEY_CHARACTERS}}`)
+
 /** The pseudo field name by which a query filters or sorts on an entry's path. */
 export const PATH = '$path'
 
@@ -19,11 +22,8 @@ export type Fields = (member: string) => Key
 /** Converts valid JSON text to a comparable value. Integers beyond 2^53 become bigints, so equal values are `===`. */
 export function keyOfJson(json: string): Key {
   if (json[0] === '{' || json[0] === '[') return COMPOSITE
-  const value = JSON.parse(json) as Key
-  if (typeof value === 'string' && value.length > MAX_KEY_CHARACTERS) {
-    // A slice would keep the whole text in memory.
-    return [...value.slice(0, MAX_KEY_CHARACTERS)].join('')
-  }
+  const isCut = json[0] === '"' && json.length > MAX_KEY_CHARACTERS
+  const value = JSON.parse(isCut ? `${KEY_PREFIX.exec(json)![0]}"` : json) as Key
   if (!isLong(value)) return value
   return BigInt(/^-?\d+$/.test(json) ? json : (value as number))
 }

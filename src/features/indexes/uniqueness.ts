@@ -84,11 +84,11 @@ export class UniqueMembers implements Uniqueness {
         if (!isClaimable(key)) continue
         const claim = { name: `${pattern}\n${member}\n${keyJson(key)}`, path }
         claims.push(claim)
+        if (index.isUsable && !this.#isTaken(decision, claim, index.holders(member, key))) continue
         // Duplicates that came from other nodes can still be edited.
         if (key === before?.(member)) continue
         if (!index.isUsable) throw skerryError('INDEX_UNAVAILABLE', pattern, index.state)
-        if (this.#isTaken(decision, claim, index.holders(member, key)))
-          throw skerryError('VALUE_TAKEN', pattern, member)
+        throw skerryError('VALUE_TAKEN', pattern, member)
       }
     }
     decision.path = path

@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { atOnce, type Steps } from '../../core/turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 import { differenceOf } from './difference.ts'
 
 // JSON Patch (RFC 6902), built as text so that numbers keep their exact digits.
@@ -53,7 +53,10 @@ export function dataPatch(
 ): string[] {
   const whole = operation('replace', pointer, after)
   if (after.length < SMALL_DATA) return [whole]
-  const operations = (known ?? atOnce(differing(before, after))).map(([at, op, value]) =>
+  const differences = known ?? atOnce(differing(before, after))
+  const least = differences.reduce((sum, [at, , value = '']) => sum + at.length + value.length, 0)
+  if (least >= whole.length) return [whole]
+  const operations = differences.map(([at, op, value]) =>
     op === undefined ? removal(pointer + at) : operation(op, pointer + at, value!),
   )
   const length = operations.reduce((sum, text) => sum + text.length, 0)
@@ -76,11 +79,11 @@ export function* differing(
   for (const name of [...removed, ...changed.keys()]) {
     const [from, to] = [old.get(name), changed.get(name)]
     if (from === to) continue
-    if (REFUSED_NAMES.has(name)) return whole
-    // Escapes the name for a JSON Pointer (RFC 6901).
-    const at = `${pointer}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
-    if (to === undefined) differences.push([at])
-    else if (from === undefined) differences.push([at, 'add', to])
+    if (REFUSED_NAMES.has(name) || name.length > STEP_CHARACTERS) return whole
+    // Escape the name for a JSON Pointer (RFC 6901). Avoid `replaceAll`, which takes 90 bytes of heap for each match.
+    const at = `${pointer}/${name.split('~').join('~0').split('/').join('~1')}`
+    if (to === undefined) yield void differences.push([at])
+    else if (from === undefined) yield void differences.push([at, 'add', to])
     else yield void differences.push(...(yield* differing(from, to, at, depth - 1)))
   }
   return differences

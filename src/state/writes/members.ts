@@ -5,6 +5,7 @@ import { AMOUNT_DIGITS, boundedAmountOf, plus } from '../../core/members/amount.
 import type { Edit } from '../../core/members/edit.ts'
 import { MAX_CHANGED_MEMBERS, MAX_MEMBERS_BYTES, versionIn } from '../../core/members/entries.ts'
 import { isCounted, isObject } from '../../core/members/version.ts'
+import { topNamesIn } from './operations.ts'
 
 // Finds the members named by a patch, and applies the form `add`.
 
@@ -68,11 +69,8 @@ export function mergeEdit(patch: string, held: Entry): Edit | undefined {
 
 /** Lists the top-level fields that a valid JSON Patch sets; undefined if the patch replaces the whole entry. */
 export function operationsEdit(patch: string): Edit | undefined {
-  const operations = JSON.parse(patch) as readonly { op: string; path: string }[]
-  const pointers = operations.filter(({ op }) => op !== 'test').map(({ path }) => path)
-  if (pointers.includes('')) return undefined
-  const tokens = pointers.map((pointer) => pointer.split('/', 2)[1]!)
-  return editSetting(tokens.map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~')))
+  const names = topNamesIn(patch)
+  return names.includes(undefined) ? undefined : editSetting(names as string[])
 }
 
 function editSetting(names: readonly string[]): Edit {

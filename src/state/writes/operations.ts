@@ -20,8 +20,8 @@ import { endsStep, type Steps } from '../../core/turns.ts'
 /** Maximum number of operations in one JSON Patch. */
 const MAX_OPERATIONS = 1000
 
-/** The most segments of a JSON Pointer in a patch. */
-const MAX_POINTER_DEPTH = 64
+/** The most segments of a JSON Pointer, and the most characters of all pointers of a patch. */
+const [MAX_POINTER_DEPTH, MAX_POINTER_CHARACTERS] = [64, 1_000_000]
 
 /** Limits the work of one JSON Patch to the cost of reading a maximum-size entry this many times. */
 const MAX_PASSES = 4
@@ -95,7 +95,9 @@ class Patching {
 
   constructor(data: string, operations: readonly PatchOperation[], maxCharacters: number) {
     this.#tree = data
+    let room = MAX_POINTER_CHARACTERS
     for (const { at, pointer, from = '' } of operations) {
+      if ((room -= pointer.length + from.length) < 0) throw invalid(at, 'the pointers are too long')
       for (const name of [...namesIn(pointer, at), ...namesIn(from, at)]) this.#names.add(name)
     }
     this.#maxCharacters = maxCharacters
@@ -244,10 +246,9 @@ function namesIn(pointer: string, at: number): string[] {
   if (!pointer.startsWith('/') || /~(?![01])/.test(pointer)) {
     throw invalid(at, `'${pointer}' is not a JSON Pointer`)
   }
-  const names = pointer
-    .slice(1)
-    .split('/', MAX_POINTER_DEPTH + 1)
-    .map(unescapeName)
+  // Avoid `replaceAll`, which takes 90 bytes of heap for each match.
+  const unescaped = (name: string) => name.split('~1').join('/').split('~0').join('~')
+  const [, ...names] = pointer.split('/', MAX_POINTER_DEPTH + 2).map(unescaped)
   if (names.length > MAX_POINTER_DEPTH) throw invalid(at, 'its pointer is too deep')
   for (const [depth, name] of names.entries()) {
     if (name === '__proto__' || (name === 'prototype' && names[depth - 1] === 'constructor')) {
@@ -257,8 +258,11 @@ function namesIn(pointer: string, at: number): string[] {
   return names
 }
 
-function unescapeName(name: string): string {
-  return name.replaceAll('~1', '/').replaceAll('~0', '~')
+/** Lists the top-level field that each change of a valid patch sets; undefined for one that sets the whole entry. */
+export function topNamesIn(patch: string): (string | undefined)[] {
+  const operations = splitElements(patch).map(readOperation)
+  const changes = operations.filter(({ op }) => op !== 'test')
+  return changes.map(({ pointer, at }) => namesIn(pointer, at)[0])
 }
 
 /** A JSON text, and the offset at which a value starts in it. */

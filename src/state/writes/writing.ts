@@ -262,10 +262,10 @@ export class Planner {
   ): Write {
     const { path, data, form = 'merge' } = request
     const count = batch?.counter(path)
+    // Read the amounts now, since the store may ask for the edit first, which must not throw.
+    const amounts = form === 'add' ? amountsIn(data) : undefined
     const edit = (seen: Entry) =>
-      this.#merges(request, seen) ? edits[form](data, seen) : undefined
-    // The store may ask for the edit first, which must not throw.
-    if (form === 'add') amountsIn(data)
+      form === 'add' || !this.#merges(request, seen) ? amounts : edits[form](data, seen)
     const decide: Decide = (held, isDamaged) => {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
@@ -429,11 +429,10 @@ const patches: Record<Exclude<PatchForm, 'add'>, Patch> = {
   'json-patch': applyOperations,
 }
 
-const edits: Record<PatchForm, (patch: string, held: Entry) => Edit | undefined> = {
+const edits: Record<keyof typeof patches, (patch: string, held: Entry) => Edit | undefined> = {
   merge: mergeEdit,
   'merge-patch': mergeEdit,
   'json-patch': operationsEdit,
-  add: amountsIn,
 }
 
 /** JSON up to this length is too short to exceed the nesting limit, so the check of its complexity is skipped. */

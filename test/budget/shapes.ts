@@ -1,0 +1,39 @@
+export const many = (count: number, text: (at: number) => string) =>
+  Array.from({ length: count }, (_, at) => text(at)).join()
+
+/** The shapes of data. Each draws its sizes from `upTo`. */
+export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = [
+  (upTo) => `{${many(upTo(99_990), (at) => `"name${at}":${at}`)}}`,
+  (upTo) => `[${many(upTo(99_990), (at) => `{"own${at}":{}}`)}]`,
+  (upTo) => `[${many(upTo(500_000), String)}]`,
+  (upTo) => nested('{"a":[', '1', ']}', upTo(63)),
+  (upTo) => `{${many(upTo(10_000), (at) => `"name${at}":"${'\\"'.repeat(190)}"`)}}`,
+  (upTo) => `{"text":"${'x'.repeat(upTo(9_900_000))}"}`,
+  (upTo) => `{${many(upTo(99_990), (at) => `"name${at}":"${'y'.repeat(80)}"`)}}`,
+  (upTo) => `{${many(upTo(99_990), (at) => `"name${at}": ${at}.0`)}}`,
+  (upTo) => `{"list":[${many(upTo(499_000), (at) => `${at}.12345678901`)}]}`,
+  (upTo) => `{"list":[${many(upTo(499_000), (at) => `${at}e100`)}]}`,
+  (upTo) => `{"text":"${'é€😀'.repeat(upTo(1_100_000))}"}`,
+  (upTo) => `{"text":"${'\\u00e9\\"'.repeat(upTo(1_000_000))}"}`,
+  (upTo) => `{${many(upTo(19_000), (at) => `"${'~/'.repeat(upTo(240))}${at}":1`)}}`,
+  (upTo) => `{${many(upTo(590), (at) => `"${'~/'.repeat(7998)}${1000 + at}":1`)}}`,
+  (upTo) => `{${'\r\n'.repeat(upTo(4_900_000))}"name7":1}`,
+  (upTo) =>
+    `{"name7":"${'a\\"'.repeat(upTo(1_600_000))}","name8":"${'\\\\'.repeat(upTo(2_400_000))}"}`,
+  (upTo) => `{"name7":1${'0'.repeat(upTo(4_900_000))},"name8":0.${'0'.repeat(upTo(4_900_000))}1}`,
+  (upTo) =>
+    `{"name7":[${many(upTo(249_000), () => '{}')}],"name8":[${many(upTo(249_000), (at) => `"${at}"`)}]}`,
+  (upTo) => `{${many(upTo(99_990), (at) => `"${at % 2 ? at * 40_000 : '\\u006eame7'}":${at}`)}}`,
+  (upTo) =>
+    nested(
+      '{"a":',
+      `[${many(upTo(499_000), (at) => `"${at}\\"\\"\\"\\""`)}]`,
+      ',"b":1.0}',
+      upTo(63),
+    ),
+  (upTo) => `"${'z'.repeat(upTo(9_900_000))}"`,
+]
+
+function nested(open: string, core: string, close: string, depth: number): string {
+  return open.repeat(depth) + core + close.repeat(depth)
+}
