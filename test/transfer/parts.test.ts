@@ -65,6 +65,29 @@ test.each([
   },
 )
 
+test('an import that keeps failing is reported once, tried ever less often, and keeps its writer', async () => {
+  const { env, store, imports, stored } = await scene()
+  const merge = vi.spyOn(store, 'merge').mockRejectedValue(new Error('broken'))
+  const by = { name: 'ada', may: () => true }
+  await expect(imports.merge(ENTRIES, by)).rejects.toThrow('broken')
+  const reported: unknown[] = []
+  for (let second = 0; second < 60; second++) {
+    try {
+      env.advance(1000)
+    } catch (error) {
+      reported.push(error)
+    }
+    await new Promise(setImmediate)
+  }
+  expect(reported).toMatchObject([{ code: 'SKERRY_WRITE_UNSETTLED' }])
+  expect(merge.mock.calls.length).toBe(8)
+  merge.mockRestore()
+  const writers = new Set<unknown>()
+  store.watch(({ changes }) => changes.forEach((change) => writers.add(change.by)))
+  await expect.poll(() => (env.advance(30_000), stored())).toEqual([4001, 0])
+  expect([...writers]).toEqual([by])
+})
+
 test('a part that replaces too much for one commit is merged in smaller ones', async () => {
   const { store, imports } = await scene(
     Object.assign(new MemoryEngine(), { maxLoadedCharacters: 200_000 }),

@@ -1,6 +1,7 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
 import { entryTuple, pack, readEntry, readTuple, unpack } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
-import { type CancelTimer, type Env, randomId } from '../../core/env.ts'
+import { type CancelTimer, type Env, randomId, throwLater } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Store, Writer } from '../../store/store.ts'
@@ -8,13 +9,20 @@ import type { Store, Writer } from '../../store/store.ts'
 /** The most entries of an import that are merged in one commit. */
 export const PART_ENTRIES = 2000
 
-const RETRY_MS = 1000
-
 /** The name prefix of saved parts: `import <id> <number>`. Part 0 is saved last, and serves as the commit record. */
 const NOTE = 'import '
 
 /** The parts of one request, by the names of their notes. */
 type Parts = Map<string, readonly Entry[]>
+
+/** An import whose parts are saved, or partly so. */
+interface Saved {
+  readonly parts: Parts
+  /** True if it has its commit record, and so must be finished. */
+  readonly isDecided: boolean
+  /** The caller, for the listeners of its commits. Unknown after a restart. */
+  readonly by?: Writer | undefined
+}
 
 /**
  * Merges the requests of imports, all or none. A long request takes several commits, since all writes wait for each.
@@ -41,7 +49,7 @@ export class Imports {
       const entries = readTuple(unpack(value), 'import').map(readEntry)
       all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
     }
-    for (const [id, parts] of all) await this.#settle(parts, parts.has(`${id} 0`))
+    for (const [id, parts] of all) await this.#settle({ parts, isDecided: parts.has(`${id} 0`) })
   }
 
   /**
@@ -63,11 +71,11 @@ export class Imports {
         this.#store.saveNotes([{ name, value: pack(part.map(entryTuple)) }]),
       )
     } catch (error) {
-      void this.#settle(parts, false)
+      void this.#settle({ parts, isDecided: false })
       throw error
     }
     return this.#finish(parts, by).catch((error: unknown) => {
-      this.#retry(parts, true)
+      this.#retry({ parts, isDecided: true, by }, 0)
       throw skerryErrorFrom(error, 'WRITE_UNSETTLED', messageOf(error))
     })
   }
@@ -77,7 +85,7 @@ export class Imports {
     for (const cancel of this.#retries) cancel()
   }
 
-  async #finish(parts: Parts, by?: Writer): Promise<number> {
+  async #finish(parts: Parts, by: Writer | undefined): Promise<number> {
     let changed = 0
     for (const [name, part] of parts) {
       changed += await this.#mergePart(part, by)
@@ -105,17 +113,24 @@ export class Imports {
     return this.#store.saveNotes([...parts.keys()].map((name) => ({ name })))
   }
 
-  /** Finishes or drops an import. Tries again after a failure, which the store reports itself. */
-  async #settle(parts: Parts, isDecided: boolean): Promise<void> {
-    const settling = isDecided ? this.#finish(parts) : this.#drop(parts)
-    await settling.catch(() => this.#retry(parts, isDecided))
+  /** Finishes or drops an import. Reports its first failure, and tries again with growing pauses. */
+  async #settle(saved: Saved, failures = 0): Promise<void> {
+    const { parts, isDecided, by } = saved
+    try {
+      await (isDecided ? this.#finish(parts, by) : this.#drop(parts))
+    } catch (error) {
+      // Leave the report to the store if its disk is the cause.
+      const isNews = failures === 0 && this.#store.available !== false && !this.#isClosed
+      if (isNews) throwLater(this.#env, skerryErrorFrom(error, 'WRITE_UNSETTLED', messageOf(error)))
+      this.#retry(saved, failures + 1)
+    }
   }
 
-  #retry(parts: Parts, isDecided: boolean): void {
+  #retry(saved: Saved, failures: number): void {
     if (this.#isClosed) return
-    const cancel = this.#env.setTimer(RETRY_MS, () => {
+    const cancel = this.#env.setTimer(backoffSpanMs(failures), () => {
       this.#retries.delete(cancel)
-      void this.#settle(parts, isDecided)
+      void this.#settle(saved, failures)
     })
     this.#retries.add(cancel)
   }
