@@ -255,3 +255,17 @@ test('a reload of the metadata does not undo an own commit that has overtaken it
   await server.gcMetadata.load()
   expect(store.horizons()).toMatchObject([{ stamp: 5n }])
 })
+
+test('a delivery that another server has applied meanwhile is known, even if its entry is gone again', async () => {
+  const [one, other] = [await open(), await open()]
+  const delivery = [{ path: 'a', stamp: 5n, decide: () => '1' }]
+  const spy = aroundCommits(other.keyspace, async (send) => {
+    spy.mockRestore()
+    await one.store.deliver('till', delivery)
+    await set(one.store, 'a', null)
+    await one.store.collect({ ...COLLECT_ALL, keys: [] })
+    return send()
+  })
+  expect(await other.store.deliver('till', delivery)).toEqual([{ path: 'a', outcome: 'known' }])
+  expect(await dataAt(one.store, 'a')).toBeUndefined()
+})

@@ -6,6 +6,7 @@ import { Group } from '../../../store/commit/group.ts'
 import type { Held } from '../../../store/held.ts'
 import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
+import type { Notes } from './notes.ts'
 
 /** The most paths that one request may change, since all its changes must fit into one Lua script call. */
 export const MAX_CHANGES = 20_000
@@ -23,6 +24,8 @@ export interface Work<T> {
   readonly characters?: number | undefined
   /** The client whose requests never overtake each other. */
   readonly sender?: string
+  /** The notes that the operation reads. Redis rejects its commit if one has changed since it was loaded. */
+  readonly notes?: Notes
   /** True gives the operation a commit of its own, however light it is. */
   readonly isHeavy?: boolean
   /** True for the request of a caller, which is refused if its records don't fit into memory. */

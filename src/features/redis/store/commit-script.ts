@@ -30,9 +30,9 @@ local function eachList(at, last, verbs)
 end
 `
 
-/** Lua functions that collect the paths whose record has changed since the commit read it, each with that record. */
+/** Lua functions that find the records and notes which have changed since the commit read them. */
 const CHECKS = `
-local conflicts = { 'conflict' }
+local conflicts, areNotesStale = { 'conflict' }, false
 local function conflict(path)
   if #conflicts >= 2000 then return end
   conflicts[#conflicts + 1] = path
@@ -44,6 +44,11 @@ local checks = {
     for i = 1, #list / 2 do paths[i] = list[2 * i - 1] end
     for i, score in ipairs(redis.call('ZMSCORE', feed, unpack(paths))) do
       if tonumber(score or 0) ~= list[2 * i] then conflict(paths[i]) end
+    end
+  end,
+  note = function(list)
+    for i = 1, #list, 2 do
+      if (redis.call('HGET', data, list[i]) or '') ~= list[i + 1] then areNotesStale = true end
     end
   end,
   deferred = function(list)
@@ -118,6 +123,7 @@ if number('remains') ~= gcRevision then return { 'gc' } end
 ${EACH_LIST}
 ${CHECKS}
 eachList(16, lastCheck, checks)
+if areNotesStale then return { 'notes' } end
 if #conflicts > 1 then return conflicts end
 
 if storesNoData then ${EVEN_IF_FULL} end

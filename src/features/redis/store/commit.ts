@@ -26,6 +26,8 @@ export interface Commit {
   readonly ops: readonly EngineOp[]
   /** The records that the commit's writes have read. Redis rejects the commit if any of them has changed since. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
+  /** The notes that the commit's requests have read, with the same condition. */
+  readonly notes: readonly (readonly [key: string, value: Buffer | undefined])[]
   /**
    * The latest sequence number known when this commit was prepared. The commit's changes are numbered from here. If
    * another server commits first, Redis renumbers them.
@@ -66,6 +68,7 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
     }
     yield
   }
+  for (const [key, value] of commit.notes) checks.add('note', key, value ?? '')
   let storesNoData = true
   for (const [path, held] of group.records) {
     const isNew = held.seq > provisional
@@ -122,13 +125,13 @@ export type Outcome =
   | { readonly kind: 'done'; readonly from: Point; readonly to: Point }
   | { readonly kind: 'conflict'; readonly records: Map<string, Held | undefined> }
   | { readonly kind: 'stamps'; readonly first: bigint }
-  | { readonly kind: 'fenced' | 'epoch' | 'gc' }
+  | { readonly kind: 'fenced' | 'epoch' | 'gc' | 'notes' }
 
 export function readOutcome(answer: readonly Buffer[]): Outcome {
   const [what, ...rest] = answer
   const kind = String(what)
   if (kind === 'stamps') return { kind, first: BigInt(String(rest[0])) }
-  if (kind === 'fenced' || kind === 'gc') return { kind }
+  if (kind === 'fenced' || kind === 'gc' || kind === 'notes') return { kind }
   if (kind === 'done') {
     const [fromSeq, fromReleased, seq, released] = rest.map(Number)
     const from = { seq: fromSeq!, released: fromReleased! }

@@ -193,6 +193,7 @@ export class Committer {
       group,
       ops,
       readSet,
+      notes: works.flatMap(({ notes }) => [...(notes?.values ?? [])]),
       provisional,
       seen: this.#host.seq(),
       term: works.some(({ fenced }) => fenced) ? (this.#host.term() ?? '-') : '',
@@ -271,11 +272,16 @@ export class Committer {
 
   /**
    * Reloads cached metadata after Redis rejected a commit as stale. Returns the requests to retry.
-   * @param what `epoch` to reload the change feed's id, `gc` to reload the metadata on purged tombstones
+   * @param what the change feed's id, the metadata on purged tombstones, or the notes of the requests
    */
-  async #reload<R extends Request>(requests: readonly R[], what: 'epoch' | 'gc'): Promise<R[]> {
+  async #reload<R extends Request>(
+    requests: readonly R[],
+    what: 'epoch' | 'gc' | 'notes',
+  ): Promise<R[]> {
     try {
-      await (what === 'gc' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
+      if (what === 'notes')
+        await Promise.all(requests.flatMap(({ work }) => work.notes?.load() ?? []))
+      else await (what === 'gc' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
     } catch (error) {
       for (const { reject } of requests) reject(error)
       return []

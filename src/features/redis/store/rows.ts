@@ -1,6 +1,6 @@
 /** What the commit script does with a row. `commit-script.ts` has a function for each. */
 type Verb =
-  | ('read' | 'deferred')
+  | ('read' | 'deferred' | 'note')
   | ('put' | 'release' | 'purge' | 'bury')
   | ('index' | 'unindex' | 'set' | 'unset')
 

@@ -18,6 +18,7 @@ import { findOrCreate } from './epochs.ts'
 import { Keyspace, parseInTurn } from './keyspace.ts'
 import { hashedPage, visit } from './listing.ts'
 import { merging } from './merge.ts'
+import { Notes } from './notes.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { restamp } from './restamp.ts'
 import { NodeServer } from './server.ts'
@@ -159,11 +160,13 @@ export class RedisStore implements port.Store {
     assertGlobsFit(deliveries)
     // Load the deduplication records that `deliver` reads.
     const keys = [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
-    const notes = await Promise.all(keys.map((key) => this.#server.keyspace.data(key)))
-    const engine = { get: (key: string) => notes[keys.indexOf(key)] }
+    const notes = new Notes(this.#server.keyspace, keys)
+    await notes.load()
+    const engine = notes.values
     const { clock } = this.#server
     return this.#server.lanes.submit({
       characters,
+      notes,
       sender: origin,
       mayBeRefused: true,
       paths: deliveries.map(({ path }) => path),

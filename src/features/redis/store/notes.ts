@@ -1,0 +1,21 @@
+import type { Keyspace } from './keyspace.ts'
+
+/** A copy of the notes that one request reads, by storage key. */
+export class Notes {
+  readonly #keyspace: Keyspace
+  readonly #values: Map<string, Buffer | undefined>
+
+  constructor(keyspace: Keyspace, keys: readonly string[]) {
+    this.#keyspace = keyspace
+    this.#values = new Map(keys.map((key) => [key, undefined]))
+  }
+
+  get values(): ReadonlyMap<string, Buffer | undefined> {
+    return this.#values
+  }
+
+  async load(): Promise<void> {
+    const read = async (key: string) => this.#values.set(key, await this.#keyspace.data(key))
+    await Promise.all([...this.#values.keys()].map(read))
+  }
+}
