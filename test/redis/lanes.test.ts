@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
 import type { Keyspace } from '../../src/features/redis/store/keyspace.ts'
 import type { Commit } from '../../src/store/store.ts'
@@ -140,6 +140,31 @@ test("a peer's long batch takes several commits, and no checkpoint is saved befo
   const parts = [0, 1250, 2500, 3750].map((stored) => [stored, undefined])
   expect(seen).toEqual([...parts, [5000, 1]])
   expect([merged.changed, store.checkpoint('p', '**')?.seq]).toEqual([5000, 2])
+})
+
+test('a checkpoint and a heavy write stay behind a merge that must be tried again', async () => {
+  const [one, other] = [await open(), await open()]
+  const position = { epoch: 'e', run: 'r', seq: 1 }
+  const checkpoint = { peer: 'p', key: '**', ownEpoch: one.store.epoch, position }
+  beforeNextCommit(one.keyspace, () => set(other.store, 'a', '0'))
+  const ended: string[] = []
+  const decide = (held?: Entry) => `[${held?.data}]`
+  await Promise.all([
+    one.store.merge([version('a', 1000, '1')], { peer: 'p' }).then(() => ended.push('merge')),
+    one.store.saveCheckpoints([checkpoint]).then(() => ended.push('checkpoint')),
+    one.store.write([{ path: 'a', decide }], MEBI),
+  ])
+  expect([ended, await dataAt(one.store, 'a')]).toEqual([['merge', 'checkpoint'], '[1]'])
+})
+
+test('a heavy delete goes through while a full Redis refuses the write before it', async () => {
+  const { store } = await open()
+  await store.write(many(300, (path) => put(path, '1')))
+  await admin().config('SET', 'maxmemory', 1)
+  onTestFinished(async () => void (await admin().config('SET', 'maxmemory', 0)))
+  const writes = [set(store, 'a', '1'), store.write(many(300, (path) => put(path, null)))]
+  const outcomes = await Promise.allSettled(writes)
+  expect(outcomes).toMatchObject([{ reason: code('REDIS_FULL') }, { status: 'fulfilled' }])
 })
 
 test.each(['sizeOf', 'heldMany', 'script'] as const)(

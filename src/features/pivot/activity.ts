@@ -128,11 +128,8 @@ export class Activity {
    * time after a crash.
    */
   async lastEntry(): Promise<Last> {
-    if (this.#backlog.weight > 0)
-      await this.#backlog.run(
-        stepOf(() => undefined),
-        1,
-      )
+    const checked = stepOf(() => undefined)
+    if (this.#backlog.weight > 0) await this.#backlog.run(checked, 1)
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())
     }

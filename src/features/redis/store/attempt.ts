@@ -28,6 +28,8 @@ export interface Work<T> {
   readonly notes?: Notes
   /** True gives the operation a commit of its own, however light it is. */
   readonly isHeavy?: boolean
+  /** True keeps the operation behind earlier ones that must be tried again. Fenced operations always stay there. */
+  readonly isBehind?: boolean
   /** True for the request of a caller, which is refused if its records don't fit into memory. */
   readonly mayBeRefused?: boolean
   /** Commits a heavy operation in two halves, one after the other. Default: the operation is atomic. */
@@ -88,7 +90,9 @@ export function* attempt<R extends Request>(
   const loaded = newestOf(requests)
   // Number new changes above all records, which may be newer than this server's place in the feed. Redis renumbers them.
   let provisional = context.seq
-  for (const record of loaded.values()) provisional = Math.max(provisional, record?.seq ?? 0)
+  for (const [path, record] of loaded) {
+    provisional = Math.max(provisional, newer(record, context.known(path))?.seq ?? 0)
+  }
   const held = (path: string): Held | undefined => {
     const found = newer(loaded.get(path), context.known(path))
     readSet.set(path, found)

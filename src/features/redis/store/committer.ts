@@ -263,8 +263,10 @@ export class Committer {
       const issued = group.changes.slice(from, to).map(({ entry }) => entry.path)
       const touched = [...request.work.paths, ...issued].filter((path) => records.has(path))
       for (const path of touched) request.loaded.set(path, records.get(path))
-      if (touched.length === 0) rest.push(request)
-      else if (mayTryAgain(request)) conflicting.push(request)
+      // Keep a peer's later checkpoint behind its merge, or a crash between them would skip those entries.
+      const { fenced = false, isBehind = fenced } = request.work
+      if (touched.length === 0 && !(isBehind && conflicting.length > 0)) rest.push(request)
+      else if (touched.length === 0 || mayTryAgain(request)) conflicting.push(request)
     }
     postponed.unshift(...conflicting)
     return rest

@@ -20,6 +20,8 @@ const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
 /** The locks that stand for no path. No path begins with a slash. */
 const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']
 
+const BARRIER: Work<void> = { paths: [], isBehind: true, run: () => undefined }
+
 interface Queued extends Request {
   /** The size of the request's stored records. */
   stored: number
@@ -51,7 +53,7 @@ export class Lanes {
   #closed = false
   #finished: () => void = () => undefined
 
-  /** @param hashed resolves once the digests have let go of the last heavy commit */
+  /** @param hashed resolves once the digests include the last heavy commit, which frees its entries */
   constructor(keyspace: Keyspace, env: Env, committer: Committer, hashed: () => Promise<void>) {
     this.#keyspace = keyspace
     this.#env = env
@@ -157,10 +159,9 @@ export class Lanes {
   }
 
   async #runHeavy({ work, resolve, reject }: Queued): Promise<void> {
-    // Queue an empty request first, which ends after all earlier light ones.
-    await new Promise((done, failed) => this.#enqueue(requestFor(NOTHING, done, failed)))
-      .then(() => this.#commitAlone(work))
-      .then((result) => resolve(result as never), reject)
+    // Wait for all earlier light requests. If their commit fails, they report that themselves.
+    await new Promise((done) => this.#enqueue(requestFor(BARRIER, done, done)))
+    await this.#commitAlone(work).then((result) => resolve(result as never), reject)
     await this.#unblock()
   }
 
@@ -193,8 +194,6 @@ export class Lanes {
     }
   }
 }
-
-const NOTHING: Work<void> = { paths: [], run: () => undefined }
 
 function requestFor<T>(work: Work<T>, resolve: (result: T) => void, reject: Queued['reject']) {
   const loaded: Queued['loaded'] = new Map()
