@@ -276,3 +276,18 @@ test('a readList filter makes only the globs that it overlaps load whole', async
   )
   expect(comparing).toEqual(['top/1', 'top/*', '*/1', '**'])
 })
+
+test('a list too large for memory is streamed, also if a `readList` filter decides on a part of it', async () => {
+  const readList: Filter['readList'] = (_, entries) =>
+    entries.slice(1).map((entry) => ({ ...entry, data: entries.length }))
+  const { state } = await scene({ filters: { 'ranked/*': { readList } } })
+  for (const path of ['ranked/a', 'ranked/b', 'ranked/c']) await state.set(path, '0')
+  for (const path of ['box/a', 'box/b', 'box/c'])
+    await state.set(path, `"${'x'.repeat(9_000_000)}"`)
+  const pieces = await state.listInPieces('*/*')
+  expect(Array.isArray(pieces)).toBe(false)
+  const found: string[] = []
+  for await (const piece of pieces)
+    found.push(...[piece].flat().map(({ path, data }) => `${path} ${data![0]}`))
+  expect(found).toEqual(['box/c "', 'box/b "', 'box/a "', 'ranked/b 3', 'ranked/a 3'])
+})

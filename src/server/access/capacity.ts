@@ -70,9 +70,7 @@ export class Capacity {
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /**
-   * The clients that have just read a large entry. Each one's next read waits for its promise, so others get a turn.
-   */
+  /** The clients that have just read a large entry. Their next read waits for the promise, so others get a turn. */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()

@@ -81,15 +81,15 @@ export class Queries {
   }
 
   /** Loads a query's results by path, in batches. Skips entries that were deleted or no longer match the query. */
-  async *#fetch(glob: string, query: Query, places: Iterable<Place>): AsyncGenerator<Entry[]> {
+  async *#fetch(glob: string, query: Query, places: Iterable<Place>, listed: Map<string, Entry>) {
     const reader = this.#rules.reader(glob)
     let piece: Entry[] = []
     let characters = 0
     const turns = new Turns(this.#search.env)
     for (const { path, created } of places) {
       if (turns.isOver) await turns.next()
-      const entry = await this.#store.read(path)
-      let shown = reader ? undefined : entry
+      const entry = listed.has(path) ? undefined : await this.#store.read(path)
+      let shown = reader ? listed.get(path) : entry
       if (entry && reader) await reader.visit(entry, (filtered) => (shown = filtered))
       if (shown?.created !== created || !query.accepts(shown, fieldsOf(shown))) continue
       piece.push(shown)
@@ -120,10 +120,9 @@ export class Queries {
 
   /** Reads a page of a glob's entries. Unlike {@link Queries.page}, streams a page too large for memory. */
   async pageInPieces(glob: string, range: Range): Promise<LongPage> {
-    // A filter that compares entries needs the whole list in memory.
-    const bound = this.#rules.reader(glob)?.comparesEntries ? Infinity : MAX_HELD_CHARACTERS
-    const { query, selection, source } = await this.#select(glob, range, bound)
-    const entries = selection.entries() ?? this.#fetch(glob, query, selection.places())
+    const { query, selection, source } = await this.#select(glob, range, MAX_HELD_CHARACTERS)
+    const { listed } = selection
+    const entries = selection.entries() ?? this.#fetch(glob, query, selection.places(), listed)
     return { entries, last: selection.last, source }
   }
 
@@ -189,9 +188,7 @@ export class Queries {
   }
 }
 
-/**
- * Wraps `entry` in a function. Done inline, this would keep the entry in memory while any closure of the caller lives.
- */
+/** Wraps `entry` in a function. Done inline, this would keep it in memory while any closure of the caller lives. */
 function always(entry: Entry): () => Entry {
   return () => entry
 }

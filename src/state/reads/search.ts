@@ -38,14 +38,15 @@ export class Search {
 
   /** Adds the query's matches to `selection`. Returns how they were found: by an index or by a scan. */
   async select(glob: string, query: Query, selection: Selection): Promise<Source> {
+    const reader = this.#rules.reader(glob)
     const add = (entry: Entry): void => {
+      if (reader?.isListed(entry)) selection.listed.set(entry.path, entry)
       const fields = fieldsOf(entry)
       if (query.accepts(entry, fields)) selection.add(query.placeOf(entry, fields), entry)
     }
     if (await this.indexesFor(glob)?.select(glob, query, selection, add)) return 'index'
     const isByCreation = query.options.orderBy === undefined && query.limit <= MAX_ONE_BY_ONE
-    const comparesEntries = this.#rules.reader(glob)?.comparesEntries === true
-    if (isByCreation && !comparesEntries && this.#store.creations?.covers(glob) === true) {
+    if (isByCreation && !reader?.comparesEntries && this.#store.creations?.covers(glob) === true) {
       await this.#byCreation(glob, query, selection, add)
       return query.clauses.length === 0 ? 'index' : 'scan'
     }

@@ -15,6 +15,8 @@ const ENTRY_OVERHEAD = 200
 export class Selection {
   /** True if more entries were offered than this selection's `limit` allows, so some were left out. */
   hasMore = false
+  /** The results of `readList` filters, by path. They stay in memory, since they can't be read again singly. */
+  readonly listed = new Map<string, Entry>()
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
