@@ -56,10 +56,7 @@ export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<vo
   return new JsonScan(text, REQUEST_BOUNDS, tooLarge).steps()
 }
 
-/**
- * Checks the JSON of an entry from a peer. Its data may have any complexity, since nodes would diverge if it were
- * refused.
- */
+/** Checks the JSON of a peer's entry. Its data may have any complexity, since a refusal would make nodes diverge. */
 export function scanningEntry(text: string): Steps<void> {
   return new JsonScan(text, NO_BOUNDS, tooManyParts).steps()
 }

@@ -233,12 +233,12 @@ export function stringEnd(text: string, at: number): number {
 }
 
 function scalarEnd(text: string, at: number): number {
-  for (;;) {
+  for (const far = at + LONG_RUN; at < far; at++) {
     const char = text.charCodeAt(at)
     // `char` is NaN at the end of the text.
     if (!(char > SPACE) || char === COMMA || (char | BRACE) === CLOSE) return at
-    at++
   }
+  return runEnd(/[^\0- ,\]}]*/y, text, at)
 }
 
 /**

@@ -7,7 +7,10 @@ import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
 import { memberJson } from '../../src/core/query/fields.ts'
 import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
 import { textOf } from '../../src/runtime/utf8.ts'
+import { ListContents } from '../../src/state/live/contents.ts'
 import { differing } from '../../src/state/live/patch.ts'
+import { View } from '../../src/state/live/view.ts'
+import { Timeline } from '../../src/state/reads/timeline.ts'
 import { restating } from '../../src/state/rules/exact.ts'
 import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
 import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
@@ -15,6 +18,7 @@ import { applyOperations } from '../../src/state/writes/operations.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
+import { version } from '../../tools/testing/store/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { HurriedEnv } from './hurried.ts'
 import { members } from './node.ts'
@@ -225,4 +229,17 @@ test('a merging patch is refused beyond the size and width that one step can mer
   await text.patch('counted', '{"n":1}', { form: 'add' })
   const removals = text.patch('counted', WIDE.replaceAll(':1', ':null'), { form: 'merge-patch' })
   await expect(removals).rejects.toMatchObject(refusal)
+})
+
+test('a view applies the changes made during its load in steps', () => {
+  const view = new View(
+    { pattern: 'a/*', name: 'a/*', query: undefined },
+    new HurriedEnv(),
+    () => '1',
+  )
+  const entries = Array.from({ length: 5000 }, (_, at) => version(`a/${at}`, at, '1'))
+  atOnce(view.change(1, new Map(entries.map((entry) => [entry.path, entry]))))
+  const contents = new ListContents(new Timeline([]))
+  expect([...view.fill(0, contents, undefined)]).toHaveLength(5)
+  expect(entries.filter(({ path }) => contents.get(path))).toHaveLength(5000)
 })

@@ -223,7 +223,7 @@ export class Live {
       const filling = view.fill(seq, contents, filter)
       isFilled = await (this.#byQuery.get(view.name) === view
         ? this.#backlog.run(filling)
-        : this.#inOrder(view, filling))
+        : this.#inOrder(view, filling, characters))
     }
   }
 

@@ -8,6 +8,9 @@ import type { ViewFilter } from './filtered.ts'
 import { ReplayBuffer } from './replay.ts'
 import type { Frame, Subscription } from './subscription.ts'
 
+/** The most changes made during a load that are applied in one step. */
+const REPLAYED_AT_ONCE = 1000
+
 /** The characters that a snapshot message needs in addition to its data. */
 const SNAPSHOT_CHARACTERS = 62
 
@@ -74,7 +77,9 @@ export class View {
     const later = [...this.#changesDuringLoad].filter(([, change]) => change.seq >= seq)
     let changes: Changes = new Map(later.map(([path, { entry }]) => [path, entry]))
     if (filter && changes.size > 0) changes = yield* filter.changes(changes)
-    if (changes.size > 0) contents.apply(changes)
+    for (const rest = [...changes]; rest.length > 0;) {
+      yield void contents.apply(new Map(rest.splice(0, REPLAYED_AT_ONCE)))
+    }
     this.#changesDuringLoad.clear()
     this.#load = 'done'
     const isFirst = this.#contents === undefined
