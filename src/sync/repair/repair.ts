@@ -122,7 +122,7 @@ export class Repair {
     let total = 0
     const counted = this.#compare(digest, 0, []).then(([root]) => void (total = root?.[1] ?? 0))
     counted.catch(() => undefined)
-    // Merge several pages at once: they share one disk sync, and the next page is fetched meanwhile.
+    // Queue several pages, so that the next ones are fetched while one is merged.
     const merging: Promise<void>[] = []
     for (let after: string | undefined = ''; after !== undefined;) {
       const request: Omit<Copy, 'id'> = { kind: 'copy', key: index, after }
