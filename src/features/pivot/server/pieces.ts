@@ -45,7 +45,8 @@ export class Pieces {
     if (this.#stream === undefined) throw error
     const { raw, request, server } = this.#reply
     if (!raw.destroyed) server.logCutOff?.(error, request)
-    this.#stream.destroy(error as Error)
+    // Keep the error out of the stream, or Fastify would log it again if no header is sent yet.
+    raw.destroy()
   }
 
   /** Ends the stream with its last piece. Returns false if no stream has begun. */
