@@ -3,7 +3,7 @@ import type { CreationIndex, CreationRange } from '../../../store/creation-index
 import { visible } from '../../../store/held.ts'
 import { creationKey, creationRange, escapePath } from '../../../store/layout.ts'
 import { creationKeys } from '../../../store/index-keys.ts'
-import { afterKey, type Keyspace, parseInTurn } from './keyspace.ts'
+import { afterKey, type Keyspace } from './keyspace.ts'
 
 const PAGE_ITEMS = 1000
 
@@ -38,7 +38,7 @@ export class RedisCreations implements CreationIndex {
       const [isLast, ...pairs] = await this.#keyspace.pageScript('skerryCreations', given)
       for (let at = 0; at < pairs.length; at += 2) {
         const [key, record] = [String(pairs[at]), pairs[at + 1]!]
-        const entry = record.length === 0 ? undefined : visible(await parseInTurn(record))
+        const entry = record.length === 0 ? undefined : visible(await this.#keyspace.decode(record))
         // Skips keys of deferred versions, and stale keys left by deletes of a 0.1.0 server.
         if (entry !== undefined && creationKey(entry.path, entry.created) === key) yield entry
         if (range.reverse) to = key

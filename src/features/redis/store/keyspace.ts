@@ -1,3 +1,4 @@
+import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { type Client, connect, isRefusal, newClient } from '../connection.ts'
 import type { EngineItem, EngineRange } from '../../../store/engine.ts'
@@ -12,7 +13,6 @@ import {
 } from '../../../store/layout.ts'
 import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
 import { pathOfDeferredKey, seqAndPath } from './layout.ts'
-import { nextSlice } from '../../../runtime/event-loop.ts'
 import type { Walk } from '../../../store/store-engine.ts'
 import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
@@ -58,10 +58,15 @@ export class Keyspace {
   readonly base: string
   readonly #client: Client
   readonly #timeoutMs: number
+  readonly #env: Pick<Env, 'nextSlice'>
   #closed = false
   #failed: () => void = () => undefined
 
-  constructor({ connection, base, timeoutMs }: ResolvedRedisOptions) {
+  constructor(
+    { connection, base, timeoutMs }: ResolvedRedisOptions,
+    env: Pick<Env, 'nextSlice'> = {},
+  ) {
+    this.#env = env
     this.base = base
     this.#timeoutMs = timeoutMs
     this.#client = newClient(connection)
@@ -112,13 +117,19 @@ export class Keyspace {
 
   async held(path: string): Promise<Held | undefined> {
     const value = await this.record(path)
-    return value && parseInTurn(value)
+    return value && this.decode(value)
   }
 
   /** Reads a path's record without decoding it. */
   async record(path: string): Promise<Buffer | undefined> {
     const read = () => this.#client.hgetBuffer(this.#key('entries'), escapePath(path))
     return (await this.try(read)) ?? undefined
+  }
+
+  /** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
+  decode(value: Buffer): Held | Promise<Held> {
+    const slice = value.length < LONG_RECORD ? undefined : this.#env.nextSlice?.(false)
+    return slice?.then(() => parseHeld(value)) ?? parseHeld(value)
   }
 
   async data(key: string): Promise<Buffer | undefined> {
@@ -175,7 +186,7 @@ export class Keyspace {
     const given = [seq, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES]
     const [point, flat] = readPage(await this.pageScript('skerryChanges', given))
     const changes: Held[] = []
-    for (let at = 1; at < flat.length; at += 2) changes.push(await parseInTurn(flat[at]!))
+    for (let at = 1; at < flat.length; at += 2) changes.push(await this.decode(flat[at]!))
     return { ...point, changes }
   }
 
@@ -234,7 +245,7 @@ export class Keyspace {
   /** Runs a script that reads a page. A long reply waits for a time slice, so that small requests go first. */
   async pageScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
     const reply = await this.binaryScript(name, given)
-    if (reply.length > LONG_REPLY) await nextSlice()
+    if (reply.length > LONG_REPLY) await this.#env.nextSlice?.(false)
     return reply
   }
 
@@ -276,11 +287,6 @@ export function parseHeld(value: Buffer): Held {
   const space = value.indexOf(' ')
   const seq = Number(value.toString('latin1', 0, space))
   return { ...unpackHeld(value.subarray(space + 1)), seq }
-}
-
-/** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
-export function parseInTurn(value: Buffer): Held | Promise<Held> {
-  return value.length < LONG_RECORD ? parseHeld(value) : nextSlice().then(() => parseHeld(value))
 }
 
 export function* batchesOf<T>(items: Iterable<T>, size: number): Iterable<T[]> {

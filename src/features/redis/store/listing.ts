@@ -6,7 +6,7 @@ import { type Held, visible } from '../../../store/held.ts'
 import { heldKey, pathOfHeldKey, patternRange } from '../../../store/layout.ts'
 import { afterHash, hashAndPath, hashRange } from './layout.ts'
 import { type HashedEntry, type HashedPage, MAX_PAGE_CHARACTERS } from '../../../store/store.ts'
-import { afterKey, type KeyPage, type Keyspace, parseHeld, parseInTurn } from './keyspace.ts'
+import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 
 /**
  * Limit on attempts to read a consistent list of entries. An attempt fails if a tombstone is purged, or a future-dated
@@ -96,7 +96,7 @@ export async function hashedPage(
       // Keeps paths of one hash on one page, since the next page begins above that hash.
       const last = entries.at(-1)?.hash
       if (full && hash !== last) return { entries, upTo: afterHash(last!) }
-      const { entry, seq, from } = await parseInTurn(value as Buffer)
+      const { entry, seq, from } = await keyspace.decode(value as Buffer)
       entries.push({ hash, entry, seq, from })
       characters += sizeOf(entry)
       full = entries.length >= limit || characters >= MAX_PAGE_CHARACTERS

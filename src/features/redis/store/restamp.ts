@@ -5,7 +5,6 @@ import { patternRange } from '../../../store/layout.ts'
 import { floorOf } from '../../../store/commit/replaced.ts'
 import type { Held } from '../../../store/held.ts'
 import { DriftSurvey, mayLower } from '../../../store/clock/restamp.ts'
-import { parseInTurn } from './keyspace.ts'
 import type { NodeServer } from './server.ts'
 
 /**
@@ -20,7 +19,7 @@ export async function restamp(server: NodeServer): Promise<number> {
   const stop = follower.watch(({ changes }) => changes.forEach(({ entry }) => survey.note(entry)))
   try {
     for await (const chunk of keyspace.scan(patternRange(EVERYTHING))) {
-      for (const [, value] of chunk) survey.note((await parseInTurn(value as Buffer)).entry)
+      for (const [, value] of chunk) survey.note((await keyspace.decode(value as Buffer)).entry)
     }
     clock.lower(survey.highest)
     // Begins a new epoch to force a full repair, since a peer may have merged versions without acknowledging them.

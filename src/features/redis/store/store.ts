@@ -15,7 +15,7 @@ import { assertFits } from './attempt.ts'
 import { RedisCreations } from './creations.ts'
 import { checkDurability } from './durability.ts'
 import { findOrCreate } from './epochs.ts'
-import { Keyspace, parseInTurn } from './keyspace.ts'
+import { Keyspace } from './keyspace.ts'
 import { hashedPage, visit } from './listing.ts'
 import { merging } from './merge.ts'
 import { Notes } from './notes.ts'
@@ -55,7 +55,7 @@ export class RedisStore implements port.Store {
     if (nodeId !== undefined && !NODE_ID.test(nodeId)) {
       throw skerryError('OPTION_INVALID', 'id', nodeId, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
     }
-    const keyspace = new Keyspace(options)
+    const keyspace = new Keyspace(options, env)
     let server: NodeServer | undefined
     try {
       await keyspace.connect()
@@ -119,7 +119,7 @@ export class RedisStore implements port.Store {
       () => (this.#oldestRead = undefined),
     )
     const record = await reading
-    return visible(record && (await parseInTurn(record)))
+    return visible(record && (await keyspace.decode(record)))
   }
 
   async newest(path: string): Promise<Entry | undefined> {

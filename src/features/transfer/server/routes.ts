@@ -7,7 +7,6 @@ import { assertJson, jsonMembers, parseInt64, splitMembers } from '../../../core
 import { scanningJson } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
 import { STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
-import { bytesOf, textOf } from '../../../runtime/utf8.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
 import type { Imports } from '../parts.ts'
 import { assertLedHere } from '../../../state/rules/read-only.ts'
@@ -146,10 +145,10 @@ const [LF, CR, SPACE] = [0x0a, 0x0d, 0x20]
 function oneLine(data: string): string {
   if (!data.includes('\n') && !data.includes('\r')) return data
   // Avoid `replace`, which takes 90 bytes of heap for each match.
-  const bytes = bytesOf(data)
+  const bytes = Buffer.from(data)
   for (let at = 0; at < bytes.length; at++)
     if (bytes[at] === LF || bytes[at] === CR) bytes[at] = SPACE
-  return textOf(bytes)
+  return bytes.toString()
 }
 
 /**
