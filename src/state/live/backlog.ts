@@ -7,7 +7,7 @@ import type { Change } from '../../store/entry-store.ts'
 export const HEAVY = 128 * 1024
 
 /** The fixed cost of one change, in characters. */
-const CHANGE_WEIGHT = 200
+export const CHANGE_WEIGHT = 200
 
 /** Runs jobs in order. A light job starts synchronously. All yield to the event loop after each time slice. */
 export class Backlog {

@@ -12,7 +12,7 @@ import { caughtUp, type Search } from '../reads/search.ts'
 import { Selection } from '../reads/selection.ts'
 import { Timeline } from '../reads/timeline.ts'
 import type { Rules } from '../rules/rules.ts'
-import { Backlog, HEAVY, stepOf, weightOf } from './backlog.ts'
+import { Backlog, CHANGE_WEIGHT, HEAVY, stepOf, weightOf } from './backlog.ts'
 import { type Contents, EntryContents, lengthOf, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
 import { Patterns } from './patterns.ts'
@@ -223,7 +223,7 @@ export class Live {
       const filling = view.fill(seq, contents, filter)
       isFilled = await (this.#byQuery.get(view.name) === view
         ? this.#backlog.run(filling)
-        : this.#inOrder(view, filling, characters))
+        : this.#inOrder(view, filling, CHANGE_WEIGHT * Math.max(0, this.#store.seq - seq)))
     }
   }
 
