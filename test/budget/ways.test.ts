@@ -149,3 +149,19 @@ test(
     await node.assertShared('long runs')
   },
 )
+
+test(
+  'a thousand counters of a long entry meet a whole write of a peer',
+  { ...PATIENCE, tags: ['transfer'] },
+  async () => {
+    const node = await CappedNode.start()
+    const long = (last: number) => `{"list":[${'{},'.repeat(400_000)}${last}]}`
+    await node.send('POST', 'a', long(1))
+    expect((await node.send('PATCH', 'a', members(1000), 'application/add+json')).status).toBe(200)
+    const stamp = BigInt(Date.now() + 1000) * 1_000_000n
+    const line = `{"path":"a","created":${stamp},"updated":0,"origin":"peer","data":${long(2)}}\n`
+    expect((await node.send('POST', '_skerry/import', line)).status).toBe(200)
+    expect((await node.send('GET', 'a')).text).toContain('{},2]')
+    await node.assertShared('counters')
+  },
+)

@@ -25,9 +25,7 @@ import {
 /** The JSON fields that a write changes. A field maps to its increment, or to undefined if it is overwritten. */
 export type Edit = ReadonlyMap<string, bigint | undefined>
 
-/**
- * The changes of a write by field name: the amount to add, the JSON text to assign, or undefined to remove the field.
- */
+/** The changes of a write by field name: an amount to add, JSON text to assign, or undefined to remove the field. */
 export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
 /** The author and timestamp of a write to single JSON fields, and the settings for its counter increments. */
@@ -140,6 +138,9 @@ export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
 
+/** The members of whole writes. Each is split once, since a version may have a thousand counters. */
+const splits = new WeakMap<Version['whole'], Map<string, string>>()
+
 /** Computes the value of the counter `name` at time `stamp`. Returns undefined if it had no increments by then. */
 export function sumUpTo(
   { whole, members }: Version,
@@ -149,8 +150,8 @@ export function sumUpTo(
   const { assignment, tallies } = members.get(name)!
   const old = [...tallies.values()].flatMap(({ steps }) => steps.filter(([at]) => at <= stamp))
   if (old.length === 0) return undefined
-  const start = assignment === undefined ? valuesOf(whole.text).get(name) : assignment.text
-  return plus(start, sumOf(old))
+  if (!assignment && !splits.has(whole)) splits.set(whole, valuesOf(whole.text))
+  return plus(assignment ? assignment.text : splits.get(whole)!.get(name), sumOf(old))
 }
 
 /**
