@@ -7,9 +7,7 @@ export interface Snapshot {
   readonly value: Value
 }
 
-/**
- * A subscriber's copy of a path or glob, updated by snapshots and patches. Version and value always change together.
- */
+/** A subscriber's copy of a path or glob, updated by snapshots and patches. Version and value change together. */
 export class Copy {
   readonly #pattern: string
   #snapshot: Snapshot | undefined

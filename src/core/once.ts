@@ -1,7 +1,4 @@
-/**
- * Wraps a task so that it succeeds at most once. Concurrent calls share a run; after a failure the
- * next call retries.
- */
+/** Wraps a task so that it succeeds at most once. Concurrent calls share a run; the call after a failure retries. */
 export function untilDone(task: () => Promise<void>): () => Promise<void> {
   let done: Promise<void> | undefined
   return () => {

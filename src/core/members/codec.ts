@@ -17,7 +17,7 @@ import { skerryError } from '../errors.ts'
 import { assertJson, joinMembers } from '../json.ts'
 import { amountOf, amountText, ONE } from './amount.ts'
 import { type Signature, lastStamp, type Step, type Tally, tallyKey } from './tally.ts'
-import { isObject, lastWrite, type Member, valuesOf, type Version } from './version.ts'
+import { isObject, lastWrite, type Member, valuesOf, wholeValues, type Version } from './version.ts'
 
 // `Entry.members` holds what merging needs besides the data that readers see:
 //
@@ -44,7 +44,7 @@ export function packMembers(version: Version, stamp: bigint): Uint8Array {
     return numbers.get(key)!
   }
   numberOf({ origin: whole.author.origin })
-  const values = valuesOf(whole.text)
+  const values = wholeValues(whole)
   const places = new Map<string, number>()
   let place = 0
   for (const name of values.keys()) {

@@ -19,6 +19,7 @@ import {
   type Stamped,
   UNCHANGED,
   valuesOf,
+  wholeValues,
   type Version,
 } from './version.ts'
 
@@ -138,9 +139,6 @@ export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
 
-/** The members of whole writes. Each is split once, since a version may have a thousand counters. */
-const splits = new WeakMap<Version['whole'], Map<string, string>>()
-
 /** Computes the value of the counter `name` at time `stamp`. Returns undefined if it had no increments by then. */
 export function sumUpTo(
   { whole, members }: Version,
@@ -150,8 +148,7 @@ export function sumUpTo(
   const { assignment, tallies } = members.get(name)!
   const old = [...tallies.values()].flatMap(({ steps }) => steps.filter(([at]) => at <= stamp))
   if (old.length === 0) return undefined
-  if (!assignment && !splits.has(whole)) splits.set(whole, valuesOf(whole.text))
-  return plus(assignment ? assignment.text : splits.get(whole)!.get(name), sumOf(old))
+  return plus(assignment ? assignment.text : wholeValues(whole).get(name), sumOf(old))
 }
 
 /**

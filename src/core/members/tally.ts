@@ -17,9 +17,7 @@ export interface Tally {
   readonly slot: number
   /** The version number of this tally, used to pick the newer of two copies. It grows with each increment. */
   readonly serial: bigint
-  /**
-   * The writer's increments, oldest first. Their timestamps decide which of them survive an overwrite of the counter.
-   */
+  /** The writer's increments, oldest first. Their timestamps decide which survive an overwrite of the counter. */
   readonly steps: readonly Step[]
 }
 

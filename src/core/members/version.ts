@@ -80,9 +80,9 @@ function hasSameValues<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>):
 }
 
 /** Builds a version's JSON by applying field changes to its last full write. New fields come last, by name. */
-export function dataOf({ whole: { text }, members }: Version): string | null {
-  if (members.size === 0 || !isObject(text)) return text
-  const values = membersIn(text)
+export function dataOf({ whole, members }: Version): string | null {
+  if (members.size === 0 || !isObject(whole.text)) return whole.text
+  const values = new Map(wholeValues(whole))
   for (const [name, { assignment, tallies }] of members) {
     const start = assignment === undefined ? values.get(name) : assignment.text
     let added = 0n
@@ -101,6 +101,13 @@ export function isObject(text: string | null): text is string {
 /** Splits data into its members; empty unless the data is an object. */
 export function valuesOf(text: string | null): Map<string, string> {
   return isObject(text) ? membersIn(text) : new Map<string, string>()
+}
+
+const splits = new WeakMap<Version['whole'], ReadonlyMap<string, string>>()
+
+/** Splits a whole write into its members only once, since a merge reads them for each of its counters. */
+export function wholeValues(whole: Version['whole']): ReadonlyMap<string, string> {
+  return splits.get(whole) ?? splits.set(whole, valuesOf(whole.text)).get(whole)!
 }
 
 export function isCounted({ members }: Version): boolean {

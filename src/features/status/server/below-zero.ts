@@ -50,6 +50,8 @@ export class BelowZero {
 }
 
 function negativeCounts(entry: Entry): NegativeCount[] {
+  // Look for a minus sign first, since splitting long data would lengthen its commit.
+  if (!entry.data?.includes('-')) return []
   return [...valuesOf(entry.data)]
     .filter(([name, text]) => text[0] === '-' && versionIn(entry).members.get(name)?.tallies.size)
     .map(([member, text]) => ({ path: entry.path, member, value: Number(text) }))
