@@ -2,7 +2,8 @@ import type { Entry } from '../entry.ts'
 import { isSame, isSettlement, sumUpTo } from './edit.ts'
 import { isMergedOrigin, versionIn } from './entries.ts'
 import type { Signature } from './tally.ts'
-import { compareWholes, lastWrite, type Member, valuesOf, type Version } from './version.ts'
+import { compareWholes, isObject, lastWrite, wholeValues } from './version.ts'
+import type { Member, Version } from './version.ts'
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
@@ -22,13 +23,12 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
     if (!hasLaterChanges || result.data === null) return {}
   }
   const members: string[] = []
-  let values: ReadonlyMap<string, string> | undefined
   for (const [name, { assignment: lost }] of before.members) {
     if (lost === undefined) continue
     const won = after.members.get(name)?.assignment
     if (won !== undefined && (won.author.origin === lost.author.origin || won.knew >= lost.stamp))
       continue
-    const text = won === undefined ? (values ??= valuesOf(after.whole.text)).get(name) : won.text
+    const text = won === undefined ? wholeValues(after.whole).get(name) : won.text
     if (!isSame(text, lost.text)) members.push(name)
   }
   return members.length > 0 ? { members } : undefined
@@ -82,9 +82,10 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const { text } = after.whole
   if (text === null || compareWholes(before.whole, after.whole) === 0) return new Map()
-  const [old, values] = [valuesOf(before.whole.text), valuesOf(text)]
+  const [old, values] = [wholeValues(before.whole), wholeValues(after.whole)]
   const isKept = (name: string): boolean => isSame(old.get(name), values.get(name))
-  if (old.size === values.size && [...old.keys()].every(isKept)) return new Map()
+  const isAlike = isObject(before.whole.text) && isObject(text) && old.size === values.size
+  if (isAlike && [...old.keys()].every(isKept)) return new Map()
   const carried = [...before.members.keys()].filter(isKept)
   return new Map(carried.map((name) => [name, values.get(name) ?? '0']))
 }
