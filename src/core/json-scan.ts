@@ -10,7 +10,7 @@ export const MAX_ELEMENTS = 500_000
 /** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
-/** The longest name of a member, as written. V8 hashes longer strings by their length alone, so they all collide. */
+/** The limit on a member name, in characters. V8 hashes much longer strings by length alone, so they collide. */
 const MAX_NAME = 16_000
 
 /** The most fields and array elements of a request outside its `data`. It allows 50 for each write of a full batch. */

@@ -13,7 +13,7 @@ const urgent: (() => void)[] = []
 const ordinary: (() => void)[] = []
 let isServing = false
 
-/** The small writes that await their commit. The value is true once long work has delayed the write. */
+/** The pending small writes. Each maps to true once it is late; background work then pauses for it. */
 const writes = new Map<Promise<unknown>, boolean>()
 
 /** The longest pause of ordinary tasks for delayed writes. Over time, those tasks still get half the event loop. */

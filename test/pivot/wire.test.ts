@@ -39,7 +39,7 @@ test.each(['1e999', '9'.repeat(309)])(
   (number) => {
     for (let before = 32_440; before < 32_780; before++) {
       const fits = (last: string) => {
-        const data = `["a",${' '.repeat(before % 2)}${'1,'.repeat(before >> 1)}${last},1e100]`
+        const data = `["a",${' '.repeat(before % 2)}${'1,'.repeat(before >> 1)}${last}]`
         return isForGo({ path: 'a', created: 1n, updated: 0n, origin: '', data })
       }
       expect([fits(number), fits(`"${number}"`)]).toEqual([false, true])

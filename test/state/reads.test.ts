@@ -265,7 +265,7 @@ test('a scan holds back only the entries that a readList filter compares', async
   expect(seen).toEqual(['a/1', 'z/1', 'all are read', 'top/2'])
 })
 
-test('a readList filter makes only the globs that it overlaps load whole', async () => {
+test('a readList filter concerns only the globs that it overlaps', async () => {
   const filters = {
     'top/*': { readList: () => [] },
     '*/*': { read: <T>(_path: string, entry: T) => entry },

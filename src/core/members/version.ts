@@ -105,7 +105,7 @@ export function valuesOf(text: string | null): Map<string, string> {
 
 const splits = new WeakMap<Version['whole'], ReadonlyMap<string, string>>()
 
-/** Splits a whole write into its members only once, since a merge reads them for each of its counters. */
+/** Returns the JSON fields of a full write. Caches them, since a merge reads them once for each counter. */
 export function wholeValues(whole: Version['whole']): ReadonlyMap<string, string> {
   return splits.get(whole) ?? splits.set(whole, valuesOf(whole.text)).get(whole)!
 }

@@ -7,7 +7,7 @@ export type Key = undefined | null | boolean | number | bigint | string | typeof
 /** The number of leading characters by which queries compare strings. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
-/** Matches the part of a JSON string that holds those characters. */
+/** Matches the first `MAX_KEY_CHARACTERS` of a JSON string. An escape counts as one character. */
 const KEY_PREFIX = new RegExp(String.raw`^"(?:[^"\\]|\\u.{4}|\\.){0,${MAX_KEY_CHARACTERS}}`)
 
 /** The pseudo field name by which a query filters or sorts on an entry's path. */

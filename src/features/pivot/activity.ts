@@ -11,7 +11,7 @@ import { feedPages, readNote } from '../../store/reading.ts'
 
 const PAGE = 1000
 
-/** The most characters of entries that wait for their check. Further ones are checked at once. */
+/** The limit on entries queued for the Go compatibility check, in characters. Further ones are checked at once. */
 const MAX_UNCHECKED = 32 * 1024 * 1024
 
 /**
@@ -41,7 +41,7 @@ export interface Last {
 export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
-  /** Checks long entries after their commit. Later changes wait behind them, since the time depends on the order. */
+  /** Checks long entries for Go compatibility after their commit. Later changes queue behind them, to keep order. */
   readonly #backlog: Backlog
   #last: Last = { all: 0n, go: 0n }
   /** The sequence number of the last change that this tracker has read from the change feed. */

@@ -15,7 +15,7 @@ const NOTE = 'import '
 /** The parts of one request, by the names of their notes. */
 type Parts = Map<string, readonly Entry[]>
 
-/** An import whose parts are saved, or partly so. */
+/** An unfinished import. Some or all of its parts are on disk. */
 interface Saved {
   readonly parts: Parts
   /** True if it has its commit record, and so must be finished. */
@@ -119,7 +119,7 @@ export class Imports {
     try {
       await (isDecided ? this.#finish(parts, by) : this.#drop(parts))
     } catch (error) {
-      // Leave the report to the store if its disk is the cause.
+      // Skip the report after a disk failure, since the store reports that.
       const isNews = failures === 0 && this.#store.available !== false && !this.#isClosed
       if (isNews) throwLater(this.#env, skerryErrorFrom(error, 'WRITE_UNSETTLED', messageOf(error)))
       this.#retry(saved, failures + 1)

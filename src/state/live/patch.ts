@@ -80,7 +80,7 @@ export function* differing(
     const [from, to] = [old.get(name), changed.get(name)]
     if (from === to) continue
     if (REFUSED_NAMES.has(name) || name.length > STEP_CHARACTERS) return whole
-    // Escape the name for a JSON Pointer (RFC 6901). Avoid `replaceAll`, which takes 90 bytes of heap for each match.
+    // Escape the name for a JSON Pointer (RFC 6901). Split and join, since `replaceAll` needs far more memory.
     const at = `${pointer}/${name.split('~').join('~0').split('/').join('~1')}`
     if (to === undefined) yield void differences.push([at])
     else if (from === undefined) yield void differences.push([at, 'add', to])

@@ -8,7 +8,7 @@ import type { ViewFilter } from './filtered.ts'
 import { ReplayBuffer } from './replay.ts'
 import type { Frame, Subscription } from './subscription.ts'
 
-/** The most changes made during a load that are applied in one step. */
+/** The batch size for replaying the changes that a view buffers while it loads. */
 const REPLAYED_AT_ONCE = 1000
 
 /** The characters that a snapshot message needs in addition to its data. */

@@ -79,7 +79,7 @@ export class Archive {
     if (!this.keeps(path)) return
     const { engine, copies } = this.#parts
     const index = readIndex(engine, path)
-    // Ask for the size of the oldest version, only so that the engine has read it when the commit evicts that.
+    // Prefetch the size of the oldest version. The commit needs it to evict that version.
     if (index.next > index.first) engine.sizeOf(keptKey(path, index.first))
     if (engine.lengthOf(path) === 0 || copyOf(this.#parts, entry)) return
     const keptAt = this.#parts.time()

@@ -99,7 +99,7 @@ export class Loads {
   }
 
   #weightOf({ path, data, expansion }: Item): number {
-    // Ignore the old size for a delete by glob, since later commits remove the old values.
+    // Skip the stored size in a delete by glob. Its commit writes only a range tombstone.
     const old = typeof path === 'string' && !expansion ? this.#parts.engine.lengthOf(path) : 0
     return ROW_WEIGHT + (data?.length ?? 0) + old
   }

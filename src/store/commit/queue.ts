@@ -3,11 +3,11 @@ import type { Env } from '../../core/env.ts'
 import { type Steps, Turns } from '../../core/turns.ts'
 import type { Group } from './group.ts'
 
-/** The most write requests that may wait for the disk. Further ones are refused. */
-const MAX_QUEUED = 100_000
+/** The most write requests that may wait for a commit. Further ones are refused. */
+export const MAX_QUEUED = 100_000
 
 /** The maximum number of write requests in one group commit, which share one fsync. */
-const MAX_GROUP = 1024
+export const MAX_GROUP = 1024
 
 /** Selects a request's lane, and orders it among other requests. */
 export interface Place {

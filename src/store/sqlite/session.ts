@@ -25,7 +25,7 @@ const MESSAGE_BYTES = 1024 * 1024
 /** The number of storage operations to encode for the writer thread before yielding to the event loop. */
 const TURN_STEPS = 2048
 
-/** The write-ahead log size at which open cursors spill their unread rows to files. Large writes wait meanwhile. */
+/** The soft limit of the write-ahead log. Above it, open cursors spill to files while large writes wait. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 /** Above this size of the write-ahead log, all writes wait until open cursors have given up their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES

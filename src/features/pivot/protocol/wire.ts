@@ -53,7 +53,7 @@ export function* checkingForGo({ path, data }: Entry): Steps<boolean> {
   if (!isNarrow(path)) return false
   for (let at = 0; data !== null && at < data.length; at += STEP_CHARACTERS) {
     if (at > 0) yield
-    // Overlap the pieces, so that no number hides at a cut.
+    // Overlap the chunks, since a number may span their boundary.
     const piece = data.slice(at, at + STEP_CHARACTERS + LONG_DIGITS)
     if (mayOverflow(piece)) return !(yield* findingInfinity(data))
   }

@@ -22,15 +22,15 @@ export interface Work<T> {
   readonly fenced?: boolean
   /** The size of the new data. Default 0. */
   readonly characters?: number | undefined
-  /** The client whose requests never overtake each other. */
+  /** The id of an offline client. Requests with the same id commit in order. */
   readonly sender?: string
-  /** The notes that the operation reads. Redis rejects its commit if one has changed since it was loaded. */
+  /** The metadata records in the operation's read set. Redis rejects the commit if any of them has changed. */
   readonly notes?: Notes
   /** True gives the operation a commit of its own, however light it is. */
   readonly isHeavy?: boolean
-  /** True keeps the operation behind earlier ones that must be tried again. Fenced operations always stay there. */
+  /** True postpones the operation if an earlier one in its group has a conflict. Default: the value of `fenced`. */
   readonly isBehind?: boolean
-  /** True for the request of a caller, which is refused if its records don't fit into memory. */
+  /** True refuses the operation if its records exceed the memory limit. Internal work is never refused. */
   readonly mayBeRefused?: boolean
   /** Commits a heavy operation in two halves, one after the other. Default: the operation is atomic. */
   inHalves?(commit: (half: Work<T>) => Promise<T>): Promise<T>
@@ -68,8 +68,8 @@ export interface Attempt<R extends Request = Request> {
 export interface AttemptContext {
   readonly clock: HybridClock
   /**
-   * Timestamps that Redis has reserved for this attempt: it is heavy, or another server had overtaken those of the
-   * last one.
+   * The timestamps that Redis has reserved for this attempt. A heavy request reserves them in advance. A light one gets
+   * them after a timestamp conflict with another server.
    */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
@@ -88,7 +88,7 @@ export function* attempt<R extends Request>(
   const clock = new GroupClock(context.clock, context.grant)
   const readSet = new Map<string, Held | undefined>()
   const loaded = newestOf(requests)
-  // Number new changes above all records, which may be newer than this server's place in the feed. Redis renumbers them.
+  // Number new changes above all loaded records, since this server may lag behind the feed. Redis renumbers them.
   let provisional = context.seq
   for (const [path, record] of loaded) {
     provisional = Math.max(provisional, newer(record, context.known(path))?.seq ?? 0)

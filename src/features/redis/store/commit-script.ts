@@ -13,16 +13,16 @@ export const RELEASED_KEPT = 10_000
 export const EVEN_IF_FULL = `redis.call('HDEL', head, '')`
 
 /**
- * A Lua function that passes the lists of `rows.ts`, from argument `at` to `last`, to the functions of their verbs. It
- * collects garbage after a full list. That keeps Lua's table of strings small, and saves a fifth of the time.
+ * A Lua function that decodes the row lists of `rows.ts` and runs their operations. It reads the arguments from `at` to
+ * `last`. It collects garbage after each full list, which saves a fifth of the time.
  */
 const EACH_LIST = `
-local function eachList(at, last, verbs)
+local function eachList(at, last, operations)
   while at <= last do
-    local verb, list, long = cmsgpack.unpack(ARGV[at])
+    local operation, list, long = cmsgpack.unpack(ARGV[at])
     for i, place in ipairs(long) do list[place] = ARGV[at + i] end
     local isFull = #list >= ${LIST_FIELDS}
-    verbs[verb](list)
+    operations[operation](list)
     list = nil
     if isFull then collectgarbage() end
     at = at + 1 + #long
@@ -30,7 +30,7 @@ local function eachList(at, last, verbs)
 end
 `
 
-/** Lua functions that find the records and notes which have changed since the commit read them. */
+/** Lua functions that validate a commit's read set: its records and its metadata records (notes). */
 const CHECKS = `
 local conflicts, areNotesStale = { 'conflict' }, false
 local function conflict(path)
@@ -59,7 +59,7 @@ local checks = {
 }
 `
 
-/** Lua functions that write lists of rows. Each list takes few commands, since a command costs more than a row. */
+/** Lua functions that write lists of rows. Most write a whole list at once, since each command has a fixed cost. */
 const WRITES = `
 local releasedBefore = number('released')
 local releases = releasedBefore
@@ -90,7 +90,7 @@ local writes = {
     redis.call('ZREM', feed, unpack(paths))
     for _, path in ipairs(paths) do logRelease(path) end
   end,
-  bury = function(list)
+  tombstone = function(list)
     local keys, values, n = {}, {}, 0
     for i = 1, #list, 3 do
       local key = string.format('t%014x%s', seq + list[i + 1], list[i])

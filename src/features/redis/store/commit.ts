@@ -26,7 +26,7 @@ export interface Commit {
   readonly ops: readonly EngineOp[]
   /** The records that the commit's writes have read. Redis rejects the commit if any of them has changed since. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
-  /** The notes that the commit's requests have read, with the same condition. */
+  /** The metadata records (notes) in the read set. Redis rejects the commit if any of them has changed. */
   readonly notes: readonly (readonly [key: string, value: Buffer | undefined])[]
   /**
    * The latest sequence number known when this commit was prepared. The commit's changes are numbered from here. If
@@ -115,7 +115,7 @@ function addOp(writes: Rows, { key, value }: EngineOp, provisional: number): voi
   const tombstone = key.startsWith(INDEX_KIND.tombstone) ? seqAndPath(key) : undefined
   // A new tombstone's key contains its sequence number, which only the script knows.
   if (tombstone !== undefined && tombstone.seq > provisional) {
-    return writes.add('bury', escapePath(tombstone.path), tombstone.seq - provisional, value)
+    return writes.add('tombstone', escapePath(tombstone.path), tombstone.seq - provisional, value)
   }
   writes.add('index', '0', key)
   if (value.length > 0 || key.startsWith(KIND.note)) writes.add('set', key, value)

@@ -6,6 +6,7 @@ import { Turns } from '../../../core/turns.ts'
 import { ClockCache } from '../../../store/reads/cache.ts'
 import type { GroupContext } from '../../../store/commit/group-context.ts'
 import type { Group } from '../../../store/commit/group.ts'
+import { PART, ROW_WEIGHT } from '../../../store/commit/loads.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import { summarizing } from '../../../store/feed/bulk.ts'
 import type { Held } from '../../../store/held.ts'
@@ -27,13 +28,13 @@ import type { RedisHealth } from './health.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { CommitNotice } from './follower.ts'
 import { packSteps, stepsOf } from './steps.ts'
-import { awaited } from './waits.ts'
+import { prioritized } from './priority.ts'
 
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
 
-/** The most changes of a heavy commit that listeners get at once. */
-const CHANGES_AT_ONCE = 2048
+/** The most changes of a heavy commit to publish at once. Each part of a peer's batch stays within this limit. */
+const CHANGES_AT_ONCE = PART / ROW_WEIGHT
 
 /** Size of the record cache, in characters of paths and data. */
 const CACHE_CHARACTERS = 8 * 1024 * 1024
@@ -68,7 +69,7 @@ export class Committer {
   readonly #host: CommitHost
   #cache = new ClockCache<Held>(CACHE_CHARACTERS)
   #commits = 0
-  /** The commits that await Redis's reply, by id. Each has its place in the feed, if pub/sub has announced it first. */
+  /** The commits in flight, by id. The value holds a commit's feed positions once pub/sub has announced it. */
   readonly #sent = new Map<number, Reached | undefined>()
 
   constructor(keyspace: Keyspace, host: CommitHost) {
@@ -118,7 +119,7 @@ export class Committer {
     const count = work.paths.length + MAX_CHANGES + SPARE_STAMPS
     const given = [this.#host.epoch(), stampDigits(clock.next()), count]
     const first = (await this.#keyspace.script('skerryReserve', given)) as string | null
-    // Leave a changed epoch to the commit, which handles it.
+    // Go on without a reservation if the epoch has changed. The commit script detects that too.
     if (first === null) return undefined
     clock.observe(BigInt(first) + BigInt(count))
     return { first: BigInt(first), count }
@@ -126,7 +127,7 @@ export class Committer {
 
   /**
    * Commits as many of the requests as it can, and settles them. Resolves to those that must wait for a later commit.
-   * @param heavy is given for the commit of a heavy request, with its reserved timestamps
+   * @param heavy marks the commit of a heavy request, and holds its reserved timestamps
    */
   async commit<R extends Request>(
     requests: readonly R[],
@@ -156,10 +157,10 @@ export class Committer {
     return postponed
   }
 
-  /** Stores an attempt and settles its requests. Resolves to Redis's objection instead, if they can be tried again. */
+  /** Sends a prepared commit, and settles its requests. Resolves to the reason if Redis rejects the commit as stale. */
   async #store(tried: Attempt, turns: Turns, isHeavy: boolean) {
     const { group, accepted } = tried
-    // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
+    // Send a leader-only request even if it changes nothing. Redis must check the lease and the tombstone metadata.
     const fenced = accepted.some(({ request }) => request.work.fenced === true)
     if (accepted.length === 0 || (group.isEmpty && !fenced)) return void accepted.forEach(settle)
     const ops = await turns.run(storageOps(group, this.#host.env.hash))
@@ -212,8 +213,8 @@ export class Committer {
     this.#sent.set(commit, undefined)
     try {
       const reply = this.#keyspace.binaryScript('skerryCommit', given)
-      // Hold long work back, since its steps would add to the time for which Redis is busy.
-      return readOutcome(await (isHeavy ? awaited(this.#host.env, reply, true) : reply))
+      // Pause background work during a heavy commit. Small requests would otherwise wait for both.
+      return readOutcome(await (isHeavy ? prioritized(this.#host.env, reply, true) : reply))
     } catch (error) {
       const notified = this.#sent.get(commit)
       if (notified !== undefined) return { kind: 'done' as const, ...notified }
@@ -263,7 +264,7 @@ export class Committer {
       const issued = group.changes.slice(from, to).map(({ entry }) => entry.path)
       const touched = [...request.work.paths, ...issued].filter((path) => records.has(path))
       for (const path of touched) request.loaded.set(path, records.get(path))
-      // Keep a peer's later checkpoint behind its merge, or a crash between them would skip those entries.
+      // Keep a replication checkpoint behind the merge before it. A crash between the two would skip those entries.
       const { fenced = false, isBehind = fenced } = request.work
       if (touched.length === 0 && !(isBehind && conflicting.length > 0)) rest.push(request)
       else if (touched.length === 0 || mayTryAgain(request)) conflicting.push(request)

@@ -76,7 +76,7 @@ export class RedisDigests {
    */
   follow(steps: readonly Step[], point: Point, isHeavy: boolean): void {
     const updates: Update[] = []
-    for (const step of steps) this.#note(step, updates)
+    for (const step of steps) this.#collectUpdates(step, updates)
     this.#reached(point)
     if (!isHeavy) return atOnce(hashing(updates))
     this.#hashed = this.#hashed.then(async () => {
@@ -85,11 +85,11 @@ export class RedisDigests {
     })
   }
 
-  #note(step: Step, updates: Update[]): void {
+  #collectUpdates(step: Step, updates: Update[]): void {
     if (step.release) return
     for (const [key, cached] of this.#digests) {
       if (!matches(key, step.change.entry.path)) continue
-      if (!step.collected) note(cached, step, updates)
+      if (!step.collected) updates.push(...updatesOrBuffer(cached, step))
       // Rebuilds the digest, since scanned pages may or may not include this removal.
       else if (cached.building || cached.scanned.length > 0) this.#digests.delete(key)
       else updates.push([cached.digest, step.change.entry, undefined])
@@ -149,15 +149,17 @@ function* hashing(updates: readonly Update[]): Steps<void> {
   }
 }
 
-function note(cached: CachedDigest, step: Step, updates: Update[]): void {
+/** Returns a change's update of a hash tree. Buffers the change instead if the scan has not reached its path. */
+function updatesOrBuffer(cached: CachedDigest, step: Step): Update[] {
   const read = cached.scanned.at(-1)?.to ?? ''
-  if (!cached.building || heldKey(step.change.entry.path) < read)
-    updates.push(...updatesOf(cached, step))
-  else cached.waiting.push(step)
+  if (!cached.building || heldKey(step.change.entry.path) < read) return updatesOf(cached, step)
+  cached.waiting.push(step)
+  return []
 }
 
 /** Returns a change's update of a hash tree; none if the tree's initial scan of the store already saw that change. */
 function updatesOf({ digest, scanned }: CachedDigest, { change, old }: Step): Update[] {
-  const range = scanned.find(({ to }) => heldKey(change.entry.path) < to)
+  const key = heldKey(change.entry.path)
+  const range = scanned.find(({ to }) => key < to)
   return range !== undefined && change.seq <= range.seq ? [] : [[digest, old, change.entry]]
 }

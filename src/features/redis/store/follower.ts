@@ -28,9 +28,9 @@ export interface CommitNotice {
   readonly to: Point
   /** The commit's changes; undefined if the notification did not include them. */
   readonly steps: Iterable<Step> | undefined
-  /** True for the commit of a heavy request of this server. */
+  /** True if this server made the commit for a large write. The hash trees are then updated in the background. */
   readonly isHeavy?: boolean
-  /** The summary of an own commit that is too large for one turn of the event loop. */
+  /** The summary of a large commit of this server. Listeners get its changes afterwards, in batches. */
   readonly bulk?: Bulk | undefined
   /** Lets listeners hold back the answers to this server's own commit. */
   readonly delay?: Delay
@@ -74,7 +74,7 @@ export class Follower {
   #readAgain = false
   /** Set while a bulk commit is passed to the listeners. Later commits and reads of the feed wait for it. */
   #publishing: Promise<void> | undefined
-  /** The work of listeners on the last changes that were read from Redis. The next read waits for it. */
+  /** The listeners' unfinished work on the last read of the feed. The next read waits for it. */
   readonly #delays: Promise<void>[] = []
   #gapTimer: NodeJS.Timeout | undefined
   #closed = false
@@ -265,7 +265,7 @@ export class Follower {
     if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq }, delay)
   }
 
-  /** Passes a commit on in batches. The position moves after the last, so indexes are not read in between. */
+  /** Publishes a commit in batches. Advances the feed position last, so index queries wait for the whole commit. */
   async #publishBulk({ to, afterwards }: CommitNotice, steps: Iterable<Step>, bulk: Bulk) {
     const from = this.#position
     const { seq } = to
@@ -284,7 +284,7 @@ export class Follower {
     this.#feed.publish({ changes: [], seq })
   }
 
-  /** Updates what this server derives from the feed, and returns the changes for the listeners. */
+  /** Updates this server's caches and hash trees. Returns the changes for the listeners. */
   #see(steps: readonly Step[], point: Point, isHeavy: boolean): Change[] {
     this.#host.seen(steps, point, isHeavy)
     for (const { change, collected } of steps) {

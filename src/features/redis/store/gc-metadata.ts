@@ -9,7 +9,7 @@ import type { Keyspace } from './keyspace.ts'
 /** Limit of attempts to read the tombstone metadata while other servers change it. */
 const MAX_READS = 64
 
-/** A commit's changes to the tombstone metadata, and the revision that they were computed from. */
+/** A commit's changes to the tombstone metadata. `revision` is the metadata's version before that commit. */
 export interface GcUpdate {
   readonly revision: number
   readonly ops: readonly EngineOp[]

@@ -25,10 +25,10 @@ const PAGE_ITEMS = 1000
 /** The size limit of one paginated read from Redis, in bytes. The last item may take the total over this limit. */
 const PAGE_BYTES = 1024 * 1024
 
-/** The size from which a record is decoded in a time slice of its own, in bytes. */
+/** The size of a long record, in bytes. Decoding such a record waits for its own time slice. */
 const LONG_RECORD = 256 * 1024
 
-/** The number of keys and values beyond which a reply is processed in a time slice. */
+/** The item count of a long reply. Processing such a reply waits for its own time slice. */
 const LONG_REPLY = 512
 
 /** The position at which the path begins within an entry's key, counted from 1 as in Lua. */
@@ -37,7 +37,7 @@ const HASHED_AT = hashKey('0'.repeat(16), 'a').length
 
 export type Argument = string | number | Buffer
 
-/** The record of a path; only its size in bytes if it did not fit into the reply; undefined if there is none. */
+/** A prefetched record. A number is the size in bytes of a record too large for the reply. Undefined means none. */
 export type Peeked = Held | number | undefined
 
 /** A page of keys and values, with the feed position at the time of the read. */

@@ -3,23 +3,19 @@ import { sizeOf } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { HEAVY, PART, ROW_WEIGHT } from '../../../store/commit/loads.ts'
+import { MAX_GROUP, MAX_QUEUED } from '../../../store/commit/queue.ts'
 import type { Request, Work } from './attempt.ts'
 import type { Committer } from './committer.ts'
 import type { Keyspace, Peeked } from './keyspace.ts'
-import { awaited } from './waits.ts'
+import { prioritized } from './priority.ts'
 
-/** The most requests that may wait for Redis. Further ones are refused. */
-const MAX_QUEUED = 100_000
-
-/** The most requests that share one commit. */
-const MAX_GROUP = 1024
-
-/** The most bytes of records that the request of a caller may replace. */
+/** The limit on the stored records that one atomic request replaces, in bytes. */
 const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
 
-/** The locks that stand for no path. No path begins with a slash. */
+/** The names of locks on things other than paths. A leading slash keeps them apart from paths. */
 const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']
 
+/** An empty request. It completes after all earlier light requests. */
 const BARRIER: Work<void> = { paths: [], isBehind: true, run: () => undefined }
 
 interface Queued extends Request {
@@ -30,11 +26,11 @@ interface Queued extends Request {
 }
 
 /**
- * Orders the requests of one server. Light requests share group commits. Heavy ones are prepared one at a time beside
- * them, as if by another server, so a light request waits only while Redis runs a heavy commit.
+ * Schedules the write requests of one server. Light (small) requests share group commits. Heavy (large) requests are
+ * prepared one at a time, while light commits go on.
  *
- * A heavy request locks its paths, its sender, and the lease if it needs that. A later request that meets a lock waits,
- * and adds its own locks. So requests that depend on each other keep their order.
+ * A heavy request locks its paths and its offline client. It also locks the leader lease if it needs that lease. A
+ * later request waits for those locks, and adds its own. So dependent requests keep their order.
  */
 export class Lanes {
   readonly #keyspace: Keyspace
@@ -53,7 +49,7 @@ export class Lanes {
   #closed = false
   #finished: () => void = () => undefined
 
-  /** @param hashed resolves once the digests include the last heavy commit, which frees its entries */
+  /** @param hashed resolves once the hash trees include the last heavy commit. Waiting for it bounds memory. */
   constructor(keyspace: Keyspace, env: Env, committer: Committer, hashed: () => Promise<void>) {
     this.#keyspace = keyspace
     this.#env = env
@@ -106,11 +102,11 @@ export class Lanes {
       return new Map(all.map((path, at) => [path, records[at]]))
     })
     this.#prefetched = Promise.allSettled([before, prefetching]).then(() => undefined)
-    return (this.#prefetching = this.#awaited(prefetching))
+    return (this.#prefetching = this.#prioritized(prefetching))
   }
 
-  #awaited<T>(roundTrip: Promise<T>): Promise<T> {
-    return awaited(this.#env, roundTrip, this.#locks.has(HEAVY_LANE))
+  #prioritized<T>(roundTrip: Promise<T>): Promise<T> {
+    return prioritized(this.#env, roundTrip, this.#locks.has(HEAVY_LANE))
   }
 
   #place(request: Queued): void {
@@ -132,7 +128,7 @@ export class Lanes {
   async #drain(): Promise<void> {
     // Let requests of the same event-loop turn share a group commit.
     await Promise.resolve()
-    while (this.#light.length > 0) await this.#awaited(this.#commitGroup())
+    while (this.#light.length > 0) await this.#prioritized(this.#commitGroup())
     this.#draining = undefined
   }
 
@@ -159,7 +155,7 @@ export class Lanes {
   }
 
   async #runHeavy({ work, resolve, reject }: Queued): Promise<void> {
-    // Wait for all earlier light requests. If their commit fails, they report that themselves.
+    // Wait for all earlier light requests. Ignore a failure of their commit, since their callers get it.
     await new Promise((done) => this.#enqueue(requestFor(BARRIER, done, done)))
     await this.#commitAlone(work).then((result) => resolve(result as never), reject)
     await this.#unblock()
@@ -182,7 +178,7 @@ export class Lanes {
     })
   }
 
-  /** Drops all locks, and places the blocked requests again. Weighs them anew, since their records have changed. */
+  /** Releases all locks, and schedules the blocked requests again. Rereads their records, which may have changed. */
   async #unblock(): Promise<void> {
     const works = this.#blocked.map(({ work }) => work)
     const [prefetch] = await Promise.allSettled([this.#prefetch(works)])

@@ -14,7 +14,7 @@ import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
  */
 const MAX_ATTEMPTS = 16
 
-/** The records of a pattern at one sequence number. They stay encoded, and so outside the heap, until their visit. */
+/** A consistent snapshot of a path or glob. Its records stay encoded, to keep them outside the JavaScript heap. */
 interface Snapshot {
   readonly seq: number
   readonly records: Iterable<Buffer | Held>

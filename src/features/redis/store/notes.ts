@@ -1,6 +1,6 @@
 import type { Keyspace } from './keyspace.ts'
 
-/** A copy of the notes that one request reads, by storage key. */
+/** Caches the metadata records (notes) of one request, by storage key. They tell which writes are duplicates. */
 export class Notes {
   readonly #keyspace: Keyspace
   readonly #values: Map<string, Buffer | undefined>

@@ -1,13 +1,13 @@
 import type { Env } from '../../../core/env.ts'
 
-/** The time after which a round trip to Redis is late. Its reply may be queued behind long ones. */
+/** The wait after which a round trip to Redis gets priority. Its reply may be queued behind large replies. */
 const LATE_MS = 20
 
 /**
- * Registers a round trip that small requests wait for. Once it is late, long work stands back until it ends.
- * @param isLate true if it is late from the start
+ * Gives a round trip to Redis priority over background work. That work pauses from `LATE_MS` on, until the reply comes.
+ * @param isLate true pauses background work at once
  */
-export function awaited<T>(env: Env, roundTrip: Promise<T>, isLate = false): Promise<T> {
+export function prioritized<T>(env: Env, roundTrip: Promise<T>, isLate = false): Promise<T> {
   const { awaitWrite } = env
   awaitWrite?.(roundTrip, isLate)
   if (awaitWrite && !isLate) {

@@ -1,7 +1,7 @@
-/** What the commit script does with a row. `commit-script.ts` has a function for each. */
-type Verb =
+/** The operations on rows. `commit-script.ts` has a Lua function for each. */
+type Operation =
   | ('read' | 'deferred' | 'note')
-  | ('put' | 'release' | 'purge' | 'bury')
+  | ('put' | 'release' | 'purge' | 'tombstone')
   | ('index' | 'unindex' | 'set' | 'unset')
 
 /** A key or path, a whole number, or a value. */
@@ -10,34 +10,34 @@ type Field = string | number | Uint8Array
 /** The most fields of one list. Lua passes at most 8,000 arguments to a command. */
 export const LIST_FIELDS = 3000
 
-/** The size from which a value is an argument of its own, which saves copies of it on both sides. */
+/** The size of a long value, in bytes. Such a value is sent as a separate argument, to avoid copying it. */
 const LONG_VALUE = 16 * 1024
 
-/** The tags of MessagePack. Values are tagged as strings, since the `cmsgpack` of Redis knows no type for bytes. */
+/** The type tags of MessagePack. Bytes are sent as strings, since Redis's `cmsgpack` can't decode the binary type. */
 const [ARRAY, STRING, FLOAT] = [0xdc, 0xdb, 0xcb]
 
 /**
  * Packs the rows of a commit into few arguments, since many arguments are slow to encode and to parse. An argument has
- * three values in MessagePack: a verb, the fields of its rows, and the positions of its long values. Those values
+ * three values in MessagePack: an operation, the fields of its rows, and the positions of its long values. Those values
  * follow as further arguments.
  */
 export class Rows {
-  readonly #open = new Map<Verb, Field[]>()
+  readonly #open = new Map<Operation, Field[]>()
   readonly #packed: Buffer[] = []
 
-  add(verb: Verb, ...row: Field[]): void {
-    const fields = this.#open.get(verb)
-    if (fields === undefined) this.#open.set(verb, row)
-    else if (fields.push(...row) >= LIST_FIELDS) this.#close(verb, fields)
+  add(operation: Operation, ...row: Field[]): void {
+    const fields = this.#open.get(operation)
+    if (fields === undefined) this.#open.set(operation, row)
+    else if (fields.push(...row) >= LIST_FIELDS) this.#close(operation, fields)
   }
 
   arguments(): Buffer[] {
-    for (const [verb, fields] of this.#open) this.#close(verb, fields)
+    for (const [operation, fields] of this.#open) this.#close(operation, fields)
     return this.#packed
   }
 
-  #close(verb: Verb, fields: Field[]): void {
-    this.#open.delete(verb)
+  #close(operation: Operation, fields: Field[]): void {
+    this.#open.delete(operation)
     const places: number[] = []
     const long: Buffer[] = []
     for (const [at, field] of fields.entries()) {
@@ -46,16 +46,16 @@ export class Rows {
       long.push(Buffer.from(field.buffer, field.byteOffset, field.length))
       fields[at] = ''
     }
-    this.#packed.push(packList(verb, fields, places), ...long)
+    this.#packed.push(packList(operation, fields, places), ...long)
   }
 }
 
-function packList(verb: Verb, ...lists: (readonly Field[])[]): Buffer {
-  let size = sizeOf(verb)
+function packList(operation: Operation, ...lists: (readonly Field[])[]): Buffer {
+  let size = sizeOf(operation)
   for (const list of lists)
     size = list.reduce<number>((sum, field) => sum + sizeOf(field), size + 3)
   const bytes = Buffer.allocUnsafe(size)
-  let at = write(bytes, 0, verb)
+  let at = write(bytes, 0, operation)
   for (const list of lists) {
     at = bytes.writeUInt16BE(list.length, bytes.writeUInt8(ARRAY, at))
     for (const field of list) at = write(bytes, at, field)

@@ -22,7 +22,7 @@ import { Notes } from './notes.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { restamp } from './restamp.ts'
 import { NodeServer } from './server.ts'
-import { awaited } from './waits.ts'
+import { prioritized } from './priority.ts'
 import type { CollectionRule } from '../../../store/replication.ts'
 import type * as port from '../../../store/store.ts'
 import { unpackWithheld, withheldAfter } from '../../../store/withheld/withheld.ts'
@@ -115,7 +115,7 @@ export class RedisStore implements port.Store {
     const { keyspace, env } = this.#server
     const reading = keyspace.record(path)
     // Register only the oldest read with the scheduler, since replies come in order.
-    this.#oldestRead ??= Promise.allSettled([awaited(env, reading)]).then(
+    this.#oldestRead ??= Promise.allSettled([prioritized(env, reading)]).then(
       () => (this.#oldestRead = undefined),
     )
     const record = await reading
@@ -263,7 +263,7 @@ export class RedisStore implements port.Store {
       get horizons() {
         return server.gcMetadata.horizons
       },
-      // Purge in the heavy lane, since each purge makes Redis refuse a commit that was prepared before it.
+      // Run purges as heavy requests. A concurrent purge would make Redis reject a heavy commit as stale.
       submit: (run, paths) => server.lanes.submit({ paths, run, fenced: true, isHeavy: true }),
     }).run(rule)
   }
@@ -334,7 +334,7 @@ export class RedisStore implements port.Store {
   }
 }
 
-/** Refuses the delete of too large a glob before its records are read. */
+/** Refuses a delete by glob with too many matches, before the commit reads their records. */
 function assertGlobsFit(writes: readonly Pick<port.Write, 'expansion'>[]): void {
   for (const { expansion } of writes) assertFits(expansion?.count ?? 0)
 }
