@@ -25,7 +25,7 @@ const PAGE_ITEMS = 1000
 /** The size limit of one paginated read from Redis, in bytes. The last item may take the total over this limit. */
 const PAGE_BYTES = 1024 * 1024
 
-/** The size of a long record, in bytes. Decoding such a record waits for its own time slice. */
+/** The size of a long record, in bytes. Such a record is fetched by itself, and decoded in its own time slice. */
 const LONG_RECORD = 256 * 1024
 
 /** The item count of a long reply. Processing such a reply waits for its own time slice. */
@@ -39,6 +39,9 @@ export type Argument = string | number | Buffer
 
 /** A prefetched record. A number is the size in bytes of a record too large for the reply. Undefined means none. */
 export type Peeked = Held | number | undefined
+
+/** Names a long record that a page leaves out. `released` is the store's count of releases at that time. */
+type StandIn = readonly [path: Buffer, seq: Buffer, released: Buffer]
 
 /** A page of keys and values, with the feed position at the time of the read. */
 export interface KeyPage extends Point {
@@ -244,9 +247,30 @@ export class Keyspace {
 
   /** Runs a script that reads a page. A long reply waits for a time slice, so that small requests go first. */
   async pageScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
-    const reply = await this.binaryScript(name, given)
+    const page = await this.binaryScript(name, [...given, LONG_RECORD])
+    // Read the page in one step if a long record has changed meanwhile. The page must show one moment.
+    const inOneStep = () => this.binaryScript(name, [...given, Number.MAX_SAFE_INTEGER])
+    const reply = (await this.#filled(page)) ?? (await inOneStep())
     if (reply.length > LONG_REPLY) await this.#env.nextSlice?.(false)
     return reply
+  }
+
+  /** Fetches the long records that a page leaves out. Resolves to undefined if one of them has changed. */
+  async #filled(page: readonly (Buffer | StandIn)[]): Promise<Buffer[] | undefined> {
+    const filled: Buffer[] = []
+    for (const item of page) {
+      const value = Buffer.isBuffer(item) ? item : await this.#recordFor(item)
+      if (value === undefined) return undefined
+      filled.push(value)
+    }
+    return filled
+  }
+
+  async #recordFor([path, seq, released]: StandIn): Promise<Buffer | undefined> {
+    // Compare the count of releases too. A deferred version keeps its sequence number when it becomes visible.
+    const [record, head] = await Promise.all([this.record(unescapePath(String(path))), this.head()])
+    const isSame = record && seqOf(record) === Number(seq) && head?.released === Number(released)
+    return isSame ? record : undefined
   }
 
   async try<T>(step: () => Promise<T>): Promise<T> {
@@ -284,9 +308,11 @@ export function afterKey(key: string): string {
 
 /** Decodes a stored record: its decimal sequence number, a space, and the packed entry. */
 export function parseHeld(value: Buffer): Held {
-  const space = value.indexOf(' ')
-  const seq = Number(value.toString('latin1', 0, space))
-  return { ...unpackHeld(value.subarray(space + 1)), seq }
+  return { ...unpackHeld(value.subarray(value.indexOf(' ') + 1)), seq: seqOf(value) }
+}
+
+function seqOf(record: Buffer): number {
+  return Number(record.toString('latin1', 0, record.indexOf(' ')))
 }
 
 export function* batchesOf<T>(items: Iterable<T>, size: number): Iterable<T[]> {

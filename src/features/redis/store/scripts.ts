@@ -90,6 +90,20 @@ local function addRun(runs, id, firstSeq)
 end
 `
 
+/**
+ * A Lua function that reads the record of a path for a page, and returns it with its size. Lua copies and hashes each
+ * string, so a long record would block Redis. The page gets a stand-in instead, which `keyspace.ts` resolves. The last
+ * argument of the script is the size from which a record is long.
+ */
+const PAGED_RECORD = `
+local long = tonumber(ARGV[#ARGV])
+local function record(path)
+  local size = redis.call('HSTRLEN', entries, path)
+  if size < long then return redis.call('HGET', entries, path) or '', size end
+  return { path, redis.call('ZSCORE', feed, path), field('released') }, size
+end
+`
+
 const verbs = {
   /** Lua script: creates the store if missing, returns its metadata. Arguments: format, node id, epoch, sequence. */
   skerryFound: `
@@ -221,7 +235,7 @@ return 1
    * offset of the path within a hash index key.
    * Returns: the change feed's position, a last-page flag (1 or 0), the change feed's id (epoch), then key-value pairs.
    */
-  skerryPage: `
+  skerryPage: `${PAGED_RECORD}
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
 local pathAt, hashedAt = tonumber(ARGV[5]), tonumber(ARGV[6])
 local keys = redis.call('ZRANGEBYLEX', index, '[' .. ARGV[1], '(' .. ARGV[2], 'LIMIT', 0, most)
@@ -231,18 +245,17 @@ for _, key in ipairs(keys) do
     page[3] = '0'
     return page
   end
-  local value
+  local value, length
   local kind = string.sub(key, 1, 1)
-  if kind == 'e' then
-    value = redis.call('HGET', entries, string.sub(key, pathAt))
-  elseif kind == 'h' then
-    value = redis.call('HGET', entries, string.sub(key, hashedAt))
+  if kind == 'e' or kind == 'h' then
+    value, length = record(string.sub(key, kind == 'e' and pathAt or hashedAt))
   else
-    value = redis.call('HGET', data, key)
+    value = redis.call('HGET', data, key) or ''
+    length = #value
   end
   page[#page + 1] = key
-  page[#page + 1] = value or ''
-  size = size + #key + #(value or '')
+  page[#page + 1] = value
+  size = size + #key + length
 end
 if #keys == most then page[3] = '0' end
 return page
@@ -253,17 +266,17 @@ return page
    * Arguments: from, to (exclusive), 1 for descending order, key limit, byte limit, parent path, offset of the last
    * path segment in keys.
    */
-  skerryCreations: `
+  skerryCreations: `${PAGED_RECORD}
 local from, to, most, bytes = '[' .. ARGV[1], '(' .. ARGV[2], tonumber(ARGV[4]), tonumber(ARGV[5])
 local keys = ARGV[3] == '1' and redis.call('ZREVRANGEBYLEX', index, to, from, 'LIMIT', 0, most)
   or redis.call('ZRANGEBYLEX', index, from, to, 'LIMIT', 0, most)
 local page, size = { '0' }, 0
 for _, key in ipairs(keys) do
   if size > bytes then return page end
-  local value = redis.call('HGET', entries, ARGV[6] .. string.sub(key, tonumber(ARGV[7]))) or ''
+  local value, length = record(ARGV[6] .. string.sub(key, tonumber(ARGV[7])))
   page[#page + 1] = key
   page[#page + 1] = value
-  size = size + #value
+  size = size + length
 end
 if #keys < most then page[1] = '1' end
 return page
@@ -290,7 +303,7 @@ return 1
    * header has the feed position (two numbers), 1 if this is the last page, and the feed's epoch. Arguments: start
    * sequence number (exclusive), end sequence number, change limit, byte limit.
    */
-  skerryChanges: `
+  skerryChanges: `${PAGED_RECORD}
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
 local paths = redis.call('ZRANGEBYSCORE', feed, '(' .. ARGV[1], ARGV[2], 'LIMIT', 0, most)
 local page, size = { field('seq'), field('released'), '1', field('epoch') }, 0
@@ -299,10 +312,10 @@ for _, path in ipairs(paths) do
     page[3] = '0'
     return page
   end
-  local value = redis.call('HGET', entries, path)
+  local value, length = record(path)
   page[#page + 1] = path
   page[#page + 1] = value
-  size = size + #value
+  size = size + length
 end
 if #paths == most then page[3] = '0' end
 return page
