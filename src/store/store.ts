@@ -51,8 +51,8 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   readonly relay?: LeaderRelay
   /** The metadata records (notes) whose names begin with `prefix`, sorted by name. */
   notes(prefix: string): Promise<Required<Note>[]>
-  /** Saves metadata records atomically. If a name occurs twice, the later record wins. */
-  saveNotes(notes: readonly Note[]): Promise<void>
+  /** Saves metadata records atomically; the last of each name wins. By default, only the leading server may. */
+  saveNotes(notes: readonly Note[], by?: 'any server'): Promise<void>
   /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */
   backup?(): AsyncIterable<Uint8Array>
   /** Finishes pending writes and releases the disk. Later calls throw SKERRY_STORE_CLOSED. */

@@ -4,13 +4,16 @@ import type { Entry } from '../../core/entry.ts'
 import { type CancelTimer, type Env, randomId, throwLater } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { Turns } from '../../core/turns.ts'
-import type { Store, Writer } from '../../store/store.ts'
+import type { Note, Store, Writer } from '../../store/store.ts'
 
 /** The most entries of an import that are merged in one commit. */
 export const PART_ENTRIES = 2000
 
 /** The name prefix of saved parts: `import <id> <number>`. Part 0 is saved last, and serves as the commit record. */
 const NOTE = 'import '
+
+/** The pause between two checks of a shared store for abandoned imports. */
+export const WATCH_MS = 30_000
 
 /** The parts of one request, by the names of their notes. */
 type Parts = Map<string, readonly Entry[]>
@@ -31,25 +34,26 @@ interface Saved {
 export class Imports {
   readonly #store: Store
   readonly #env: Env
-  readonly #retries = new Set<CancelTimer>()
+  readonly #timers = new Set<CancelTimer>()
+  /** True if other servers use the store too. */
+  readonly #isShared: boolean
   #isClosed = false
 
   constructor(store: Store, env: Env) {
     this.#store = store
     this.#env = env
+    this.#isShared = store.lead !== undefined
   }
 
-  /** Recovers after a restart: finishes the imports that have a commit record, and drops the others. */
+  /**
+   * Recovers after a restart: finishes the imports that have a commit record, and drops the others. On a shared store,
+   * starts to watch for abandoned imports instead.
+   */
   async resume(): Promise<void> {
-    // Servers that share a store write no such notes.
-    if (!this.#store.keepsOrder) return
-    const all = new Map<string, Parts>()
-    for (const { name, value } of await this.#store.notes(NOTE)) {
-      const id = name.slice(0, name.lastIndexOf(' '))
-      const entries = readTuple(unpack(value), 'import').map(readEntry)
-      all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
+    if (this.#isShared) return this.#watch(new Set())
+    for (const [id, parts] of await this.#saved()) {
+      await this.#settle({ parts, isDecided: parts.has(`${id} 0`) })
     }
-    for (const [id, parts] of all) await this.#settle({ parts, isDecided: parts.has(`${id} 0`) })
   }
 
   /**
@@ -58,7 +62,7 @@ export class Imports {
    */
   async merge(entries: readonly Entry[], by: Writer | undefined): Promise<number> {
     // Use one commit on a full disk too, since saved parts would take the space that deletes need.
-    if (entries.length <= PART_ENTRIES || !this.#store.keepsOrder || !this.#store.available) {
+    if (entries.length <= PART_ENTRIES || !this.#store.available) {
       return (await this.#store.merge(entries, { peer: '', by })).changed
     }
     const id = NOTE + randomId(this.#env)
@@ -67,9 +71,7 @@ export class Imports {
       parts.set(`${id} ${parts.size}`, entries.slice(at, at + PART_ENTRIES))
     }
     try {
-      await new Turns(this.#env).each([...parts].reverse(), ([name, part]) =>
-        this.#store.saveNotes([{ name, value: pack(part.map(entryTuple)) }]),
-      )
+      await this.#decide(parts)
     } catch (error) {
       void this.#settle({ parts, isDecided: false })
       throw error
@@ -82,7 +84,48 @@ export class Imports {
 
   close(): void {
     this.#isClosed = true
-    for (const cancel of this.#retries) cancel()
+    for (const cancel of this.#timers) cancel()
+  }
+
+  async #saved(): Promise<Map<string, Parts>> {
+    const all = new Map<string, Parts>()
+    await new Turns(this.#env).each(await this.#store.notes(NOTE), ({ name, value }) => {
+      const id = name.slice(0, name.lastIndexOf(' '))
+      const entries = readTuple(unpack(value), 'import').map(readEntry)
+      all.set(id, (all.get(id) ?? new Map<string, readonly Entry[]>()).set(name, entries))
+    })
+    return all
+  }
+
+  /**
+   * Finishes the imports of servers that have ended. An import counts as abandoned if two checks in a row find it.
+   * @param earlier the imports that the last check found
+   */
+  #watch(earlier: ReadonlySet<string>): void {
+    const check = async (): Promise<ReadonlySet<string>> => {
+      const saved = await this.#saved()
+      for (const [id, parts] of saved) if (earlier.has(id)) await this.#finish(parts, undefined)
+      return new Set(saved.keys())
+    }
+    const failed = (error: unknown): void => {
+      this.#report(error)
+      this.#watch(earlier)
+    }
+    this.#later(WATCH_MS, () => void check().then((found) => this.#watch(found), failed))
+  }
+
+  /** Saves the parts, with the commit record last. A shared store gets them in one commit, so it has no undecided ones. */
+  async #decide(parts: Parts): Promise<void> {
+    const notes: Note[] = []
+    await new Turns(this.#env).each([...parts].reverse(), async ([name, part]) => {
+      notes.push({ name, value: pack(part.map(entryTuple)) })
+      const isDue = !this.#isShared || notes.length === parts.size
+      if (isDue) await this.#save(notes.splice(0))
+    })
+  }
+
+  #save(notes: readonly Note[]): Promise<void> {
+    return this.#store.saveNotes(notes, 'any server')
   }
 
   async #finish(parts: Parts, by: Writer | undefined): Promise<number> {
@@ -91,7 +134,7 @@ export class Imports {
       changed += await this.#mergePart(part, by)
       // Mark the part as merged by emptying it. Merging it again could restore entries that were deleted meanwhile.
       parts.set(name, [])
-      await this.#store.saveNotes([{ name, value: pack([]) }])
+      await this.#save([{ name, value: pack([]) }])
     }
     await this.#drop(parts)
     return changed
@@ -110,7 +153,7 @@ export class Imports {
   }
 
   #drop(parts: Parts): Promise<void> {
-    return this.#store.saveNotes([...parts.keys()].map((name) => ({ name })))
+    return this.#save([...parts.keys()].map((name) => ({ name })))
   }
 
   /** Finishes or drops an import. Reports its first failure, and tries again with growing pauses. */
@@ -119,19 +162,27 @@ export class Imports {
     try {
       await (isDecided ? this.#finish(parts, by) : this.#drop(parts))
     } catch (error) {
-      // Skip the report after a disk failure, since the store reports that.
-      const isNews = failures === 0 && this.#store.available !== false && !this.#isClosed
-      if (isNews) throwLater(this.#env, skerryErrorFrom(error, 'WRITE_UNSETTLED', messageOf(error)))
+      if (failures === 0) this.#report(error)
       this.#retry(saved, failures + 1)
     }
   }
 
+  #report(error: unknown): void {
+    // Skip the report after a disk failure, since the store reports that.
+    if (this.#store.available === false || this.#isClosed) return
+    throwLater(this.#env, skerryErrorFrom(error, 'WRITE_UNSETTLED', messageOf(error)))
+  }
+
   #retry(saved: Saved, failures: number): void {
+    this.#later(backoffSpanMs(failures), () => void this.#settle(saved, failures))
+  }
+
+  #later(delayMs: number, run: () => void): void {
     if (this.#isClosed) return
-    const cancel = this.#env.setTimer(backoffSpanMs(failures), () => {
-      this.#retries.delete(cancel)
-      void this.#settle(saved, failures)
+    const cancel = this.#env.setTimer(delayMs, () => {
+      this.#timers.delete(cancel)
+      run()
     })
-    this.#retries.add(cancel)
+    this.#timers.add(cancel)
   }
 }

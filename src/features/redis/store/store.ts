@@ -235,9 +235,14 @@ export class RedisStore implements port.Store {
     return notes
   }
 
-  saveNotes(notes: readonly port.Note[]): Promise<void> {
-    return this.#keep((group) => {
-      for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
+  saveNotes(notes: readonly port.Note[], by?: 'any server'): Promise<void> {
+    return this.#server.lanes.submit({
+      paths: [],
+      fenced: by === undefined,
+      characters: notes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0),
+      run(group) {
+        for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
+      },
     })
   }
 
