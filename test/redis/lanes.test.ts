@@ -1,10 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
-import type { Keyspace } from '../../src/features/redis/store/keyspace.ts'
 import type { Commit } from '../../src/store/store.ts'
 import { dataAt, put, set, version } from '../../tools/testing/store/scene.ts'
-import { aroundCommits, code, holdNotices, sharedRedis, soon } from './scene.ts'
+import { aroundCommits, beforeNextCommit, code, holdNotices, sharedRedis, soon } from './scene.ts'
 
 const { open, admin } = sharedRedis()
 
@@ -14,15 +13,6 @@ const pathsOf = (commits: Commit[]) =>
   commits.map(({ changes }) => changes.map(({ entry }) => entry.path).join())
 const many = <T>(count: number, make: (path: string) => T) =>
   Array.from({ length: count }, (_, at) => make(`many/${at}`))
-
-/** Runs `act` once the next commit is ready to be sent, and sends that commit after it. */
-function beforeNextCommit(keyspace: Keyspace, act: () => Promise<unknown>): void {
-  const spy = aroundCommits(keyspace, async (send) => {
-    spy.mockRestore()
-    await act()
-    return send()
-  })
-}
 
 describe('a light write is answered while a heavy request is prepared, which then runs once', () => {
   type Store = Awaited<ReturnType<typeof open>>['store']

@@ -98,3 +98,12 @@ export function aroundCommits(
     return name === 'skerryCommit' ? wrap(() => run(name, given)) : run(name, given)
   })
 }
+
+/** Runs `act` once the next commit is ready to be sent, and sends that commit after it. */
+export function beforeNextCommit(keyspace: Keyspace, act: () => Promise<unknown>): void {
+  const spy = aroundCommits(keyspace, async (send) => {
+    spy.mockRestore()
+    await act()
+    return send()
+  })
+}

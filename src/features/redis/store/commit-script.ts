@@ -59,8 +59,23 @@ local checks = {
 }
 `
 
+/** A Lua function that adds tombstones to their index. Their rows count sequence numbers from `seq`. */
+const INDEX_TOMBSTONES = `
+local function indexTombstones(list, seq)
+  local keys, values, n = {}, {}, 0
+  for i = 1, #list, 3 do
+    local key = string.format('t%014x%s', seq + list[i + 1], list[i])
+    keys[n + 1], keys[n + 2] = '0', key
+    values[n + 1], values[n + 2] = key, list[i + 2]
+    n = n + 2
+  end
+  redis.call('ZADD', index, unpack(keys))
+  redis.call('HSET', data, unpack(values))
+end
+`
+
 /** Lua functions that write lists of rows. Most write a whole list at once, since each command has a fixed cost. */
-const WRITES = `
+const WRITES = `${INDEX_TOMBSTONES}
 local releasedBefore = number('released')
 local releases = releasedBefore
 local function logRelease(path)
@@ -90,16 +105,9 @@ local writes = {
     redis.call('ZREM', feed, unpack(paths))
     for _, path in ipairs(paths) do logRelease(path) end
   end,
-  tombstone = function(list)
-    local keys, values, n = {}, {}, 0
-    for i = 1, #list, 3 do
-      local key = string.format('t%014x%s', seq + list[i + 1], list[i])
-      keys[n + 1], keys[n + 2] = '0', key
-      values[n + 1], values[n + 2] = key, list[i + 2]
-      n = n + 2
-    end
-    redis.call('ZADD', index, unpack(keys))
-    redis.call('HSET', data, unpack(values))
+  tombstone = function(list) indexTombstones(list, seq) end,
+  postpone = function(lists)
+    for _, list in ipairs(lists) do redis.call('RPUSH', postponed, whole(seq), list) end
   end,
   index = function(list) redis.call('ZADD', index, unpack(list)) end,
   unindex = function(keys) redis.call('ZREM', index, unpack(keys)) end,
@@ -152,4 +160,30 @@ if seqs > 0 or releases ~= releasedBefore then
     '\\n' .. payload)
 end
 return { 'done', unpack(reached) }
+`
+
+/**
+ * The body of the script that indexes one list of postponed deletes. It skips the paths that have changed since.
+ * Returns 1 if further lists wait.
+ */
+export const INDEX_DELETES = `${INDEX_TOMBSTONES}
+if redis.call('EXISTS', postponed) == 0 then return 0 end
+${EVEN_IF_FULL}
+local seq, packed = unpack(redis.call('LPOP', postponed, 2))
+local _, list = cmsgpack.unpack(packed)
+local paths, tombstones, listed, n = {}, {}, {}, 0
+for i = 1, #list / 4 do paths[i] = list[4 * i - 3] end
+for i, score in ipairs(redis.call('ZMSCORE', feed, unpack(paths))) do
+  local path, place, stamp, creation = unpack(list, 4 * i - 3, 4 * i)
+  if tonumber(score or 0) == seq + place then
+    tombstones[n + 1], tombstones[n + 2], tombstones[n + 3] = path, place, stamp
+    listed[#listed + 1] = creation
+    n = n + 3
+  end
+end
+if n > 0 then
+  indexTombstones(tombstones, seq)
+  redis.call('ZREM', index, unpack(listed))
+end
+return redis.call('EXISTS', postponed)
 `

@@ -2,7 +2,7 @@ import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
 import { isHeldStep } from '../../../store/store-engine.ts'
-import { indexOps } from '../../../store/index-keys.ts'
+import { creationKeys, indexOps, tombstoneKey } from '../../../store/index-keys.ts'
 import {
   deferredKey,
   escapePath,
@@ -51,6 +51,8 @@ export interface Commit {
   readonly channel: string
   readonly commit: number
   readonly message: Buffer
+  /** True leaves the index keys of deletes to later scripts, which halves the time that the commit blocks Redis. */
+  readonly isBulk: boolean
 }
 
 export function countChanges(group: Group): number {
@@ -86,6 +88,7 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
   // Keep only the last operation on each key, since the script runs them by kind and not in order.
   const last = new Map<string, EngineOp>()
   for (const op of commit.ops) yield void last.set(op.key, op)
+  if (commit.isBulk) yield* postponingDeletes(commit, last, writes)
   for (const op of last.values()) yield addOp(writes, op, provisional)
   const checked = checks.arguments()
   return [
@@ -95,6 +98,33 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
     ...[group.seq - provisional, storesNoData ? 1 : 0, checked.length],
     ...[commit.ops.some(changesGcMetadata) ? 1 : 0, ...checked, ...writes.arguments()],
   ]
+}
+
+/** Takes the tombstone key and the creation key of each deleted entry out of `ops`, and adds them as postponed rows. */
+function* postponingDeletes(
+  { group, provisional }: Commit,
+  ops: Map<string, EngineOp>,
+  writes: Rows,
+): Steps<void> {
+  const deletes = new Rows()
+  for (const [path, { seq, entry, visibleEntry }] of group.records) {
+    yield
+    const old = group.replaced(path)
+    const [creation] = old === undefined ? [] : creationKeys(old)
+    const isPlain = entry.data === null && visibleEntry === undefined && seq > provisional
+    if (!isPlain || creation === undefined) continue
+    const tombstone = tombstoneKey(seq, path)
+    deletes.add(
+      'deleted',
+      escapePath(path),
+      seq - provisional,
+      ops.get(tombstone)!.value!,
+      creation,
+    )
+    ops.delete(tombstone)
+    ops.delete(creation)
+  }
+  for (const list of deletes.arguments()) writes.add('postpone', list)
 }
 
 /** Lists a commit's changes to index and metadata keys. The records of its entries are not included. */

@@ -165,8 +165,7 @@ export class Committer {
     if (accepted.length === 0 || (group.isEmpty && !fenced)) return void accepted.forEach(settle)
     const ops = await turns.run(storageOps(group, this.#host.env.hash))
     const gc = { revision: tried.gcRevision, ops: ops.filter(changesGcMetadata) }
-    const isBulk = isHeavy && group.changes.length > CHANGES_AT_ONCE
-    const bulk = isBulk ? await turns.run(summarizing(group)) : undefined
+    const bulk = isBulk(group, isHeavy) ? await turns.run(summarizing(group)) : undefined
     const outcome = await this.#send(tried, ops, turns, isHeavy)
     if (outcome?.kind !== 'done') return outcome
     await this.#done(tried, gc, { from: outcome.from, to: outcome.to, isHeavy, bulk })
@@ -206,6 +205,7 @@ export class Committer {
       channel: this.#keyspace.channel,
       commit,
       message: packSteps(group, provisional),
+      isBulk: isBulk(group, isHeavy),
     })
     const given = await turns.run(encoding)
     // Let waiting light requests reach Redis first.
@@ -242,6 +242,8 @@ export class Committer {
     }
     const steps = stepsOf(group, provisional, from.seq)
     await this.#host.committed(group, { ...reached, steps, delay: group.delay }, gc)
+    // Answer even if this fails, since the commit is stored. Tombstone collection indexes the rest.
+    if (reached.bulk) await Promise.allSettled([this.#keyspace.indexDeletes()])
     for (const { request, result, ...span } of accepted) {
       const final = request.work.renumbered?.(result, renumber) ?? result
       request.resolve((group.delayOf(span.from, span.to)?.then(() => final) ?? final) as never)
@@ -291,6 +293,10 @@ export class Committer {
     }
     return requests.filter(mayTryAgain)
   }
+}
+
+function isBulk(group: Group, isHeavy: boolean): boolean {
+  return isHeavy && group.changes.length > CHANGES_AT_ONCE
 }
 
 function failureOf(error: unknown): SkerryError {

@@ -204,6 +204,11 @@ export class Keyspace {
     return (await found).map(unescapePath)
   }
 
+  /** Updates the indexes for the deletes of bulk commits, in short scripts. */
+  async indexDeletes(): Promise<void> {
+    while ((await this.script('skerryIndexDeletes', [])) === 1);
+  }
+
   /** Scans keys with their values. Pages do not share a snapshot. */
   async *scan({ from, to, limit = Infinity }: EngineRange): AsyncGenerator<readonly EngineItem[]> {
     let next = from

@@ -3,6 +3,7 @@ type Operation =
   | ('read' | 'deferred' | 'note')
   | ('put' | 'release' | 'purge' | 'tombstone')
   | ('index' | 'unindex' | 'set' | 'unset')
+  | ('postpone' | 'deleted')
 
 /** A key or path, a whole number, or a value. */
 type Field = string | number | Uint8Array

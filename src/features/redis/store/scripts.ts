@@ -3,10 +3,18 @@
  * page, or the checkpoints.
  */
 
-import { COMMIT, EVEN_IF_FULL } from './commit-script.ts'
+import { COMMIT, EVEN_IF_FULL, INDEX_DELETES } from './commit-script.ts'
 
 /** The Redis keys that every script receives, in this order. */
-export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
+export const SCRIPT_KEYS = [
+  'head',
+  'entries',
+  'index',
+  'data',
+  'feed',
+  'released',
+  'postponed',
+] as const
 
 /**
  * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they are passed as 19
@@ -50,7 +58,7 @@ end
 `
 
 const PRELUDE = `
-local head, entries, index, data, feed, released = unpack(KEYS)
+local head, entries, index, data, feed, released, postponed = unpack(KEYS)
 local function field(name) return redis.call('HGET', head, name) or '' end
 local function number(name) return tonumber(redis.call('HGET', head, name) or '0') end
 local function whole(value) return string.format('%.0f', value) end
@@ -123,6 +131,8 @@ return tellHead()
    * Lua script that commits writes, unless a record that they have read has changed. `commit.ts` builds its arguments.
    */
   skerryCommit: COMMIT,
+
+  skerryIndexDeletes: INDEX_DELETES,
 
   /**
    * Reserves a range of timestamps, and returns the first; nothing if the epoch has changed.

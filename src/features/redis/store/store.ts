@@ -259,8 +259,10 @@ export class RedisStore implements port.Store {
     await this.#server.renewEpoch()
   }
 
-  collect(rule: CollectionRule): Promise<number> {
+  async collect(rule: CollectionRule): Promise<number> {
     const server = this.#server
+    // Index the tombstones of a server that ended right after a bulk commit.
+    await server.keyspace.indexDeletes()
     return new Collection({
       engine: server.keyspace,
       ledger: server.ledger,
