@@ -113,9 +113,10 @@ export function unpackMembers(entry: Entry): Version {
     // A replaced value is not stored, so a placeholder keeps the member's position.
     if (place !== null) placed.set(readCount(place, 'place'), [name, text ?? 'null'])
   }
-  const isChanged = members.size > 0 && isObject(entry.data)
-  const text = isChanged ? joinMembers(interleaved(shown, placed)) : entry.data
+  const values = members.size > 0 && isObject(entry.data) ? interleaved(shown, placed) : undefined
+  const text = values ? joinMembers(values) : entry.data
   const whole = { created: entry.created, stamp: reader.stamp(age), author: reader.author(0), text }
+  if (values) wholeValues(whole, values)
   return { whole, members }
 }
 

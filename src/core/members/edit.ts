@@ -1,5 +1,6 @@
 import { compare } from '../entry.ts'
 import { isSameJson } from '../json.ts'
+import type { Steps } from '../turns.ts'
 import { plus } from './amount.ts'
 import {
   type Signature,
@@ -41,9 +42,7 @@ export interface Editor extends Stamped {
 export type Receipts = Pick<ReadonlyMap<string, Receipt>, 'get'>
 type Receipt = Pick<Tally, 'serial' | 'steps'>
 
-/**
- * The id of an offline client's subtotal in a CRDT counter. It is fixed, so that every node adds to the same subtotal.
- */
+/** The id of an offline client's subtotal in a counter. It is fixed, so that all nodes add to the same one. */
 export const CLIENT_SLOT = 0
 
 /** A CRDT counter stores one subtotal per writer. Old subtotals are compacted once there are more than this. */
@@ -53,8 +52,11 @@ const MAX_UNSETTLED_TALLIES = 64
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
 /** Lists the fields that a write changes: those that `edit` names, and any others that differ in `after`. */
-export function changesOf(before: string, after: string, edit: Edit): Changes {
-  const [old, values] = [valuesOf(before), valuesOf(after)]
+export function* changesOf(before: string, after: string, edit: Edit): Steps<Changes> {
+  const old = valuesOf(before)
+  yield
+  const values = valuesOf(after)
+  yield
   const changes = new Map<string, bigint | string | undefined>()
   for (const [name, amount] of edit) {
     const value = values.get(name)

@@ -2,6 +2,7 @@ import { withAuthor } from '../author.ts'
 import { crc32 } from '../crc32.ts'
 import { compareVersions, type Entry, type Hash, sizeOf, stampOf } from '../entry.ts'
 import { messageOf } from '../errors.ts'
+import type { Steps } from '../turns.ts'
 import { packMembers, unpackMembers } from './codec.ts'
 import { dataOf, isCounted, join, lastWrite, type Member, type Version } from './version.ts'
 
@@ -30,10 +31,7 @@ const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
-/**
- * Recently decoded merge metadata, oldest first. The key is the entry's `origin`, which holds a checksum of the
- * metadata.
- */
+/** Recently decoded merge metadata, oldest first. The key is the `origin`, which holds its checksum. */
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
@@ -57,6 +55,11 @@ export function versionIn(entry: Entry): Version {
   unpacked.set(entry.origin, [entry, version])
   unpackedSize += sizeOf(entry)
   return version
+}
+
+/** Decodes the merge metadata of entries into the cache, with a pause after each. A merge then takes less time. */
+export function* unpacking(...entries: Entry[]): Steps<void> {
+  for (const entry of entries) if (entry.members !== undefined) yield void versionIn(entry)
 }
 
 function forget(origin: string): void {

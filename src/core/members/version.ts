@@ -105,9 +105,15 @@ export function valuesOf(text: string | null): Map<string, string> {
 
 const splits = new WeakMap<Version['whole'], ReadonlyMap<string, string>>()
 
-/** Returns the JSON fields of a full write. Caches them, since a merge reads them once for each counter. */
-export function wholeValues(whole: Version['whole']): ReadonlyMap<string, string> {
-  return splits.get(whole) ?? splits.set(whole, valuesOf(whole.text)).get(whole)!
+/**
+ * Returns the JSON fields of a full write. Caches them, since a merge reads them once for each counter.
+ * @param known the fields, if the caller has them
+ */
+export function wholeValues(
+  whole: Whole,
+  known?: Map<string, string>,
+): ReadonlyMap<string, string> {
+  return splits.get(whole) ?? splits.set(whole, known ?? valuesOf(whole.text)).get(whole)!
 }
 
 export function isCounted({ members }: Version): boolean {

@@ -1,9 +1,9 @@
 import { compareVersions, type Entry, sizeOf, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import type { Steps } from '../../core/turns.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
 import { matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
-import { joinEntries, wholeOrigin, wholeStamp } from '../../core/members/entries.ts'
+import { joinEntries, unpacking, wholeOrigin, wholeStamp } from '../../core/members/entries.ts'
 import { lossOf } from '../../core/members/loss.ts'
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, restampedMembers } from './edits.ts'
@@ -90,7 +90,7 @@ export class Group extends Staging {
     const range = { pattern, seq: this.seq, by: authorName(by) }
     // A range delete hides only stored records, so delete the earlier writes of this commit one by one.
     for (const path of [...this.records.keys()]) {
-      if (matches(pattern, path)) this.write({ path, by, decide: () => null })
+      if (matches(pattern, path)) this.delete(path, by)
     }
     return this.#addRange(range)
   }
@@ -123,7 +123,7 @@ export class Group extends Staging {
       const minted = this.#mint(write)
       const path = minted?.path ?? (write.path as string)
       if (write.prepare) yield* write.prepare(visible(this.held(path)), path)
-      written.push(this.write(write, minted))
+      written.push(yield* this.write(write, minted))
     }
     return written
   }
@@ -143,7 +143,7 @@ export class Group extends Staging {
   }
 
   /** Applies a local write. Its timestamp is later than any timestamp that this node has seen. */
-  write(write: Write, minted = this.#mint(write)): Written {
+  *write(write: Write, minted = this.#mint(write)): Steps<Written> {
     this.by = write.by
     if (write.inferred) return this.#deleteByRule(write)
     const { path, decide } = write
@@ -161,10 +161,16 @@ export class Group extends Staging {
     const next = least < now ? least : now
     const by = write.restated ? seen?.by : authorName(write.by)
     const made = { path: at, data, next, by }
-    const entry = editedEntry(held, write, made, this.#context) ?? this.#version(held, made)
+    const entry =
+      (yield* editedEntry(held, write, made, this.#context)) ?? this.#version(held, made)
     if (write.restated && data === held?.entry.data) this.#recordRestamped(entry, held)
     else this.#put(entry, '', held)
     return { entry, changed: true, seq: this.seq }
+  }
+
+  /** Deletes an entry by a local write. Returns false if there was none. */
+  delete(path: string, by: Writer | undefined): boolean {
+    return atOnce(this.write({ path, by, decide: () => null })).changed
   }
 
   /** Builds the entry for a local write. Uses the timestamp `next`, raised if needed above the stored version's. */
@@ -208,7 +214,7 @@ export class Group extends Staging {
     if (delivery.prepare) yield* delivery.prepare(visible(held), path)
     // Compare the stamp itself: the new version would inherit a later creation time, and look as new as that.
     if (newest > stamp) return this.#recordLate(delivery, hand, held!)
-    const entry = deliveredEntry(held, delivery, hand, this.#context)
+    const entry = yield* deliveredEntry(held, delivery, hand, this.#context)
     if (entry === 'overruled') return this.#recordLate(delivery, hand, held!)
     if (typeof entry === 'string') return entry
     const winner = this.#winner(held, entry)
@@ -254,7 +260,9 @@ export class Group extends Staging {
         beaten.push({ entry, by: this.held(path)! })
         continue
       }
+      if (held) yield* unpacking(held.entry, entry)
       const winner = this.#winner(held, entry)
+      if (held) yield* unpacking(held.entry, winner)
       if (held) contests.push(...conflictsOf(entry, held, winner, this.#context.nodeId))
       if (winner !== held?.entry) {
         this.#take(winner, winner === entry ? source.peer : JOINED, held)

@@ -29,8 +29,7 @@ export async function deleteGlob(
     found.follow(group.changes)
     const { paths, count, refusal } = found
     if (refusal !== undefined) throw refusal.error
-    const isDeleted = (path: string) => group.write({ path, by, decide: () => null }).changed
-    if (paths !== undefined) return [...paths].filter(isDeleted).length
+    if (paths !== undefined) return [...paths].filter((path) => group.delete(path, by)).length
     // Allow one range delete at a time, to bound the unwritten tombstones.
     if (!wasSettled || group.rangeDeletes.length > 0) return undefined
     const range = group.deleteRange(glob, by)
