@@ -28,9 +28,7 @@ export class Answer {
     message.socket.setKeepAlive(true, KEEP_ALIVE_MS)
   }
 
-  /**
-   * True if the node ends this response with a marker line, so that truncation can be detected. Skerry 0.1 does not.
-   */
+  /** True if the node ends this response with a marker line, which reveals truncation. Skerry 0.1 does not. */
   get hasEndMarker(): boolean {
     return this.headers[END_HEADER] !== undefined
   }

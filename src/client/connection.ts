@@ -66,10 +66,7 @@ export interface Target {
   readonly WebSocket: SocketClass
 }
 
-/**
- * The socket to a node. It reconnects with jittered backoff, and at once when the network returns or the page wakes
- * up.
- */
+/** The socket to a node. It reconnects with jittered backoff, and at once if the network or the page is back. */
 export class Connection {
   readonly #target: Target
   readonly #user: ConnectionUser

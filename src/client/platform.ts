@@ -45,10 +45,7 @@ export function randomHex(digits: number): string {
   return text.slice(0, digits)
 }
 
-/**
- * Calls every listener. An exception is rethrown asynchronously, so that it disturbs neither the other listeners nor
- * the client.
- */
+/** Calls every listener. Rethrows an exception later, so that the other listeners and the client go on. */
 export function notify<Args extends readonly unknown[]>(
   listeners: Iterable<(...args: Args) => void>,
   ...args: Args

@@ -136,9 +136,7 @@ export class SharedWatch implements Watched<ClientError> {
   }
 }
 
-/**
- * Finds the unfiltered watch on the glob of the query `target`. Undefined if there is none, or `target` is no query.
- */
+/** Finds the unfiltered watch on the glob of the query `target`; undefined without such a watch or query. */
 export function wholeOf(
   watches: ReadonlyMap<string, SharedWatch>,
   target: string,

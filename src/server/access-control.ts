@@ -134,9 +134,7 @@ export class AccessControl {
     return this.authenticator.principalOf(request)
   }
 
-  /**
-   * Lists the errors from reloading tokens, keys, secrets and certificates. After an error, the old ones stay in use.
-   */
+  /** Lists the errors from reloading tokens, keys, secrets and certificates. The old ones then stay in use. */
   get faults(): string[] {
     const parts = [this.#tokens, this.certificates, this.secrets]
     return parts.flatMap((part) => part?.fault ?? [])

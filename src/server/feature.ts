@@ -25,9 +25,7 @@ import type { PeerHeaders } from './trust/credentials.ts'
 /** The maximum number of peers that get their own time series in one metric. */
 export const MAX_NAMED_PEERS = 100
 
-/**
- * The API of a node that its features (plug-ins) may use. Built-in features add their own members to this interface.
- */
+/** The API of a node for its features (plug-ins). Built-in features add their own members to this interface. */
 export interface FeatureNode {
   readonly id: string
   readonly url: string
@@ -61,9 +59,7 @@ export interface Feature {
   stop?(): unknown
 }
 
-/**
- * A feature (plug-in) that ships with Skerry. Unlike an application's feature, it has access to the node's internals.
- */
+/** A feature (plug-in) that ships with Skerry. Only such features have access to the node's internals. */
 export interface BuiltInFeature extends Feature {
   /** The getters and methods that this feature adds to the node's public object. */
   readonly members?: Partial<FeatureNode>

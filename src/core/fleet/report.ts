@@ -23,9 +23,7 @@ export interface DiskReport {
 export interface PeerReport {
   readonly id: string
   readonly linked: boolean
-  /**
-   * The time at which the peer connected or, if now disconnected, was lost. In Unix milliseconds; omitted if unknown.
-   */
+  /** The time of the last connect or disconnect of the peer, in Unix milliseconds; omitted if unknown. */
   readonly sinceMs?: number | undefined
   /** The time at which the previous connection to the peer closed, in Unix milliseconds. */
   readonly endedMs?: number | undefined

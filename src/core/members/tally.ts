@@ -30,9 +30,7 @@ export const STEPS_CUT_OFF = 128
 /** Limit on the unconfirmed counter increments kept per offline client. They are kept to detect duplicates. */
 export const STEPS_UNCONFIRMED = 1024
 
-/**
- * A counter's old increments are summed only within periods of 2^52 nanoseconds, about 52 days. This is the exponent.
- */
+/** A counter's old increments are summed only within periods of 2^52 nanoseconds, about 52 days. */
 const PERIOD_BITS = 52n
 
 export function periodStart(stamp: bigint): bigint {
@@ -81,10 +79,7 @@ export function extended(
   return { steps, serial: steps.at(-1)![0] + additions + 1n }
 }
 
-/**
- * Shortens a counter's list of increments to about `most`, by summing neighbours. Recent increments are kept apart the
- * longest.
- */
+/** Shortens a counter's increments to about `most`, by summing neighbours. Recent ones stay apart the longest. */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps
   const kept = [...steps]

@@ -10,9 +10,7 @@ const HIDDEN = '(hidden)'
 /** Names of the JSON fields in a node's status that hold arrays of paths. */
 const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 
-/**
- * Fields of the node status that give details about one entry. They are hidden if the caller may not read that entry.
- */
+/** Fields of the node status with details about one entry. Only callers who may read that entry see them. */
 const DETAILS: ReadonlySet<string> = new Set(['path', 'below', 'members', 'reason', 'why'])
 
 /**

@@ -3,9 +3,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../../core/text.ts'
 import { type Logger, silent } from '../log.ts'
 
-/**
- * The error codes that mean that no such file exists. A secret mistakenly given as the file name causes one of them.
- */
+/** The error codes for a missing file. A secret mistakenly given as the file name causes one of them. */
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**

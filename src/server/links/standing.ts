@@ -10,10 +10,7 @@ export interface LeaderStanding {
   readonly sinceMs?: number
 }
 
-/**
- * Derives a node's sync state with its leader; undefined without a leader. Of several leaders, it picks one that is out
- * of sync.
- */
+/** Derives a node's sync state with its leader, if any. Of several leaders, picks one that is out of sync. */
 export function standingOf({ links, waiting, peers }: SyncStatus): LeaderStanding | undefined {
   const since = (peer: string | undefined): { sinceMs?: number } => {
     const sinceMs = peers.find((known) => known.peer === peer)?.endedMs

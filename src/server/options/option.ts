@@ -1,9 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Kind } from './kinds.ts'
 
-/**
- * The definition of a node option. Its type, validation, flag, environment variable and documentation derive from it.
- */
+/** A node option. Its type, validation, flag, environment variable and documentation derive from this. */
 export interface Option {
   readonly kind: Kind
   /** The option's description, in Markdown. The command-line help shows its first sentence. */

@@ -71,9 +71,7 @@ export function* allowedBatch(body: string, principal: Principal): Steps<WriteRe
   return by === undefined ? requests : requests.map((write) => ({ ...write, by }))
 }
 
-/**
- * Checks the right to read if a JSON Patch may contain a `test` operation, since its outcome reveals the stored value.
- */
+/** Checks the right to read if a JSON Patch may contain a `test` operation, which reveals the stored value. */
 export function assertMayTest(
   principal: Principal,
   { path, data, form }: { path: string; data: string; form?: PatchForm },

@@ -6,9 +6,7 @@ import { textOf } from '../../runtime/utf8.ts'
 
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
-/**
- * Makes a body parser with a size limit. It replaces Fastify's own, whose extra work adds about 5% to a small write.
- */
+/** Makes a body parser with a size limit. Fastify's own parser adds about 5% to a small write. */
 function bodyReader(limitBytes: number) {
   return (
     { headers }: FastifyRequest,

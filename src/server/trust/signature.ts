@@ -56,9 +56,7 @@ export function calledSignature(secret: Secret, authorization: string, address: 
 export class SignatureCheck {
   readonly #secrets: Secrets
   readonly #nowMs: () => number
-  /**
-   * The nonces of recent requests, to detect replays. Every two minutes, this set replaces `#older` and starts empty.
-   */
+  /** The nonces of recent requests, to detect replays. They move to `#older` every two minutes. */
   #recent = new Set<string>()
   #older = new Set<string>()
   #rotatedMs = -Infinity

@@ -91,9 +91,7 @@ export class Writer {
     return this.#write(asked, { writes, result }, turns, characters)
   }
 
-  /**
-   * Applies writes to the store. If they must wait for other nodes, first reserves a place among the waiting writes.
-   */
+  /** Applies writes to the store. Writes that must wait for other nodes first reserve a place for that. */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     plan: Plan<T>,

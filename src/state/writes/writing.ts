@@ -291,9 +291,7 @@ export class Planner {
     return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
-  /**
-   * Applies a patch to the JSON `base`. An error is returned, so that a failed precondition can be reported instead.
-   */
+  /** Applies a patch to the JSON `base`. Returns any error, so that a failed precondition can take precedence. */
   *#patching(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },
