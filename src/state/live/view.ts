@@ -39,7 +39,8 @@ export class View {
   readonly #replay = new ReplayBuffer()
   #seq = 0
   #version = ''
-  #snapshot: Frame | undefined
+  /** The current snapshot. A long one is held weakly, since it doubles the memory of the view. */
+  #snapshot: { deref(): Frame | undefined } | undefined
   /** Subscriptions that are waiting for a large snapshot of this live view to be built. */
   readonly #waiting = new Set<Subscription>()
   #isBuilding = false
@@ -146,17 +147,19 @@ export class View {
 
   /** Sends a subscriber the view's current snapshot. The snapshot is built once and shared by all subscribers. */
   sendSnapshot(subscription: Subscription): void {
-    if (this.#snapshot === undefined && this.characters > MAX_AT_ONCE) {
+    let snapshot = this.#snapshot?.deref()
+    if (snapshot === undefined && this.characters > MAX_AT_ONCE) {
       this.#waiting.add(subscription)
       if (!this.#isBuilding) void this.#sendLongSnapshot()
       return
     }
     try {
-      this.#snapshot ??= { text: framed(this.#version, atOnce(this.#contents!.json())).join('') }
+      snapshot ??= { text: framed(this.#version, atOnce(this.#contents!.json())).join('') }
     } catch {
       return subscription.end('failed')
     }
-    subscription.resume([this.#snapshot])
+    this.#snapshot ??= { deref: () => snapshot }
+    subscription.resume([snapshot])
   }
 
   /** Builds a long snapshot in time slices. Patches made meanwhile are sent after it. */
@@ -169,7 +172,7 @@ export class View {
         const version = this.#version
         const parts = await new Turns(this.#env).run(this.#contents!.json())
         const snapshot = longFrame(framed(version, parts))
-        if (version === this.#version) this.#snapshot = snapshot
+        if (version === this.#version) this.#snapshot = new WeakRef(snapshot)
         if (this.#pending === pending) frames = [snapshot, ...pending.patches]
       }
       const served = [...this.#waiting]

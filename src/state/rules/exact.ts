@@ -1,4 +1,4 @@
-import { jsonKind, parsing, partsIn } from '../../core/json.ts'
+import { type JsonKind, jsonKind, parsing, partsIn } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
 /** The nesting depth to which a filter's result is compared with its input, to keep the text of unchanged parts. */
@@ -19,25 +19,55 @@ const INDEX = /^(0|[1-9]\d{0,9})$/
  * @throws TypeError if JSON can't express the value
  */
 export function* restating(text: string, value: unknown): Steps<string> {
-  const after = yield* printingLike(text, value)
+  const json = text.length < STEP_CHARACTERS ? JSON.stringify(value) : undefined
+  const after = yield* json === undefined ? ofValue(text, value, 0) : ofJson(text, json, 0)
   if (after === undefined) throw new TypeError('what it returned is not JSON')
-  return yield* withOriginalText(text, after, 0)
+  return after
 }
 
-function* withOriginalText(text: string, after: string, depth: number): Steps<string> {
-  if (text === after) return text
-  const kind = jsonKind(after)
-  const isSplit = depth < MAX_DEPTH && kind === jsonKind(text) && ['object', 'array'].includes(kind)
-  // Compare long values part by part only, since parsing them again would take much memory.
-  if (!isSplit || text.length < STEP_CHARACTERS) {
-    const normal = yield* printingLike(text, yield* parsing(text))
-    if (normal === after) return text
-    if (normal === text || !isSplit) return after
+/** The JSON of a part; undefined if JSON leaves the part out. */
+type Restated = Steps<string | undefined>
+
+/** Prints a part of a filter's result, given its original `text`. */
+type Restate<T> = (text: string | undefined, part: T, depth: number) => Restated
+
+/** The members or elements of a container in the result. Elements have empty names. */
+type After<T> = Iterable<[name: string, part: T]>
+
+/** Walks a long value beside its text, since a printed copy of the whole would take much memory. */
+function* ofValue(text: string | undefined, value: unknown, depth: number): Restated {
+  const isLong = text !== undefined && text.length >= STEP_CHARACTERS && isPlainContainer(value)
+  if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {
+    return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value, 0))
   }
-  return yield* (kind === 'object' ? withOriginalMembers : withOriginalElements)(text, after, depth)
+  const json = typeof value === 'object' ? yield* printing(value, 0) : JSON.stringify(value)
+  return json === undefined || json === text ? json : yield* ofJson(text, json, depth)
 }
 
-function* withOriginalMembers(text: string, after: string, depth: number): Steps<string> {
+function* ofJson(text: string | undefined, json: string, depth: number): Steps<string> {
+  if (text === undefined || text === json) return json
+  const hasParts = isSplit(text, jsonKind(json), depth)
+  const isShort = text.length < STEP_CHARACTERS
+  // Compare long values part by part only, since parsing them again would take much memory.
+  if (!hasParts || isShort) {
+    const value = yield* parsing(text)
+    const normal = isShort ? JSON.stringify(value) : yield* printing(value, 0)
+    if (normal === json) return text
+    if (normal === text || !hasParts) return json
+  }
+  return (yield* ofParts(text, partsIn(json), ofJson, depth)) ?? json
+}
+
+function isSplit(text: string, kind: JsonKind, depth: number): boolean {
+  return depth < MAX_DEPTH && (kind === 'object' || kind === 'array') && kind === jsonKind(text)
+}
+
+/** Restates the members or elements of a container. Gives undefined if an array has changed its length. */
+function ofParts<T>(text: string, after: After<T>, restate: Restate<T>, depth: number): Restated {
+  return (jsonKind(text) === 'object' ? ofMembers : ofElements)(text, after, restate, depth + 1)
+}
+
+function* ofMembers<T>(text: string, after: After<T>, restate: Restate<T>, depth: number) {
   const before = new Map<string, string>()
   for (const [name, value] of partsIn(text)) {
     if (before.set(name, value).size % 128 === 0 || value.length > PIECE_CHARACTERS) yield
@@ -45,9 +75,10 @@ function* withOriginalMembers(text: string, after: string, depth: number): Steps
   const order = [...before.keys()].filter((name) => !INDEX.test(name)).values()
   const parts = new Parts()
   let [isSame, count] = [true, 0]
-  for (const [name, value] of partsIn(after)) {
+  for (const [name, part] of after) {
     const old = before.get(name)
-    const restated = yield* withOriginalText(old ?? value, value, depth + 1)
+    const restated = yield* restate(old, part, depth)
+    if (restated === undefined) continue
     isSame &&= restated === old && (INDEX.test(name) || name === order.next().value)
     count++
     if (parts.add(`${JSON.stringify(name)}:${restated}`)) yield
@@ -55,38 +86,39 @@ function* withOriginalMembers(text: string, after: string, depth: number): Steps
   return isSame && count === before.size ? text : `{${parts.text}}`
 }
 
-function* withOriginalElements(text: string, after: string, depth: number): Steps<string> {
+function* ofElements<T>(text: string, after: After<T>, restate: Restate<T>, depth: number) {
   const before = partsIn(text)
   const parts = new Parts()
   let isSame = true
-  for (const [, value] of partsIn(after)) {
+  for (const [, part] of after) {
     const old = before.next().value?.[1]
-    if (old === undefined) return after
-    const restated = yield* withOriginalText(old, value, depth + 1)
+    if (old === undefined) return undefined
+    const restated = (yield* restate(old, part, depth)) ?? 'null'
     isSame &&= restated === old
     if (parts.add(restated)) yield
   }
-  if (!before.next().done) return after
+  if (!before.next().done) return undefined
   return isSame ? text : `[${parts.text}]`
 }
 
-/** Serialises `value` like `JSON.stringify`. Yields periodically if the value's original JSON `text` is long. */
-function* printingLike(text: string, value: unknown): Steps<string | undefined> {
-  return text.length < STEP_CHARACTERS ? JSON.stringify(value) : yield* printing(value, 0)
+/** Lists the members or elements of a value, as `partsIn` does for a text. */
+function* partsOf(value: object): After<unknown> {
+  if (Array.isArray(value)) for (const element of value) yield ['', element]
+  else for (const name of Object.keys(value)) yield [name, Reflect.get(value, name)]
 }
 
+/** Serialises `value` like `JSON.stringify`, with pauses. */
 function* printing(value: unknown, depth: number): Steps<string | undefined> {
   if (depth === MAX_PRINTED_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
   yield
-  const names = Array.isArray(value) ? undefined : Object.keys(value)
+  const isArray = Array.isArray(value)
   const parts = new Parts()
-  for (let at = 0; at < (names ?? (value as unknown[])).length; at++) {
-    const part: unknown = Reflect.get(value, names?.[at] ?? at)
+  for (const [name, part] of partsOf(value)) {
     const text = typeof part === 'object' ? yield* printing(part, depth + 1) : JSON.stringify(part)
-    if (names !== undefined && text === undefined) continue
-    if (parts.add(names ? `${JSON.stringify(names[at])}:${text}` : (text ?? 'null'))) yield
+    if (!isArray && text === undefined) continue
+    if (parts.add(isArray ? (text ?? 'null') : `${JSON.stringify(name)}:${text}`)) yield
   }
-  return names === undefined ? `[${parts.text}]` : `{${parts.text}}`
+  return isArray ? `[${parts.text}]` : `{${parts.text}}`
 }
 
 /** Joins JSON parts with commas, in chunks. Many small live strings would slow the garbage collector. */
@@ -96,19 +128,24 @@ class Parts {
   #characters = 0
 
   get text(): string {
-    const isJoined = this.#joined !== '' && this.#piece.length > 0
-    return `${this.#joined}${isJoined ? ',' : ''}${this.#piece.join()}`
+    return withComma(this.#joined, this.#piece.join())
   }
 
   /** Adds a part, and returns true if it is time to pause. */
   add(part: string): boolean {
-    this.#piece.push(part)
+    // Append a long part without `join`, which would copy it at each level of nesting.
+    const isLong = part.length >= PIECE_CHARACTERS
+    if (!isLong) this.#piece.push(part)
     if ((this.#characters += part.length + 1) < PIECE_CHARACTERS) return false
-    this.#joined = this.text
+    this.#joined = withComma(this.text, isLong ? part : '')
     this.#piece = []
     this.#characters = 0
     return true
   }
+}
+
+function withComma(a: string, b: string): string {
+  return a === '' || b === '' ? a + b : `${a},${b}`
 }
 
 function isPlainContainer(value: unknown): value is object {
