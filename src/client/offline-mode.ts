@@ -13,10 +13,7 @@ export interface OfflineMode {
    * the token is unavailable.
    */
   identify(token: string | undefined): void
-  /**
-   * Starts sending queued writes on a new connection. It may switch to another user's storage, so await it before
-   * subscribing.
-   */
+  /** Starts sending queued writes. It may switch to another user's storage, so await it before subscribing. */
   opened(hello: Hello): Promise<void>
   lost(): void
   /**

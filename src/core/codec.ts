@@ -92,10 +92,7 @@ export function readEntry(value: unknown): Entry {
   return withAuthor(marked, readAuthor(author))
 }
 
-/**
- * Attaches decoded merge metadata, if any, to an entry. Copies the bytes, so that the entry does not keep a whole
- * network message in memory.
- */
+/** Attaches any merge metadata to an entry. Copies the bytes, so that the entry holds no whole network message. */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry
   return { ...entry, members: new Uint8Array(readBytes(members, 'members')) }

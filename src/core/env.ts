@@ -7,10 +7,7 @@ export interface Uptime {
   readonly ms: number
 }
 
-/**
- * Clocks, timers, randomness and hashing. They are injected, so that the same code runs on a real machine and in the
- * deterministic simulator.
- */
+/** Clocks, timers, randomness and hashing. They are injected, so that the same code runs in the simulator. */
 export interface Env {
   /** Wall clock: nanoseconds since the Unix epoch. May step forwards and backwards. */
   now(): bigint

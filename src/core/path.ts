@@ -196,10 +196,7 @@ export function covers(outer: string, inner: string): boolean {
   return outer === EVERYTHING || intersect(outer, inner) === inner
 }
 
-/**
- * Computes the paths and globs that two nodes both replicate. The result is sorted and has no redundant patterns. Both
- * nodes compute the same list.
- */
+/** Lists the paths and globs that two nodes both replicate, sorted and without redundancy. Both get the same list. */
 export function sharedKeys(mine: readonly string[], theirs: readonly string[]): string[] {
   const both = new Set<string>()
   for (const a of mine) {

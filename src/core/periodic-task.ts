@@ -1,9 +1,6 @@
 import type { CancelTimer, Env } from './env.ts'
 
-/**
- * Runs an asynchronous step every `periodMs`, and at once when woken. Steps never overlap: waking
- * during a step adds one more after it.
- */
+/** Runs a step every `periodMs`, and at once when woken. Steps never overlap: a wake during one adds one more. */
 export class PeriodicTask {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #periodMs: number

@@ -17,10 +17,7 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/**
- * The most bytes of merge metadata in an entry with counters. Local writes stop at a quarter, which leaves room to
- * merge in the writes of other nodes.
- */
+/** The most bytes of merge metadata with counters. Local writes stop at a quarter, to leave room for other nodes. */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/

@@ -20,10 +20,7 @@ export interface Whole extends Stamped {
 /** A write of one member of an entry's data; an undefined `text` removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /**
-   * The timestamp of the last write to this field by anyone else, as this writer knew it; 0 if none. It tells an
-   * ordinary overwrite from a conflict.
-   */
+  /** The stamp of the last write to this field by anyone else, as this writer knew it, or 0. It reveals conflicts. */
   readonly knew: bigint
 }
 

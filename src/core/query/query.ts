@@ -68,10 +68,7 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
   exists: [['boolean'], (key, exists) => (key !== undefined) === exists],
 }
 
-/**
- * The validated conditions and sort order of a list. Scans, indexes, live views and offline clients all use this class,
- * so they give the same results.
- */
+/** The validated conditions and sort order of a list. Scans, indexes, views and offline clients all share it. */
 export class Query {
   readonly options: QueryOptions
   readonly clauses: readonly Clause[]

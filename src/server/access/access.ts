@@ -108,10 +108,7 @@ export function assertMay(principal: Principal, verb: Verb, pattern: string): vo
   throw skerryError('FORBIDDEN', principal.name, verb, pattern)
 }
 
-/**
- * Sets `request.principal` for every route. A route with `config: { open: true }` needs no token, and its principal
- * has no rights.
- */
+/** Sets `request.principal`. A route with `config: { open: true }` needs no token, and its principal has no rights. */
 export function authenticate(app: FastifyInstance, authenticator: Authenticator): void {
   app.decorateRequest('principal')
   const open = new OpenRoutes(app)

@@ -16,10 +16,7 @@ const PROTOCOLS: Record<string, string> = {
   'wss:': 'wss:',
 }
 
-/**
- * Converts a node's address, such as `http://host:port` or `host:port`, to its WebSocket URL for replication. Returns
- * undefined if the address is invalid.
- */
+/** Converts `http://host:port` or `host:port` to a node's WebSocket URL for links; undefined if it is invalid. */
 export function linkUrl(address: string): string | undefined {
   const text = address.includes('://') ? address : `ws://${address}`
   if (!URL.canParse(text)) return undefined

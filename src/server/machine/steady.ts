@@ -44,10 +44,7 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /**
-   * Measures the wall clock's jump since the last comparison with a peer's clock. Returns 0 for a small jump, or if
-   * that comparison is too long ago.
-   */
+  /** Measures the wall clock's jump since the last comparison with a peer; 0 if it is small, or that is long ago. */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured

@@ -14,10 +14,7 @@ export interface KeyOptions {
    * clients, and replicates only over the HTTP protocol of the Go library pivot. The application must close it.
    */
   readonly store?: Store
-  /**
-   * The URL of the leader for these paths. Overrides the node option `leader`, which must also be set. Default:
-   * `leader`.
-   */
+  /** The URL of the leader for these paths. Default: the node option `leader`, which must be set in any case. */
   readonly clusterUrl?: string
   /** True makes this node the leader for these paths, even if the node option `leader` is set. Default false. */
   readonly local?: boolean

@@ -13,10 +13,7 @@ export interface Answer {
   readonly text: string
 }
 
-/**
- * Caches the serialised responses for recently read entries. Serialising takes half the time of a read, and most
- * entries are read repeatedly.
- */
+/** Caches the serialised responses for recently read entries, since serialising takes half the time of a read. */
 export class Answers {
   readonly state: State
   readonly #cache = new ClockCache<Answer>(MAX_CHARACTERS)

@@ -28,10 +28,7 @@ export function bodyDigest(body: string): string {
   return hash('sha256', body, 'hex')
 }
 
-/**
- * Makes the `Authorization` header of a signed request: HMAC-SHA-256 over method, target, digest of the body, time and
- * a nonce.
- */
+/** Makes the `Authorization` header of a signed request: HMAC-SHA-256 of method, target, body digest, time, nonce. */
 export function signature(secret: Secret, signed: Signed, nowMs: number): string {
   const digest = bodyDigest(signed.body ?? '')
   const nonce = randomBytes(NONCE_BYTES).toString('hex')

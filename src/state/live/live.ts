@@ -158,10 +158,7 @@ export class Live {
     }
   }
 
-  /**
-   * Runs the initial read of a live query after all earlier ones in the named queue. Many concurrent reads would starve
-   * the event loop.
-   */
+  /** Loads a live query after all earlier ones in the named queue. Concurrent loads would starve the event loop. */
   #inQueue(queue: string, load: () => Promise<void>): Promise<void> {
     const before = this.#loadQueues.get(queue) ?? Promise.resolve(new Turns(this.#env))
     const loaded = before.then(async (turns) => {

@@ -5,10 +5,7 @@ import type { Value } from '../../core/value.ts'
 import { Watch, type Watched } from '../../core/watch.ts'
 import type { Subscriber, Subscription } from './subscription.ts'
 
-/**
- * The current value of a path or glob, shared by all watches in the node's own process. Only the newest value is kept,
- * so a slow watcher causes no backlog.
- */
+/** The newest value of a path or glob, shared by all watches in this process. A slow watcher causes no backlog. */
 export class Mirror implements Watched<SkerryError> {
   failure: SkerryError | undefined
   ended = false

@@ -1,9 +1,6 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/**
- * Limit on the bytes of patches buffered for a subscriber. Beyond it, patches are skipped and a snapshot is sent once
- * the buffer has drained.
- */
+/** The most bytes of patches to buffer for a subscriber. Beyond it, a snapshot follows once the buffer has drained. */
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The time after which a subscriber is dropped if its overfull buffer does not shrink. */

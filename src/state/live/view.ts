@@ -186,10 +186,7 @@ export class View {
     }
   }
 
-  /**
-   * Notifies all subscribers of a change. Sends `operations` as a JSON Patch, or a snapshot if `operations` is
-   * undefined or longer than the snapshot.
-   */
+  /** Sends `operations` to all subscribers as a JSON Patch. Sends a snapshot instead if they are missing or longer. */
   #publish(operations: string | undefined): void {
     const previous = this.#version
     this.#version = this.#nextVersion()

@@ -66,10 +66,7 @@ export class Queries {
     return this.read(path)
   }
 
-  /**
-   * Reads an entry like {@link Queries.get}, but synchronously where possible. Returns a promise only if it must wait
-   * for the store or for a user's filter.
-   */
+  /** Reads an entry like {@link Queries.get}. Returns a promise only if it must wait for the store or a filter. */
   read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
     if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; list it instead')

@@ -20,10 +20,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /**
-   * The selected entries, by sort position. Kept apart from the B-tree, so that iterating over the positions holds no
-   * entry in memory.
-   */
+  /** The selected entries, by sort position. They are outside the B-tree, so that its iterators hold no entry. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 

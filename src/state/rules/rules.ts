@@ -60,10 +60,7 @@ export interface RulesOptions {
   readonly report: (failure: HookFailure) => void
 }
 
-/**
- * The user's filters of a node: schemas, limits and hooks, by path or glob. For each kind of hook, the most specific
- * pattern with that hook applies.
- */
+/** The user's schemas, limits and hooks, by path or glob. For each kind, the most specific pattern with it applies. */
 export class Rules {
   readonly #rules: readonly Rule[]
   readonly #static: boolean

@@ -282,10 +282,7 @@ export class Planner {
     return { path, edit, decide }
   }
 
-  /**
-   * True if the patch must be merged field by field. An entry with merge metadata always is, since overwriting it whole
-   * would lose concurrent increments.
-   */
+  /** True if the patch must be merged by field. With merge metadata, a whole write would lose concurrent additions. */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
     return this.#options.merge?.some((key) => matches(key, path)) === true

@@ -74,10 +74,7 @@ function inDepth(
   return connection.rows(`${SELECT} WHERE depth = ? AND path = ?`, depth, prefix)
 }
 
-/**
- * Reads the rows of a range of paths. SQLite passes each row to the custom SQL function {@link collect}, which is twice
- * as fast as reading a result set.
- */
+/** Reads the rows of a range of paths through the SQL function {@link collect}, twice as fast as by a result set. */
 function* inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
   if (!collecting.has(connection)) {
     connection.database.function('collect', { varargs: true, useBigIntArguments: true }, collect)

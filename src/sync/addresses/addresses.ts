@@ -115,10 +115,7 @@ export class Addresses {
     return before
   }
 
-  /**
-   * True if this node has completed its initial sync, or has no configured peers. The initial sync must be with the
-   * leader, if one is configured.
-   */
+  /** True if this node has no configured peers, or has completed its first sync. With a leader, only that counts. */
   async hasSynced(): Promise<boolean> {
     const { store, admitted } = this.#context
     if (this.#hasSynced || this.linked.length === 0) return true

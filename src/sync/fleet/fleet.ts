@@ -14,10 +14,7 @@ import type { Link } from '../link/link.ts'
 import type { Forget } from '../protocol/messages.ts'
 import { ReplicationPositions } from './positions.ts'
 
-/**
- * Interval for saving the traffic counters and the current time. After a crash, the saved time tells roughly when the
- * connections to the peers ended.
- */
+/** Interval for saving the traffic counters and the time. After a crash, that time tells when the links ended. */
 const SAVE_INTERVAL_MS = 600_000
 
 /** A peer is shown as away when a ping is unanswered for this long. */

@@ -9,10 +9,7 @@ export const MAX_LAG_CHANGES = 10_000
 /** Maximum number of changes scanned to measure replication lag once, for all peers and paths together. */
 const MAX_SCANNED_CHANGES = 100_000
 
-/**
- * Limit on the characters of entries read from the change feed in one measurement of replication lag. Each pair of peer
- * and glob gets an equal share.
- */
+/** The most characters that one measurement of lag reads from the feed, in equal shares for each peer and glob. */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
 /** Maximum (peer, path pattern) pairs to measure replication lag for. Further pairs report an unknown lag. */

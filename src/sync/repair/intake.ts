@@ -29,10 +29,7 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
-  /**
-   * Tests whether the peer had acknowledged a local change when this property was read. A peer's write made without
-   * that change is a conflict.
-   */
+  /** Tests whether the peer had acknowledged a local change when this was read. If not, its write is a conflict. */
   readonly peerHasSeen: HasSeen
   /** The paths and globs for which this node has asked the peer to resume replication from a checkpoint. */
   readonly checkpointed: readonly string[]

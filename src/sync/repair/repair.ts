@@ -67,10 +67,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /**
-   * The versions to compare: `all` includes tombstones, `live` does not. Periodic repairs use `live`, since nodes purge
-   * tombstones at different times.
-   */
+  /** The versions to compare. Periodic repairs leave out tombstones, since nodes purge them at different times. */
   readonly #scope: DigestScope
   #total = 0
 

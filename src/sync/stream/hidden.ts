@@ -6,15 +6,9 @@ const MAX_PATHS = 1000
  * or may undo a delete. Hidden changes don't count towards a quorum.
  */
 export class HiddenChanges {
-  /**
-   * The paths that the peer has stored but hides from its readers, oldest first. Each maps to the sequence number of
-   * the acknowledgement that said so.
-   */
+  /** The paths that the peer stores but hides, oldest first, with the sequence number of that acknowledgement. */
   readonly #paths = new Map<string, number>()
-  /**
-   * The last sequence number whose path was dropped to save memory. All changes up to it count as unreadable on the
-   * peer.
-   */
+  /** The last sequence number whose path was dropped to save memory. Changes up to it count as hidden. */
   #hiddenUpTo = 0
 
   /** Records that the peer acknowledged changes up to `upTo`, but does not yet show those at `paths` to readers. */

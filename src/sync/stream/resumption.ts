@@ -1,9 +1,6 @@
 import type { Staleness } from '../tombstones/stale-peer.ts'
 
-/**
- * The facts that decide where replication of one path or glob resumes when a peer connects. All numbers are sequence
- * numbers of this store's change feed.
- */
+/** The facts that decide where replication of one path or glob resumes. Numbers are positions in this store's feed. */
 export interface ResumptionFacts {
   /** The last of this store's sequence numbers applied by the peer; undefined if it has no valid checkpoint. */
   readonly named: number | undefined
@@ -13,10 +10,7 @@ export interface ResumptionFacts {
    */
   readonly isRemembered: boolean
   readonly acknowledged: number | undefined
-  /**
-   * Tells whether the peer sent its last acknowledgement in its present epoch or a former one. A peer starts a new
-   * epoch when it resets its change feed.
-   */
+  /** The peer's epoch at its last acknowledgement. A peer starts a new epoch when it resets its change feed. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
   /**
    * Tells whether this node's checkpoint in the peer's change feed is from the peer's present epoch (feed id) or a

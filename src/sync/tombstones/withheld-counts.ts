@@ -5,10 +5,7 @@ const MAX_NAMED = 100
 
 const PAGE = 1000
 
-/**
- * Interval for recounting each peer's quarantined versions while their total stays the same. One peer's count may have
- * risen as much as another's fell.
- */
+/** Interval for recounting each peer's withheld versions. Their counts may change while the total stays the same. */
 const RECOUNT_MS = 60_000
 
 /** Summarises one peer's versions that are quarantined for operator review, as they may revive deleted entries. */
