@@ -101,14 +101,22 @@ async function inStep(one: CappedNode, other: CappedNode): Promise<void> {
 
 /** Sends a request or message, and resolves to the status of its answer. */
 async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
-  if (typeof ask !== 'string') return (await node.send(...ask)).status
-  const answer = (await node.tell(ask)).slice(0, 200)
+  if (Array.isArray(ask)) return (await node.send(...ask)).status
+  if (typeof ask === 'object' && 'pipelined' in ask) {
+    const statuses = await node.pipeline(ask.pipelined)
+    expect(statuses).toHaveLength(ask.pipelined.length)
+    return Math.max(...statuses)
+  }
+  const answer = (await node.tell(...(typeof ask === 'string' ? [ask] : ask.messages))).slice(
+    0,
+    200,
+  )
   expect(answer).toMatch(/^1\n\{"(result|error|snapshot)":/)
   return Number(/^1\n\{"error":.*?"status":(\d+)/.exec(answer)?.[1] ?? 200)
 }
 
 function described(ask: Ask): string {
-  const text = typeof ask === 'string' ? ask : ask.join(' ')
+  const text = [typeof ask === 'string' ? ask : Object.values(ask)].flat(2).join(' ')
   return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
 }
 

@@ -1,5 +1,7 @@
 import { type ChildProcess, fork, type Serializable } from 'node:child_process'
 import { once } from 'node:events'
+import { connect } from 'node:net'
+import { text as readAll } from 'node:stream/consumers'
 import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import type { ServerOptions } from '../../src/index.ts'
@@ -31,6 +33,9 @@ export interface LongestTurn {
   /** Without shared cores and garbage collection, whose helper threads starve on a busy machine. */
   readonly ownMs: number
 }
+
+/** A request by HTTP. */
+export type Plain = [method: string, path: string, body?: string, type?: string]
 
 export interface CappedOptions extends ServerOptions {
   /** The number of entries in `small/*` before the node listens or links. */
@@ -100,13 +105,33 @@ export class CappedNode {
     return socket.on('error', () => undefined)
   }
 
-  /** Sends a message on a new socket; resolves to the answer, or to the reason why the socket was closed. */
-  async tell(message: string): Promise<string> {
+  /**
+   * Sends messages on a new socket, all at once. Resolves to the answer to id 1, or to the reason why the socket was
+   * closed.
+   */
+  async tell(...messages: string[]): Promise<string> {
     const socket = await this.socket()
-    socket.send(message)
-    const said = await Promise.race([once(socket, 'message'), once(socket, 'close')])
-    socket.terminate()
-    return said.join(' ')
+    const said = new Promise<string>((resolve) => {
+      socket.on('message', (data: Buffer) => {
+        if (data.toString('latin1', 0, 2) === '1\n') resolve(data.toString())
+      })
+      socket.on('close', (code, reason) => resolve(`${code} ${reason.toString()}`))
+    })
+    for (const message of messages) socket.send(message)
+    return said.finally(() => socket.terminate())
+  }
+
+  /** Sends requests on one connection without waiting for answers; resolves to their statuses. */
+  async pipeline(requests: readonly Plain[]): Promise<number[]> {
+    const socket = connect(Number(new URL(this.url).port), '127.0.0.1')
+    const texts = requests.map(([method, path, body = ''], at) => {
+      const connection = at === requests.length - 1 ? 'close' : 'keep-alive'
+      const headers = `host: localhost\r\nconnection: ${connection}\r\ncontent-length: ${body.length}`
+      return `${method} /${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`
+    })
+    socket.write(texts.join(''))
+    const answers = await readAll(socket)
+    return Array.from(answers.matchAll(/HTTP\/1\.1 (\d+)/g), ([, status]) => Number(status))
   }
 
   /** The longest turn of its event loop since the last call, in milliseconds of the processor. */

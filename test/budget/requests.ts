@@ -1,8 +1,12 @@
 import { Random } from '../../sim/random.ts'
+import type { Plain } from './node.ts'
 import { many, SHAPES } from './shapes.ts'
 
-/** A request by HTTP, or a message on the socket of a client. */
-export type Ask = [method: string, path: string, body?: string, type?: string] | string
+/** Many small requests on one connection. */
+export type Burst = { readonly pipelined: Plain[] } | { readonly messages: string[] }
+
+/** A request by HTTP, a message on the socket of a client, or a burst of either. */
+export type Ask = Plain | string | Burst
 
 /** The entries of `many/*`, which is filled anew for each round. Its deletes must stay within their limit. */
 export const MAX_MANY = 100_000
@@ -140,6 +144,13 @@ export class Requests {
         ],
       ]),
     ),
+    'GET /{path}, pipelined': () => this.#pipelined(['GET', 'many/#'], ['GET', 'none/#/*']),
+    'POST /{path}, pipelined': () =>
+      this.#pipelined(['POST', 'burst/#', '1'], ['DELETE', 'burst/#']),
+    'GET /metrics, pipelined': () => this.#pipelined(['GET', 'metrics'], ['GET', '_skerry/status']),
+    'get, burst': () => this.#burst('get', 'many/#', 'none/#'),
+    'set, burst': () => this.#burst('set', 'burst/#'),
+    'watch, burst': () => this.#burst('watch', 'many/#', 'none/#/*', `none/#/*${OPTIONS[2]}`),
     get: () => message('get', this.#path()),
     list: () => message('list', this.#pick(GLOBS) + this.#pick(OPTIONS)),
     watch: () => message('watch', this.#pick(GLOBS) + this.#pick(OPTIONS)),
@@ -181,7 +192,7 @@ export class Requests {
 
   /** A write of the entry that a request names; undefined if it names none. */
   entryFor(ask: Ask): Ask | undefined {
-    const head = (typeof ask === 'string' ? ask : ask[1]).slice(0, 50)
+    const head = (typeof ask === 'string' ? ask : Array.isArray(ask) ? ask[1] : '').slice(0, 50)
     const path = PATHS.find((each) => head.includes(each))
     return path === undefined ? undefined : ['POST', path, this.#data()]
   }
@@ -189,6 +200,22 @@ export class Requests {
   /** The number of entries for `many/*`. */
   crowd(most: number): number {
     return this.#upTo(most)
+  }
+
+  /** Repeats one of the requests, with a running number in place of `#`. */
+  #pipelined(...choices: Plain[]): Burst {
+    const [method, path, body] = this.#pick(choices)
+    const numbered = (at: number): Plain => [method, path.replace('#', `${at}`), body ?? '']
+    return { pipelined: Array.from({ length: 1 + this.#upTo(2000) }, (_, at) => numbered(at)) }
+  }
+
+  /** Repeats an operation like {@link #pipelined}. The ids stay within the limit of subscriptions, and end with 1. */
+  #burst(op: string, ...paths: string[]): Burst {
+    const path = this.#pick(paths)
+    const numbered = (at: number) =>
+      message(op, path.replace('#', `${at}`), op === 'set' ? '1' : undefined, 2 + (at % 999))
+    const messages = Array.from({ length: this.#upTo(5000) }, (_, at) => numbered(at))
+    return { messages: [...messages, message('get', 'bystander')] }
   }
 
   /** Draws a size: tiny, anywhere up to the limit, or the limit itself. */
@@ -303,6 +330,6 @@ export class Requests {
   }
 }
 
-function message(op: string, path: string, data?: string): string {
-  return `{"id":1,"op":"${op}","path":"${path}"${data === undefined ? '' : `,"data":${data}`}}`
+function message(op: string, path: string, data?: string, id = 1): string {
+  return `{"id":${id},"op":"${op}","path":"${path}"${data === undefined ? '' : `,"data":${data}`}}`
 }

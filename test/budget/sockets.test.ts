@@ -63,3 +63,27 @@ test('a client that reads gets each list that it asked for', PATIENCE, async () 
   expect(client.errors).toEqual([])
   await node.assertShared('lists')
 })
+
+test.each([
+  ['entries', (at: number) => `a/${at}`],
+  ['lists', (at: number) => `a/${at}/*`],
+  ['queries', (at: number) => `a/${at}/*\n{"limit":2}`],
+])(
+  'a socket that watches 30,000 %s in a row shares the event loop',
+  PATIENCE,
+  async (what, pathOf) => {
+    const node = await CappedNode.start()
+    const socket = await node.socket()
+    const watches = Array.from({ length: 30_000 }, (_, at) => {
+      return JSON.stringify({ id: 2 + (at % 1000), op: 'watch', path: pathOf(at) })
+    })
+    let isAnswered = false
+    socket.on('message', (data: Buffer) => (isAnswered ||= data.toString().startsWith('1\n')))
+    // Let the messages gather in the node's connection, as they do while it is busy.
+    process.kill(node.pid, 'SIGSTOP')
+    for (const message of [...watches, '{"id":1,"op":"get","path":"a"}']) socket.send(message)
+    process.kill(node.pid, 'SIGCONT')
+    await expect.poll(() => isAnswered, { timeout: 120_000 }).toBe(true)
+    await node.assertShared(what, 150)
+  },
+)

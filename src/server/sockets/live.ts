@@ -24,6 +24,7 @@ import type { Logger } from '../log.ts'
 import { parseRequest, parsingRequest, perform, type LiveRequest } from './operations.ts'
 import { Line } from './line.ts'
 import { WriteOrder } from '../http/order.ts'
+import { turnEnd } from '../http/turn.ts'
 import { textOf } from '../../runtime/utf8.ts'
 import { Outbox } from './outbox.ts'
 import { closeReason } from './reason.ts'
@@ -35,6 +36,10 @@ const MAX_SUBSCRIPTIONS = 1000
 
 /** Backpressure limits: unanswered requests and unsent bytes at which a socket is paused. */
 const MAX_IN_FLIGHT = 256
+
+/** The most requests that a socket starts in one turn of the event loop. A watch counts as several. */
+const MAX_COST_IN_TURN = 512
+const WATCH_COST = 16
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The WebSocket operations that count against `maxRequestsPerMinute`. A request with many writes counts once. */
@@ -128,6 +133,7 @@ class LiveSocket {
   readonly #longAnswers = new Line()
   #isClosed = false
   #inFlight = 0
+  #costInTurn = 0
 
   constructor(context: LiveContext, peer: Peer) {
     this.#context = context
@@ -230,12 +236,20 @@ class LiveSocket {
     this.#peer.socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error)))
   }
 
-  /** Starts queued requests in order, until too many are in flight or too many response bytes are unsent. */
+  /** Starts queued requests in order, until the socket has used its turn, or too much is in flight or unsent. */
   #begin(): void {
     while (this.#waiting.length > 0 && !this.#isFull) {
+      const request = this.#waiting.shift()!
+      if (this.#costInTurn === 0) void turnEnd().then(() => this.#endTurn())
+      this.#costInTurn += request.op === 'watch' ? WATCH_COST : 1
       this.#inFlight++
-      void this.#handle(this.#waiting.shift()!)
+      void this.#handle(request)
     }
+  }
+
+  #endTurn(): void {
+    this.#costInTurn = 0
+    this.#applyBackpressure()
   }
 
   async #handle(request: LiveRequest): Promise<void> {
@@ -366,6 +380,7 @@ class LiveSocket {
   }
 
   get #isFull(): boolean {
+    if (this.#costInTurn >= MAX_COST_IN_TURN) return true
     return this.#inFlight >= MAX_IN_FLIGHT || this.#outbox.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
