@@ -8,7 +8,7 @@ import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { startBystander } from './bystander.ts'
-import { CappedNode, IS_BY_HAND, MEASURING_AGAIN } from './node.ts'
+import { CappedNode, IS_BY_HAND, MEASURING_AGAIN, pipeline } from './node.ts'
 import { type Ask, MAX_MANY, Requests } from './requests.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
@@ -103,7 +103,7 @@ async function inStep(one: CappedNode, other: CappedNode): Promise<void> {
 async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
   if (Array.isArray(ask)) return (await node.send(...ask)).status
   if (typeof ask === 'object' && 'pipelined' in ask) {
-    const statuses = await node.pipeline(ask.pipelined)
+    const statuses = await pipeline(node.url, ask.pipelined)
     expect(statuses).toHaveLength(ask.pipelined.length)
     return Math.max(...statuses)
   }

@@ -44,6 +44,19 @@ export interface CappedOptions extends ServerOptions {
   readonly redis?: string
 }
 
+/** Sends requests on one connection without waiting for answers; resolves to their statuses. */
+export async function pipeline(url: string, requests: readonly Plain[]): Promise<number[]> {
+  const socket = connect(Number(new URL(url).port), '127.0.0.1')
+  const texts = requests.map(([method, path, body = ''], at) => {
+    const connection = at === requests.length - 1 ? 'close' : 'keep-alive'
+    const headers = `host: localhost\r\nconnection: ${connection}\r\ncontent-length: ${body.length}`
+    return `${method} /${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`
+  })
+  socket.write(texts.join(''))
+  const answers = await readAll(socket)
+  return Array.from(answers.matchAll(/HTTP\/1\.1 (\d+)/g), ([, status]) => Number(status))
+}
+
 /** A node in a process of its own, with a heap of 256 MB. */
 export class CappedNode {
   readonly url: string
@@ -119,19 +132,6 @@ export class CappedNode {
     })
     for (const message of messages) socket.send(message)
     return said.finally(() => socket.terminate())
-  }
-
-  /** Sends requests on one connection without waiting for answers; resolves to their statuses. */
-  async pipeline(requests: readonly Plain[]): Promise<number[]> {
-    const socket = connect(Number(new URL(this.url).port), '127.0.0.1')
-    const texts = requests.map(([method, path, body = ''], at) => {
-      const connection = at === requests.length - 1 ? 'close' : 'keep-alive'
-      const headers = `host: localhost\r\nconnection: ${connection}\r\ncontent-length: ${body.length}`
-      return `${method} /${path} HTTP/1.1\r\n${headers}\r\n\r\n${body}`
-    })
-    socket.write(texts.join(''))
-    const answers = await readAll(socket)
-    return Array.from(answers.matchAll(/HTTP\/1\.1 (\d+)/g), ([, status]) => Number(status))
   }
 
   /** The longest turn of its event loop since the last call, in milliseconds of the processor. */

@@ -37,15 +37,14 @@ export class LagWatch {
   }
 
   /** Measures replication lag. Resolves when the measurement is done, or after {@link MAX_WAIT_MS} at the latest. */
-  fresh(): Promise<void> {
+  async fresh(): Promise<void> {
     this.#source.asked()
-    return new Promise((resolve) => {
+    await new Promise<void>((resolve) => {
       const cancel = this.#env.setTimer(MAX_WAIT_MS, resolve)
-      void this.#measure().then(() => {
-        cancel()
-        resolve()
-      })
+      void this.#measure().then(cancel).then(resolve)
     })
+    // Take a slice, since all callers that have waited would otherwise build their answers in one turn.
+    await this.#env.nextSlice?.(false)
   }
 
   stop(): void {

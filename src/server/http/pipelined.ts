@@ -1,9 +1,20 @@
-import type { RequestListener } from 'node:http'
+import type { RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { nextSlice } from '../../runtime/event-loop.ts'
 
-/** The number of pipelined requests of each connection that wait for a time slice. */
-const waiting = new WeakMap<Socket, number>()
+/** The most pipelined requests of one connection that run at once. */
+const MAX_RUNNING = 32
+
+/** The pipelined requests of one connection. */
+interface Pipeline {
+  unstarted: number
+  /** Resolve when the latest responses are finished. */
+  readonly ends: Promise<unknown>[]
+  /** The responses that wait behind an earlier one. */
+  readonly queued: Set<ServerResponse>
+}
+
+const pipelines = new WeakMap<Socket, Pipeline>()
 
 /**
  * Starts pipelined requests in time slices, and reads no more from their connection meanwhile. Node would otherwise run
@@ -14,17 +25,25 @@ export function slicingPipelined(handle: RequestListener): RequestListener {
     // A response has no socket while an earlier one on its connection is unfinished.
     if (response.socket !== null) return handle(request, response)
     const { socket } = request
+    const pipeline = pipelines.get(socket) ?? pipelineOn(socket)
+    pipeline.queued.add(response.once('socket', () => pipeline.queued.delete(response)))
     // Pause again after each resume, since Node resumes a connection at the end of each request.
-    if (count(socket, 1) === 1) socket.pause().on('resume', pauseAgain)
-    void nextSlice().then(() => {
-      if (count(socket, -1) === 0) socket.off('resume', pauseAgain).resume()
-      handle(request, response)
-    })
+    if (pipeline.unstarted++ === 0) socket.pause().on('resume', pauseAgain)
+    const start = async (): Promise<void> => {
+      await nextSlice()
+      if (--pipeline.unstarted === 0) socket.off('resume', pauseAgain).resume()
+      if (!socket.destroyed) handle(request, response)
+    }
+    const count = pipeline.ends.push(new Promise((end) => response.once('finish', () => end(0))))
+    void Promise.resolve(count > MAX_RUNNING && pipeline.ends.shift()).then(start)
   }
 }
 
-function count(socket: Socket, change: number): number {
-  return waiting.set(socket, (waiting.get(socket) ?? 0) + change).get(socket)!
+function pipelineOn(socket: Socket): Pipeline {
+  const pipeline: Pipeline = { unstarted: 0, ends: [], queued: new Set() }
+  // End the queued responses with their connection. Node does not, so their reserved memory would never be freed.
+  socket.once('close', () => pipeline.queued.forEach((queued) => queued.destroy().emit('close')))
+  return pipelines.set(socket, pipeline).get(socket)!
 }
 
 function pauseAgain(this: Socket): void {
