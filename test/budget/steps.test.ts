@@ -7,7 +7,7 @@ import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
 import { memberJson } from '../../src/core/query/fields.ts'
 import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
 import { textOf } from '../../src/runtime/utf8.ts'
-import { ListContents } from '../../src/state/live/contents.ts'
+import { comparingEntries, ListContents } from '../../src/state/live/contents.ts'
 import { differing } from '../../src/state/live/patch.ts'
 import { View } from '../../src/state/live/view.ts'
 import { Timeline } from '../../src/state/reads/timeline.ts'
@@ -242,4 +242,19 @@ test('a view applies the changes made during its load in steps', () => {
   const contents = new ListContents(new Timeline([]))
   expect([...view.fill(0, contents, undefined)]).toHaveLength(5)
   expect(entries.filter(({ path }) => contents.get(path))).toHaveLength(5000)
+})
+
+test('the short entries of a commit are compared in steps, and replaced whole beyond 40,000 differences', () => {
+  const entries = (value: number) =>
+    Array.from({ length: 1000 }, (_, at) => {
+      return version(`a/${at}`, at, members(100).replaceAll(':1', `:${value}`))
+    })
+  const contents = new ListContents(new Timeline(entries(1)))
+  const changes = new Map(entries(2).map((entry) => [entry.path, entry]))
+  expect([...comparingEntries(contents, changes)].length).toBeGreaterThan(400)
+  const compared = atOnce(comparingEntries(contents, changes))
+  expect([compared?.size, contents.apply(changes, compared).at(-1)]).toEqual([
+    400,
+    `{"op":"replace","path":"/0/data","value":${changes.get('a/999')!.data}}`,
+  ])
 })

@@ -1,7 +1,7 @@
 import jsonPatch, { type Operation } from 'fast-json-patch'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { dataPatch } from '../../src/state/live/patch.ts'
+import { dataPatch } from './data-patch.ts'
 
 function applied(before: string, after: string): unknown {
   const operations = JSON.parse(`[${dataPatch('/data', before, after).join(',')}]`) as Operation[]

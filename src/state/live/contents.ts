@@ -1,6 +1,6 @@
 import { type Entry, entryJson, MISSING_ENTRY_JSON } from '../../core/entry.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
-import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
+import type { Steps } from '../../core/turns.ts'
 import { Timeline } from '../reads/timeline.ts'
 import { type Difference, differing, entryPatch, operation, removal } from './patch.ts'
 
@@ -10,20 +10,28 @@ const PART_CHARACTERS = 256 * 1024
 /** The estimated characters that an entry's field names, timestamps and punctuation add to its JSON text. */
 const FRAME_CHARACTERS = 90
 
+/** Data shorter than this is replaced whole, since a diff would save little. */
+const SMALL_DATA = 256
+
+/** The most differences in the patch of one commit. Its further entries are replaced whole. */
+const MAX_DIFFERENCES = 40_000
+
 /** The new visible entry at each changed path; undefined if the entry was removed. */
 export type Changes = ReadonlyMap<string, Entry | undefined>
 
-/** The differences in the data of long entries, by path. */
+/** The differences in the data of entries, by path. Other entries are replaced whole. */
 export type Compared = ReadonlyMap<string, readonly Difference[]> | undefined
 
-/** Compares long entries with their next versions in steps, since {@link Contents.apply} can't pause. */
-export function* comparingLong(contents: Contents, changes: Changes): Steps<Compared> {
+/** Compares entries with their next versions in steps, since {@link Contents.apply} can't pause. */
+export function* comparingEntries(contents: Contents, changes: Changes): Steps<Compared> {
   let compared: Map<string, Difference[]> | undefined
+  let room = MAX_DIFFERENCES
   for (const [path, after] of changes) {
-    const before = after && contents.get(path)
-    if (before === undefined || lengthOf(before) + lengthOf(after) < STEP_CHARACTERS) continue
-    compared ??= new Map()
-    yield void compared.set(path, yield* differing(before.data!, after!.data!))
+    const before = after && after.data!.length >= SMALL_DATA ? contents.get(path) : undefined
+    if (before === undefined || before.data === after!.data) continue
+    const differences = yield* differing(before.data!, after!.data!)
+    if ((room -= differences.length) < 0) break
+    yield void (compared ??= new Map()).set(path, differences)
   }
   return compared
 }

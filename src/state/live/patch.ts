@@ -1,11 +1,8 @@
 import type { Entry } from '../../core/entry.ts'
-import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
+import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 import { differenceOf } from './difference.ts'
 
 // JSON Patch (RFC 6902), built as text so that numbers keep their exact digits.
-
-/** Data shorter than this is replaced whole, since a diff would save little. */
-const SMALL_DATA = 256
 
 /** The deepest level of objects that is diffed. */
 const MAX_DEPTH = 4
@@ -39,21 +36,15 @@ export function entryPatch(
     operations.push(operation('replace', `${pointer}/updated`, `${after.updated}`))
   }
   if (before.data !== after.data) {
-    operations.push(...dataPatch(`${pointer}/data`, before.data!, after.data!, known))
+    operations.push(...dataPatch(`${pointer}/data`, after.data!, known))
   }
   return operations
 }
 
-/** Returns JSON Patch operations from `before` to `after`: a diff or a single `replace`, whichever is shorter. */
-export function dataPatch(
-  pointer: string,
-  before: string,
-  after: string,
-  known?: readonly Difference[],
-): string[] {
+/** Returns the JSON Patch operations that lead to `after`: its differences or one `replace`, whichever is shorter. */
+function dataPatch(pointer: string, after: string, differences?: readonly Difference[]): string[] {
   const whole = operation('replace', pointer, after)
-  if (after.length < SMALL_DATA) return [whole]
-  const differences = known ?? atOnce(differing(before, after))
+  if (differences === undefined) return [whole]
   const least = differences.reduce((sum, [at, , value = '']) => sum + at.length + value.length, 0)
   if (least >= whole.length) return [whole]
   const operations = differences.map(([at, op, value]) =>

@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
-import { type Changes, comparingLong, type Contents, ReloadNeeded } from './contents.ts'
+import { type Changes, comparingEntries, type Contents, ReloadNeeded } from './contents.ts'
 import type { ViewFilter } from './filtered.ts'
 import { ReplayBuffer } from './replay.ts'
 import type { Frame, Subscription } from './subscription.ts'
@@ -123,7 +123,7 @@ export class View {
     this.#seq = seq
     const seen = this.#filter ? yield* this.#filter.changes(changes) : changes
     if (seen.size === 0) return
-    const operations = this.#contents!.apply(seen, yield* comparingLong(this.#contents!, seen))
+    const operations = this.#contents!.apply(seen, yield* comparingEntries(this.#contents!, seen))
     if (operations?.length !== 0) this.#publish(operations?.join(','))
   }
 
