@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import type { Redis } from 'ioredis'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
 import type { Commit } from '../../src/store/store.ts'
@@ -250,4 +251,29 @@ describe('a commit of over 2,048 changes', () => {
     const paths = commits.flatMap(({ changes }) => changes.map(({ entry }) => entry.path))
     expect([new Set(paths).size, (await store.digest('**')).count(0, 0)]).toEqual([2500, 2500])
   })
+})
+
+test('long records go by a second connection, and by the first one while that is away', async () => {
+  const { store, keyspace } = await open()
+  const { stream } = keyspace.client as Redis
+  /** Writes and lists a long entry, and returns the mebibytes that the first connection has sent and received. */
+  const onFirst = async () => {
+    const [sent, received] = [stream.bytesWritten, stream.bytesRead]
+    await store.write([put('a', text(2 * MEBI))], 2 * MEBI)
+    expect((await store.list('*')).entries[0]!.data).toHaveLength(2 * MEBI + 2)
+    return [stream.bytesWritten - sent, stream.bytesRead - received].map((bytes) =>
+      Math.round(bytes / MEBI),
+    )
+  }
+  expect((await onFirst())[0]).toBe(2)
+  await soon(onFirst).toEqual([0, 0])
+  // Refuse new connections, and end the newest one.
+  const ids = String(await admin().client('LIST')).match(/(?<=^id=)\d+/gm)!
+  const [, most] = await admin().config('GET', 'maxclients')
+  await admin().config('SET', 'maxclients', 1)
+  onTestFinished(async () => void (await admin().config('SET', 'maxclients', most!)))
+  await admin().client('KILL', 'ID', Math.max(...ids.map(Number)))
+  await soon(onFirst).toEqual([2, 4])
+  await admin().config('SET', 'maxclients', most!)
+  await expect.poll(onFirst).toEqual([0, 0])
 })

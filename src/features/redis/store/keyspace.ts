@@ -14,6 +14,7 @@ import {
 import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
 import { pathOfDeferredKey, seqAndPath } from './layout.ts'
 import type { Walk } from '../../../store/store-engine.ts'
+import { BulkConnection } from './bulk-connection.ts'
 import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
@@ -60,6 +61,7 @@ export interface ChangePage extends Point {
 export class Keyspace {
   readonly base: string
   readonly #client: Client
+  readonly #bulk: BulkConnection
   readonly #timeoutMs: number
   readonly #env: Pick<Env, 'nextSlice'>
   #closed = false
@@ -72,10 +74,8 @@ export class Keyspace {
     this.#env = env
     this.base = base
     this.#timeoutMs = timeoutMs
-    this.#client = newClient(connection)
-    for (const [name, lua] of scripts) {
-      this.#client.defineCommand(name, { numberOfKeys: SCRIPT_KEYS.length, lua })
-    }
+    this.#client = clientWithScripts(connection)
+    this.#bulk = new BulkConnection(() => clientWithScripts(connection), timeoutMs)
   }
 
   get channel(): string {
@@ -107,6 +107,7 @@ export class Keyspace {
   close(): void {
     this.#closed = true
     this.#client.disconnect()
+    this.#bulk.close()
   }
 
   async head(): Promise<Head | undefined> {
@@ -118,14 +119,14 @@ export class Keyspace {
     return parseHead((await this.script('skerryBeat', [server, term])) as (string | null)[])
   }
 
-  async held(path: string): Promise<Held | undefined> {
-    const value = await this.record(path)
+  async held(path: string, isLong = false): Promise<Held | undefined> {
+    const value = await this.record(path, isLong)
     return value && this.decode(value)
   }
 
   /** Reads a path's record without decoding it. */
-  async record(path: string): Promise<Buffer | undefined> {
-    const read = () => this.#client.hgetBuffer(this.#key('entries'), escapePath(path))
+  async record(path: string, isLong = false): Promise<Buffer | undefined> {
+    const read = () => this.#clientFor(isLong).hgetBuffer(this.#key('entries'), escapePath(path))
     return (await this.try(read)) ?? undefined
   }
 
@@ -161,7 +162,10 @@ export class Keyspace {
       const batch = paths.slice(records.length, records.length + LOAD_BATCH)
       const page = await this.#peek(batch, PAGE_BYTES, 'stop')
       for (const record of page) {
-        records.push(typeof record === 'number' ? await this.held(paths[records.length]!) : record)
+        const isLeftOut = typeof record === 'number'
+        records.push(
+          isLeftOut ? await this.held(paths[records.length]!, record >= LONG_RECORD) : record,
+        )
       }
     }
     return records
@@ -273,7 +277,8 @@ export class Keyspace {
 
   async #recordFor([path, seq, released]: StandIn): Promise<Buffer | undefined> {
     // Compare the count of releases too. A deferred version keeps its sequence number when it becomes visible.
-    const [record, head] = await Promise.all([this.record(unescapePath(String(path))), this.head()])
+    const record = await this.record(unescapePath(String(path)), true)
+    const head = await this.head()
     const isSame = record && seqOf(record) === Number(seq) && head?.released === Number(released)
     return isSame ? record : undefined
   }
@@ -292,11 +297,20 @@ export class Keyspace {
   }
 
   #run(method: string, given: readonly Argument[]): Promise<unknown> {
+    const bytes = given.reduce<number>(
+      (sum, each) => sum + (Buffer.isBuffer(each) ? each.length : 0),
+      0,
+    )
+    const client = this.#clientFor(bytes > PAGE_BYTES)
     // `defineCommand` adds the scripts as methods that the types don't know.
-    const run = (this.#client as unknown as Record<string, Script>)[method]!
+    const run = (client as unknown as Record<string, Script>)[method]!
     const keys = SCRIPT_KEYS.map((key) => this.#key(key))
     // Passes one list, since tens of thousands of arguments overflow the stack.
-    return this.try(() => run.call(this.#client, ...keys, given))
+    return this.try(() => run.call(client, ...keys, given))
+  }
+
+  #clientFor(isLong: boolean): Client {
+    return (isLong ? this.#bulk.ready() : undefined) ?? this.#client
   }
 
   #key(name: string): string {
@@ -305,6 +319,14 @@ export class Keyspace {
 }
 
 type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
+
+function clientWithScripts(connection: ResolvedRedisOptions['connection']): Client {
+  const client = newClient(connection)
+  for (const [name, lua] of scripts) {
+    client.defineCommand(name, { numberOfKeys: SCRIPT_KEYS.length, lua })
+  }
+  return client
+}
 
 /** The smallest key above `key`. */
 export function afterKey(key: string): string {
