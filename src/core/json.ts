@@ -323,9 +323,9 @@ function comparable(json: string): string {
  */
 export function* parsing(
   text: string,
-  scalarOf: (json: string) => unknown = JSON.parse,
+  scalarOf: (json: string) => unknown = plainScalar,
 ): Steps<unknown> {
-  if (text.length < STEP_CHARACTERS && scalarOf === JSON.parse) return JSON.parse(text) as unknown
+  if (text.length < STEP_CHARACTERS && scalarOf === plainScalar) return JSON.parse(text) as unknown
   const root: unknown[] = []
   const open: Container[] = [root]
   for (let at = skipSpace(text, 0), parts = 1; at < text.length; parts++) {
@@ -349,6 +349,15 @@ export function* parsing(
     at = nextPart(text, end)
   }
   return root[0]
+}
+
+/** V8 interns the parsed strings of up to 10 characters, and growing its table of them can't pause. */
+const PADDING = ' '.repeat(11)
+
+/** Parses a scalar. Pads a short string meanwhile, so that it is not interned. */
+function plainScalar(json: string): unknown {
+  if (json[0] !== '"' || json.length > 6 * PADDING.length) return JSON.parse(json)
+  return (JSON.parse(`"${PADDING}${json.slice(1)}`) as string).slice(PADDING.length)
 }
 
 /** Sets a member as `JSON.parse` does: `__proto__` is a name like any other. */

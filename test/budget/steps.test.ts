@@ -163,6 +163,23 @@ test('a patch whose entry changes after its plan is applied again, in steps', as
   expect(JSON.parse((await state.get('a'))!.data!)).toMatchObject({ own: 1, other: 1 })
 })
 
+test('the strings of a long text are parsed as JSON.parse parses them', () => {
+  const strings = fc.array(
+    fc.string({
+      unit: fc.oneof(
+        fc.constantFrom(' ', '"', '\\', '\0', '\ud800'),
+        fc.string({ unit: 'binary', maxLength: 1 }),
+      ),
+      maxLength: 14,
+    }),
+  )
+  fc.assert(
+    fc.property(strings, (value) => {
+      expect(atOnce(parsing(JSON.stringify(value) + ' '.repeat(40_000)))).toEqual(value)
+    }),
+  )
+})
+
 test('a filter’s result is printed in steps as JSON.stringify prints it', () => {
   const long = `"${'x'.repeat(40_000)}"`
   const odd = { withDate: true, withBoxedValues: true, withSparseArray: true, withMap: true }
