@@ -64,6 +64,9 @@ test.each(['finish', 'close'])(
     for (const size of [64 * KIB, MIB]) await capacity.hold(large, size)
     expect(capacity.answers.held).toBe(64 * KIB)
     const [[stuckMs, stuck]] = large.raw.setTimeout.mock.calls as [[number, () => void]]
+    // Only the second timeout finds data that the client has not read.
+    stuck()
+    Object.assign(large.raw, { writableLength: 1 })
     stuck()
     large.raw.emit(event)
     expect([stuckMs, large.raw.destroy.mock.calls, capacity.answers.held]).toEqual([

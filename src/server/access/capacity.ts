@@ -108,7 +108,8 @@ export class Capacity {
     this.#holding.add(raw)
     const release = await this.answers.take(clientOf(request.principal, request.ip), characters)
     whenOver(raw, release)
-    raw.setTimeout(STUCK_MS, () => raw.destroy())
+    // Spare a response with nothing unsent. It waits for the node, and not for its client.
+    raw.setTimeout(STUCK_MS, () => raw.writableLength > 0 && raw.destroy())
   }
 
   /** Reads an entry for a client. For a large entry, first waits for free memory and yields to other clients. */
