@@ -49,6 +49,23 @@ test.each([7, { version: {} }, { inUse: 1 }])('%j is no report', async (applied)
   })
 })
 
+test('concurrent listings share one that reads the settings one at a time, and a later one is new', async () => {
+  const { office, rollouts } = await fleet()
+  for (const path of 'abc') await put(office, path, 1).then(() => rollouts.report(path, {}))
+  const { store } = office
+  const placed = store.placed.bind(store)
+  let [reading, most] = [0, 0]
+  let later: ReturnType<Rollouts['lastKnown']> | undefined
+  const reads = vi.spyOn(store, 'placed').mockImplementation(async (path) => {
+    most = Math.max(most, ++reading)
+    if (path === 'c') later ??= put(office, 'a', { version: 'v2' }).then(() => rollouts.lastKnown())
+    return placed(path).finally(() => reading--)
+  })
+  await Promise.all(Array.from({ length: 50 }, () => rollouts.lastKnown()))
+  expect((await later)![0]).toMatchObject({ path: 'a', version: 'v2' })
+  expect([reads.mock.calls.length, most]).toEqual([6, 1])
+})
+
 test('a node reports on at most 100 entries, and deleted ones make room', async () => {
   const { office, rollouts } = await fleet()
   for (let n = 0; n < 100; n++) await put(office, `${n}`, 1).then(() => rollouts.report(`${n}`, {}))

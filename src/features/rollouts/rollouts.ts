@@ -5,6 +5,7 @@ import { untilDone } from '../../core/once.ts'
 import { matches, pathFault } from '../../core/path.ts'
 import { APP_PATH, type Applied } from '../../core/rollout.ts'
 import { serial } from '../../core/serial.ts'
+import { Turns } from '../../core/turns.ts'
 import type { Commit, SequencedEntry } from '../../store/store.ts'
 import type { Fleet } from '../../sync/fleet/fleet.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
@@ -38,6 +39,8 @@ export class Rollouts implements SyncExtension {
   readonly #trials: Trials
   readonly #probes: Probes
   readonly #inTurn = serial()
+  readonly #listInTurn = serial()
+  #nextListing: Promise<Rollout[]> | undefined
 
   constructor({ context, fleet }: Sync) {
     this.#context = context
@@ -136,10 +139,17 @@ export class Rollouts implements SyncExtension {
    * Lists the rollout state of all settings from stored reports, without pinging peers first. The result may be stale:
    * the loss of a metered connection can go unnoticed for minutes.
    */
-  async lastKnown(): Promise<Rollout[]> {
-    await this.#load()
-    const all = await Promise.all(this.#reportedPaths.map((path) => this.#rollout(path)))
-    return all.filter(({ path, version }) => version !== undefined || path === APP_PATH)
+  lastKnown(): Promise<Rollout[]> {
+    // Share the next listing between all callers that wait for it. It reads each setting, which may be large.
+    return (this.#nextListing ??= this.#listInTurn(async () => {
+      this.#nextListing = undefined
+      await this.#load()
+      const all: Rollout[] = []
+      await new Turns(this.#context.env).each(this.#reportedPaths, async (path) => {
+        all.push(await this.#rollout(path))
+      })
+      return all.filter(({ path, version }) => version !== undefined || path === APP_PATH)
+    }))
   }
 
   /** Reports which nodes have applied the setting at `path`. Pings silent peers first, which takes up to 4 s. */
@@ -161,16 +171,16 @@ export class Rollouts implements SyncExtension {
 
   /** Pings the connected peers that replicate any of the settings at `paths`, to check that they still respond. */
   async #probe(paths: readonly string[]): Promise<void> {
-    const { store, admitted } = this.#context
+    const { store, admitted, env } = this.#context
     const isUrgentByPeer = new Map<string, boolean>()
-    for (const path of paths) {
+    await new Turns(env).each(paths, async (path) => {
       const entry = await store.read(path)
-      if (entry === undefined && path !== APP_PATH) continue
+      if (entry === undefined && path !== APP_PATH) return
       const isFresh = entry !== undefined && store.time() - stampOf(entry) < FRESH_VERSION_NS
       for (const peer of this.#peersOf(path)) {
         if (isFresh || !isUrgentByPeer.has(peer)) isUrgentByPeer.set(peer, isFresh)
       }
-    }
+    })
     const probes = [...isUrgentByPeer].flatMap(([peer, isUrgent]) => {
       const link = admitted.get(peer)
       return link === undefined ? [] : this.#probes.probe(link, isUrgent)
@@ -245,9 +255,9 @@ export class Rollouts implements SyncExtension {
     const after = amended(before ?? { path }, version, report, Number(env.now() / NS_PER_MS))
     if (JSON.stringify(after) === JSON.stringify(before)) return
     const others: Receipt[] = []
-    for (const other of this.#ownExcept(path)) {
+    await new Turns(env).each(this.#ownExcept(path), async (other) => {
       if (other.path === APP_PATH || (await store.read(other.path))) others.push(other)
-    }
+    })
     if (others.length >= MAX_RECEIPTS) {
       throw skerryError(
         'REQUEST_INVALID',
