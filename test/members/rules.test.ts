@@ -244,6 +244,22 @@ test.each([
   expect(contests.filter(({ isCertain }) => isCertain).map(({ members }) => members)).toEqual(lost)
 })
 
+test.each([
+  ['7', [['left']]],
+  ['{}', []],
+])(
+  'a count in an empty object that %s replaces is a certain conflict of %j',
+  async (data, lost) => {
+    const { a, b, env } = await twoShops('{}')
+    await sell(a)
+    env.advance(1000)
+    const { contests } = await a.take(await b.set(data))
+    expect(contests.filter(({ isCertain }) => isCertain).map(({ members }) => members)).toEqual(
+      lost,
+    )
+  },
+)
+
 test('a flat copy that is added to counts as a whole write of its time', async () => {
   const { a, b, env } = await twoShops(LAMP)
   const upgraded = await shop('upgraded', env)
