@@ -59,10 +59,7 @@ export class Group extends Staging {
     return this.rangeDeletes.slice(this.#context.rangeDeletes?.length)
   }
 
-  /**
-   * Reads a path's newest record, including the writes of this commit. If an unfinished delete of a glob covers the
-   * path, its tombstone is added to this commit first.
-   */
+  /** Reads a path's newest record, with this commit's writes. Adds the tombstone of a pending range delete first. */
   held(path: string): Held | undefined {
     const staged = this.records.get(path)
     if (staged !== undefined) return staged
@@ -318,10 +315,7 @@ export class Group extends Staging {
     return true
   }
 
-  /**
-   * Applies an operator's decision on a version that was held back because it may undo a delete. `release` accepts the
-   * version, and `drop` deletes it. The result replicates as a local change.
-   */
+  /** Accepts (`release`) or deletes (`drop`) a withheld version. The result replicates as a local change. */
   resolve(path: string, how: 'release' | 'drop'): boolean {
     const kept = this.#context.withheld(path)
     if (kept === undefined) return false
