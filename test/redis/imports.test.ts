@@ -1,5 +1,6 @@
 // @module-tag transfer
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
 import { Imports, PART_ENTRIES, WATCH_MS } from '../../src/features/transfer/parts.ts'
 import { version } from '../../tools/testing/store/scene.ts'
 import { aroundCommits, sharedRedis, soon } from './scene.ts'
@@ -63,6 +64,9 @@ test('a failed check for abandoned imports is reported, and the next one comes',
   const notes = vi.spyOn(store, 'notes').mockRejectedValueOnce(new Error('broken'))
   await check()
   expect(() => env.advance(0)).toThrow('broken')
+  notes.mockRejectedValueOnce(skerryError('REDIS_UNAVAILABLE', 'away'))
   await check()
-  expect(notes).toHaveBeenCalledTimes(2)
+  // This would throw if an absent Redis were reported too.
+  await check()
+  expect(notes).toHaveBeenCalledTimes(3)
 })

@@ -108,7 +108,8 @@ export class Imports {
       return new Set(saved.keys())
     }
     const failed = (error: unknown): void => {
-      this.#report(error)
+      // Skip the report while the store is away or busy, since it says so itself.
+      if (!(error instanceof SkerryError && error.status === 503)) this.#report(error)
       this.#watch(earlier)
     }
     this.#later(WATCH_MS, () => void check().then((found) => this.#watch(found), failed))
