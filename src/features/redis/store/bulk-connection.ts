@@ -1,34 +1,53 @@
-import { type Client, connect } from '../connection.ts'
+import { type Client, connect, isRefusal } from '../connection.ts'
+
+/** The time without a command after which the connection is closed. A gateway could otherwise drop it unnoticed. */
+const IDLE_MS = 30_000
 
 /**
  * A second connection to Redis, for long commands and replies. On the first one, each small command would wait for their
- * transfer. It is opened at its first use, so a store of small entries never has it.
+ * transfer. It is opened on demand, so a store of small entries never has it.
  */
 export class BulkConnection {
   readonly #make: () => Client
   readonly #timeoutMs: number
-  readonly #closed = new AbortController()
-  #client: Client | undefined
+  #open: { client: Client; idle: NodeJS.Timeout; closed: AbortController } | undefined
 
   constructor(make: () => Client, timeoutMs: number) {
     this.#make = make
     this.#timeoutMs = timeoutMs
   }
 
-  /** Returns the client if it is connected. The caller uses the first connection otherwise. */
-  ready(): Client | undefined {
-    if (this.#client === undefined && !this.#closed.signal.aborted) {
-      this.#client = this.#make()
-      // Try again at the next use. The first connection reports that Redis is away.
-      connect(this.#client, this.#timeoutMs, this.#closed.signal).catch(
-        () => (this.#client = undefined),
-      )
+  /** Sends a command on this connection. Uses `first` instead while this one is not ready. */
+  async send<T>(command: (client: Client) => Promise<T>, first: Client): Promise<T> {
+    const { client, idle } = (this.#open ??= this.#opened())
+    idle.refresh()
+    if (client.status !== 'ready') return command(first)
+    try {
+      return await command(client)
+    } catch (error) {
+      // Give the connection up after a timeout, since no heartbeat shows whether it still works.
+      if (!isRefusal(error)) this.#end(client)
+      throw error
     }
-    return this.#client?.status === 'ready' ? this.#client : undefined
   }
 
   close(): void {
-    this.#closed.abort()
-    this.#client?.disconnect()
+    if (this.#open !== undefined) this.#end(this.#open.client)
+  }
+
+  #opened() {
+    const [client, closed] = [this.#make(), new AbortController()]
+    // Try again at the next use. The first connection reports that Redis is away.
+    connect(client, this.#timeoutMs, closed.signal).catch(() => this.#end(client))
+    const idle = setTimeout(() => this.#end(client), IDLE_MS + this.#timeoutMs).unref()
+    return { client, idle, closed }
+  }
+
+  #end(client: Client): void {
+    if (this.#open?.client !== client) return
+    clearTimeout(this.#open.idle)
+    this.#open.closed.abort()
+    this.#open = undefined
+    client.disconnect()
   }
 }

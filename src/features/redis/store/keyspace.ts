@@ -126,8 +126,8 @@ export class Keyspace {
 
   /** Reads a path's record without decoding it. */
   async record(path: string, isLong = false): Promise<Buffer | undefined> {
-    const read = () => this.#clientFor(isLong).hgetBuffer(this.#key('entries'), escapePath(path))
-    return (await this.try(read)) ?? undefined
+    const read = (client: Client) => client.hgetBuffer(this.#key('entries'), escapePath(path))
+    return (await this.#send(read, isLong)) ?? undefined
   }
 
   /** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
@@ -301,16 +301,15 @@ export class Keyspace {
       (sum, each) => sum + (Buffer.isBuffer(each) ? each.length : 0),
       0,
     )
-    const client = this.#clientFor(bytes > PAGE_BYTES)
-    // `defineCommand` adds the scripts as methods that the types don't know.
-    const run = (client as unknown as Record<string, Script>)[method]!
     const keys = SCRIPT_KEYS.map((key) => this.#key(key))
+    // `defineCommand` adds the scripts as methods that the types don't know.
     // Passes one list, since tens of thousands of arguments overflow the stack.
-    return this.try(() => run.call(client, ...keys, given))
+    const run = (client: unknown) => (client as Record<string, Script>)[method]!(...keys, given)
+    return this.#send(run, bytes > PAGE_BYTES)
   }
 
-  #clientFor(isLong: boolean): Client {
-    return (isLong ? this.#bulk.ready() : undefined) ?? this.#client
+  #send<T>(command: (client: Client) => Promise<T>, isLong: boolean): Promise<T> {
+    return this.try(() => (isLong ? this.#bulk.send(command, this.#client) : command(this.#client)))
   }
 
   #key(name: string): string {
