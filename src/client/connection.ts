@@ -66,7 +66,7 @@ export interface Target {
   readonly WebSocket: SocketClass
 }
 
-/** The socket to a node. It reconnects with jittered backoff, and at once if the network or the page is back. */
+/** The socket to a node. It reconnects with jittered backoff, or at once when the device or browser tab wakes up. */
 export class Connection {
   readonly #target: Target
   readonly #user: ConnectionUser

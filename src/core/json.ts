@@ -351,7 +351,7 @@ export function* parsing(
   return root[0]
 }
 
-/** V8 interns the parsed strings of up to 10 characters, and growing its table of them can't pause. */
+/** The prefix that takes a string beyond 10 characters. V8 interns shorter ones, in a table that is slow to grow. */
 const PADDING = ' '.repeat(11)
 
 /** Parses a scalar. Pads a short string meanwhile, so that it is not interned. */

@@ -1,6 +1,6 @@
 import type { CancelTimer, Env } from './env.ts'
 
-/** Runs a step every `periodMs`, and at once when woken. Steps never overlap: a wake during one adds one more. */
+/** Runs a task every `periodMs`, and on demand. Runs never overlap: a demand during one run queues the next. */
 export class PeriodicTask {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #periodMs: number

@@ -51,7 +51,7 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   readonly relay?: LeaderRelay
   /** The metadata records (notes) whose names begin with `prefix`, sorted by name. */
   notes(prefix: string): Promise<Required<Note>[]>
-  /** Saves metadata records atomically; the last of each name wins. By default, only the leading server may. */
+  /** Saves metadata records atomically; the last of each name wins. A shared store needs its lease, or `by`. */
   saveNotes(notes: readonly Note[], by?: 'any server'): Promise<void>
   /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */
   backup?(): AsyncIterable<Uint8Array>

@@ -267,7 +267,7 @@ test('long records go by a second connection, and by the first one while that is
   }
   expect((await onFirst())[0]).toBe(2)
   await soon(onFirst).toEqual([0, 0])
-  // Refuse new connections, and end the newest one.
+  // Kill the second connection, which is Redis's newest client. Keep it from reconnecting by `maxclients`.
   const ids = String(await admin().client('LIST')).match(/(?<=^id=)\d+/gm)!
   const [, most] = await admin().config('GET', 'maxclients')
   await admin().config('SET', 'maxclients', 1)

@@ -54,7 +54,7 @@ export function versionIn(entry: Entry): Version {
   return version
 }
 
-/** Decodes the merge metadata of entries into the cache, with a pause after each. A merge then takes less time. */
+/** Warms the cache of decoded merge metadata, with a pause after each entry. The merge itself can't pause. */
 export function* unpacking(...entries: Entry[]): Steps<void> {
   for (const entry of entries) if (entry.members !== undefined) yield void versionIn(entry)
 }

@@ -20,7 +20,7 @@ export interface Whole extends Stamped {
 /** A write of one member of an entry's data; an undefined `text` removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /** The stamp of the last write to this field by anyone else, as this writer knew it, or 0. It reveals conflicts. */
+  /** The timestamp of the last write by another author that this writer had seen, or 0. Conflict detection uses it. */
   readonly knew: bigint
 }
 

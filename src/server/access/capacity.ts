@@ -108,7 +108,7 @@ export class Capacity {
     this.#holding.add(raw)
     const release = await this.answers.take(clientOf(request.principal, request.ip), characters)
     whenOver(raw, release)
-    // Spare a response with nothing unsent. It waits for the node, and not for its client.
+    // Close the connection only if unsent data waits for the client. Otherwise the node itself is the slow side.
     raw.setTimeout(STUCK_MS, () => raw.writableLength > 0 && raw.destroy())
   }
 

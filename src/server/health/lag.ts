@@ -43,7 +43,7 @@ export class LagWatch {
       const cancel = this.#env.setTimer(MAX_WAIT_MS, resolve)
       void this.#measure().then(cancel).then(resolve)
     })
-    // Take a slice, since all callers that have waited would otherwise build their answers in one turn.
+    // Wait for a time slice. All waiting callers would otherwise build their answers in one turn of the event loop.
     await this.#env.nextSlice?.(false)
   }
 

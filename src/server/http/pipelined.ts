@@ -8,7 +8,7 @@ const MAX_RUNNING = 32
 /** The pipelined requests of one connection. */
 interface Pipeline {
   unstarted: number
-  /** Resolve when the latest responses are finished. */
+  /** The completion promises of the latest responses, oldest first. */
   readonly ends: Promise<unknown>[]
   /** The responses that wait behind an earlier one. */
   readonly queued: Set<ServerResponse>

@@ -44,7 +44,7 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /** Measures the wall clock's jump since the last comparison with a peer; 0 if it is small, or that is long ago. */
+  /** Measures the wall clock's jump since the last comparison with a peer. Small jumps and old comparisons give 0. */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured

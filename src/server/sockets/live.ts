@@ -36,11 +36,11 @@ const MAX_SUBSCRIPTIONS = 1000
 
 /** Backpressure limits: unanswered requests and unsent bytes at which a socket is paused. */
 const MAX_IN_FLIGHT = 256
+const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The most requests that a socket starts in one turn of the event loop. A watch counts as several. */
 const MAX_COST_IN_TURN = 512
 const WATCH_COST = 16
-const MAX_BUFFERED_BYTES = 1024 * 1024
 
 /** The WebSocket operations that count against `maxRequestsPerMinute`. A request with many writes counts once. */
 const WRITES: ReadonlySet<LiveRequest['op']> = new Set([

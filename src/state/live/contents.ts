@@ -13,16 +13,16 @@ const FRAME_CHARACTERS = 90
 /** Data shorter than this is replaced whole, since a diff would save little. */
 const SMALL_DATA = 256
 
-/** The most differences in the patch of one commit. Its further entries are replaced whole. */
+/** The most JSON Patch operations from diffs for one commit. Further entries are sent whole. */
 const MAX_DIFFERENCES = 40_000
 
 /** The new visible entry at each changed path; undefined if the entry was removed. */
 export type Changes = ReadonlyMap<string, Entry | undefined>
 
-/** The differences in the data of entries, by path. Other entries are replaced whole. */
+/** The diffs of changed entries, by path. An entry without a diff is sent whole. */
 export type Compared = ReadonlyMap<string, readonly Difference[]> | undefined
 
-/** Compares entries with their next versions in steps, since {@link Contents.apply} can't pause. */
+/** Diffs each changed entry against its old version, with pauses. {@link Contents.apply} then needs no pause. */
 export function* comparingEntries(contents: Contents, changes: Changes): Steps<Compared> {
   let compared: Map<string, Difference[]> | undefined
   let room = MAX_DIFFERENCES

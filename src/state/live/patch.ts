@@ -71,7 +71,7 @@ export function* differing(
     const [from, to] = [old.get(name), changed.get(name)]
     if (from === to) continue
     if (REFUSED_NAMES.has(name) || name.length > STEP_CHARACTERS) return whole
-    // Escape the name for a JSON Pointer (RFC 6901). Split and join, since `replaceAll` needs far more memory.
+    // Escape the name for a JSON Pointer (RFC 6901). Avoid `replaceAll`, which takes far more memory on long names.
     const at = `${pointer}/${name.split('~').join('~0').split('/').join('~1')}`
     if (to === undefined) yield void differences.push([at])
     else if (from === undefined) yield void differences.push([at, 'add', to])

@@ -186,7 +186,7 @@ export class View {
     }
   }
 
-  /** Sends `operations` to all subscribers as a JSON Patch. Sends a snapshot instead if they are missing or longer. */
+  /** Sends `operations` to all subscribers as a JSON Patch. Without them, or if it is shorter, sends a snapshot. */
   #publish(operations: string | undefined): void {
     const previous = this.#version
     this.#version = this.#nextVersion()

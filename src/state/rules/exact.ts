@@ -34,7 +34,7 @@ type Restate<T> = (text: string | undefined, part: T, depth: number) => Restated
 /** The members or elements of a container in the result. Elements have empty names. */
 type After<T> = Iterable<[name: string, part: T]>
 
-/** Walks a long value beside its text, since a printed copy of the whole would take much memory. */
+/** Serialises a long value part by part against its original text. A full copy would take much memory. */
 function* ofValue(text: string | undefined, value: unknown, depth: number): Restated {
   const isLong = text !== undefined && text.length >= STEP_CHARACTERS && isPlainContainer(value)
   if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {

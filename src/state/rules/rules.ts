@@ -60,7 +60,7 @@ export interface RulesOptions {
   readonly report: (failure: HookFailure) => void
 }
 
-/** The user's schemas, limits and hooks, by path or glob. For each kind, the most specific pattern with it applies. */
+/** The user's schemas, limits and hooks, by path or glob. For each kind of rule, the most specific pattern wins. */
 export class Rules {
   readonly #rules: readonly Rule[]
   readonly #static: boolean

@@ -91,7 +91,7 @@ export class Writer {
     return this.#write(asked, { writes, result }, turns, characters)
   }
 
-  /** Applies writes to the store. Writes that must wait for other nodes first reserve a place for that. */
+  /** Applies writes to the store. With a commit level, first reserves a slot among the writes that await peers. */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     plan: Plan<T>,

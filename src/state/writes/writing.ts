@@ -288,7 +288,7 @@ export class Planner {
     return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
-  /** Applies a patch to the JSON `base`. Returns any error, so that a failed precondition can take precedence. */
+  /** Applies a patch to `base`. Returns an error instead of throwing, since a failed precondition is reported first. */
   *#patching(
     base: string,
     { data, form = 'merge' }: WriteRequest & { op: 'patch' },

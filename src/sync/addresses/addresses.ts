@@ -115,7 +115,7 @@ export class Addresses {
     return before
   }
 
-  /** True if this node has no configured peers, or has completed its first sync. With a leader, only that counts. */
+  /** True after the first sync, or without configured peers. If there is a leader, that sync must be with it. */
   async hasSynced(): Promise<boolean> {
     const { store, admitted } = this.#context
     if (this.#hasSynced || this.linked.length === 0) return true

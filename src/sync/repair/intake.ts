@@ -29,7 +29,7 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
-  /** Tests whether the peer had acknowledged a local change when this was read. If not, its write is a conflict. */
+  /** Tests a local change against a snapshot of the peer's acknowledgements. An unacknowledged one may conflict. */
   readonly peerHasSeen: HasSeen
   /** The paths and globs for which this node has asked the peer to resume replication from a checkpoint. */
   readonly checkpointed: readonly string[]

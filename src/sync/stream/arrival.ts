@@ -6,7 +6,7 @@ import type { Peering } from '../protocol/peering.ts'
 import { collectedTo } from '../tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
-/** The largest entry that every release stores. An older peer may silently drop a larger one, and still go on. */
+/** The size limit of entries in old releases. An old peer may drop a larger entry, yet advance its checkpoint. */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
 /** The replication progress of a newly connected peer for one path or glob (`key`). */

@@ -6,7 +6,7 @@ const MAX_PATHS = 1000
  * or may undo a delete. Hidden changes don't count towards a quorum.
  */
 export class HiddenChanges {
-  /** The paths that the peer stores but hides, oldest first, with the sequence number of that acknowledgement. */
+  /** The paths that the peer hides from its readers, oldest first, each with its acknowledged sequence number. */
   readonly #paths = new Map<string, number>()
   /** The last sequence number whose path was dropped to save memory. Changes up to it count as hidden. */
   #hiddenUpTo = 0

@@ -25,7 +25,7 @@ export class BulkConnection {
     try {
       return await command(client)
     } catch (error) {
-      // Give the connection up after a timeout, since no heartbeat shows whether it still works.
+      // Close the connection after a timeout, since no heartbeat checks it.
       if (!isRefusal(error)) this.#end(client)
       throw error
     }

@@ -33,7 +33,7 @@ import { prioritized } from './priority.ts'
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
 
-/** The most changes of a heavy commit to publish at once. Each part of a peer's batch stays within this limit. */
+/** The most changes of a large commit that listeners get in one call. Larger commits reach them in batches. */
 const CHANGES_AT_ONCE = PART / ROW_WEIGHT
 
 /** Size of the record cache, in characters of paths and data. */

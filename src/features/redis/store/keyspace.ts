@@ -41,7 +41,7 @@ export type Argument = string | number | Buffer
 /** A prefetched record. A number is the size in bytes of a record too large for the reply. Undefined means none. */
 export type Peeked = Held | number | undefined
 
-/** Names a long record that a page leaves out. `released` is the store's count of releases at that time. */
+/** A placeholder for a long record in a page. `released` is the store's count of releases when the page was read. */
 type StandIn = readonly [path: Buffer, seq: Buffer, released: Buffer]
 
 /** A page of keys and values, with the feed position at the time of the read. */
@@ -257,7 +257,7 @@ export class Keyspace {
   /** Runs a script that reads a page. A long reply waits for a time slice, so that small requests go first. */
   async pageScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
     const page = await this.binaryScript(name, [...given, LONG_RECORD])
-    // Read the page in one step if a long record has changed meanwhile. The page must show one moment.
+    // Reread the page with all its records if a long one has changed meanwhile. A page must be a consistent snapshot.
     const inOneStep = () => this.binaryScript(name, [...given, Number.MAX_SAFE_INTEGER])
     const reply = (await this.#filled(page)) ?? (await inOneStep())
     if (reply.length > LONG_REPLY) await this.#env.nextSlice?.(false)
@@ -303,7 +303,7 @@ export class Keyspace {
     )
     const keys = SCRIPT_KEYS.map((key) => this.#key(key))
     // `defineCommand` adds the scripts as methods that the types don't know.
-    // Passes one list, since tens of thousands of arguments overflow the stack.
+    // Pass one list, since tens of thousands of arguments overflow the stack.
     const run = (client: unknown) => (client as Record<string, Script>)[method]!(...keys, given)
     return this.#send(run, bytes > PAGE_BYTES)
   }

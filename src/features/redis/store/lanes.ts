@@ -15,7 +15,7 @@ const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
 /** The names of locks on things other than paths. A leading slash keeps them apart from paths. */
 const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']
 
-/** An empty request. It completes after all earlier light requests. */
+/** A barrier in the queue of small writes. It writes nothing, and completes after all earlier writes. */
 const BARRIER: Work<void> = { paths: [], isBehind: true, run: () => undefined }
 
 interface Queued extends Request {

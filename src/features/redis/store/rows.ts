@@ -1,4 +1,4 @@
-/** The operations on rows. `commit-script.ts` has a Lua function for each. */
+/** The operations on rows. `commit-script.ts` runs them: `deleted` after the commit, and the others in it. */
 type Operation =
   | ('read' | 'deferred' | 'note')
   | ('put' | 'release' | 'purge' | 'tombstone')
