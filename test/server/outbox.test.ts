@@ -15,7 +15,8 @@ function scene() {
       stream.write(data)
     },
   }
-  return { stream, socket, sent, outbox: new Outbox(socket as unknown as WebSocket, stream) }
+  const outbox = new Outbox(socket as unknown as WebSocket, stream, () => undefined)
+  return { stream, socket, sent, outbox }
 }
 
 const inParts = (...texts: string[]) => ({ text: '', parts: texts.map((text) => ({ text })) })

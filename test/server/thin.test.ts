@@ -1,6 +1,8 @@
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
 import { run, scratchDir } from '../cli/command.ts'
@@ -114,6 +116,49 @@ test.each([
     await becomes(() => watch.value?.filter(({ data }) => data === TEXT).length, 301)
     expect((await client.get('prices/long'))?.data).toBe(TEXT)
     expect(gate.bytes < 30 * TEXT.length).toBe(is)
+  },
+)
+
+/** Opens a compressed socket, and calls `act` when the first bytes of a long snapshot arrive. */
+async function duringSnapshot(node: Server, path: string, act: (socket: WebSocket) => unknown) {
+  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/${path}`)
+  onTestFinished(() => socket.terminate())
+  const messages: string[] = []
+  socket.on('message', (data: Buffer) => messages.push(data.toString()))
+  socket.once('upgrade', ({ socket: stream }) => {
+    const onData = () => {
+      // The greeting alone is shorter.
+      if (stream.bytesRead < 1000) return
+      stream.off('data', onData)
+      act(socket)
+    }
+    socket.once('open', () => stream.on('data', onData))
+  })
+  await once(socket, 'open')
+  return { socket, messages }
+}
+
+test('a request during a long compressed snapshot leaves the socket open to further ones', async () => {
+  const node = await runningNode({ compress: 'always' })
+  await fill(node, 'prices', 1000)
+  const ping = (id: number) => (socket: WebSocket) => socket.send(`{"id":${id},"op":"ping"}`)
+  const { socket, messages } = await duringSnapshot(node, '_skerry/live', ping(2))
+  socket.send('{"id":1,"op":"watch","path":"prices/*"}')
+  await becomes(() => messages.some((text) => text.startsWith('1\n{"snapshot":true')))
+  ping(3)(socket)
+  await becomes(() => messages.slice(-2), ['2\n{"result":null}', '3\n{"result":null}'])
+})
+
+test.each(['prices/*', '_skerry/live'])(
+  'a subscriber at %s that falls behind during a long compressed snapshot gets the next one',
+  async (path) => {
+    const node = await runningNode({ compress: 'always' })
+    await fill(node, 'prices', 1000)
+    const { socket, messages } = await duringSnapshot(node, path, () =>
+      node.state.delete('prices/*'),
+    )
+    if (path === '_skerry/live') socket.send('{"id":1,"op":"watch","path":"prices/*"}')
+    await becomes(() => messages.at(-1)?.slice(-10), '"data":[]}')
   },
 )
 

@@ -141,7 +141,10 @@ class LiveSocket {
     this.#order = new WriteOrder(context.store.keepsOrder)
     const { socket, stream } = peer
     this.#remote = (stream as Partial<Socket>).remoteAddress
-    this.#outbox = new Outbox(socket, stream)
+    this.#outbox = new Outbox(socket, stream, () => {
+      for (const subscription of this.#subscriptions.values()) subscription.drained()
+      this.#applyBackpressure()
+    })
     this.#greet()
     this.#connection = { caller: clientOf(peer.principal, this.#remote), ended: new Set() }
     // `binaryType` is left at 'nodebuffer', so each message is one Buffer.
@@ -150,10 +153,6 @@ class LiveSocket {
       if (renewalIn(data as Buffer, isBinary) === undefined) this.#receive(data as Buffer)
     })
     socket.once('close', () => this.#closed())
-    stream.on('drain', () => {
-      for (const subscription of this.#subscriptions.values()) subscription.drained()
-      this.#applyBackpressure()
-    })
   }
 
   sendLeaderState(leader: string | undefined): void {

@@ -20,6 +20,7 @@ let waiting: Outbox[] = []
 export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex
+  readonly #drained: () => void
   /** Batches the responses of one event-loop turn into one message. Used only if the client supports batches. */
   readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
   readonly #deflates: boolean
@@ -31,10 +32,14 @@ export class Outbox {
   /** True if several responses may share one WebSocket message. Set once the client batches its requests. */
   joins = false
 
-  /** @param stream the WebSocket's underlying connection */
-  constructor(socket: WebSocket, stream: Duplex) {
+  /**
+   * @param stream the WebSocket's underlying connection
+   * @param drained called when the stream has drained, and after each long message
+   */
+  constructor(socket: WebSocket, stream: Duplex, drained: () => void) {
     this.#socket = socket
-    this.#stream = stream
+    this.#stream = stream.on('drain', drained)
+    this.#drained = drained
     this.#deflates = socket.extensions === 'permessage-deflate'
   }
 
@@ -103,6 +108,8 @@ export class Outbox {
     this.#queued = undefined
     this.#queuedCharacters = 0
     for (const [write, frame] of held) this.#write(write, frame)
+    // Compressed fragments may never fill the stream, which then emits no `drain`.
+    setImmediate(this.#drained)
   }
 
   /** Runs `write`, or queues it while a fragmented message is being sent. `frame` is the data to be written. */

@@ -63,7 +63,7 @@ export class SocketTargets {
   subscribe(socket: WebSocket, stream: Duplex, request: SubscriptionRequest): void {
     const { pattern, version, range } = request
     this.#heartbeat.follow(socket)
-    const outbox = new Outbox(socket, stream)
+    const outbox = new Outbox(socket, stream, () => subscription.drained())
     const subscriber: Subscriber = {
       frame: (frame) => outbox.send(frame),
       ended: (reason) => socket.close(...CLOSINGS[reason]),
@@ -73,7 +73,6 @@ export class SocketTargets {
     }
     const state = pattern === STATUS_PATH ? this.#parts.board : this.state
     const subscription = state.watch(pattern, subscriber, version, range)
-    stream.on('drain', () => subscription.drained())
     socket.once('close', () => subscription.close())
   }
 
