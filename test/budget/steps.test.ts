@@ -84,9 +84,9 @@ test('long strings, numbers and blanks are judged as JSON.parse judges them', ()
 })
 
 test('a member is found in long data as in short data', () => {
-  const name = fc.constantFrom('a', 'ba', '\\u0061', 'b')
+  const name = fc.constantFrom('a', 'ba', '\\u0061', 'b', '\\/', '\\u00e9', '\\"')
   const member = fc.tuple(name, fc.constantFrom('1', '2', '"a"', '{"a":3}', '{"b":{"a":4}}'))
-  const path = fc.constantFrom(['a'], ['b', 'a'], [''])
+  const path = fc.constantFrom(['a'], ['b', 'a'], [''], ['/'], ['é'], ['"'])
   const check = fc.property(fc.array(member, { maxLength: 4 }), path, (all, names) => {
     const text = `{${all.map(([one, value]) => `"${one}":${value}`).join()}}`
     expect(memberJson(text + ' '.repeat(40_000), names)).toBe(memberJson(text, names))
