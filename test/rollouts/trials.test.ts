@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { APP_PATH } from '../../src/core/rollout.ts'
 import { readReceipts } from '../../src/features/rollouts/receipt-codec.ts'
 import { rolloutWords, stateWords } from '../../src/features/rollouts/words.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { run } from '../cli/in-process.ts'
 import { failure, runningNode } from '../server/running.ts'
 import { becomes } from '../server/shown.ts'
@@ -140,4 +141,35 @@ test('a rollout in words says for how long a node is away, and names five that a
     )
   expect(words('applied')).toBe('the app, version v: applied by 9 of 9 nodes')
   expect(words('waiting').match(/a \(waiting\)/g)).toHaveLength(5)
+})
+
+test('a trial lets others have their turn between the entries of its nodes', async () => {
+  let readings = 0
+  let hashedInTurn = 0
+  let mostInTurn = 0
+  const text = 'x'.repeat(10_000)
+  const office = await runningNode(
+    { id: 'office' },
+    {
+      ...machineEnv,
+      // End each slice at once.
+      monotonicMs: () => machineEnv.monotonicMs() + 10 * (hashedInTurn > 0 ? ++readings : readings),
+      hash(data) {
+        // The id of a version is the hash of its stamp and its data.
+        if (/^\d+ "x/.test(data)) {
+          if (hashedInTurn++ === 0) setImmediate(() => (hashedInTurn = 0))
+          mostInTurn = Math.max(mostInTurn, hashedInTurn)
+        }
+        return machineEnv.hash(data)
+      },
+    },
+  )
+  await office.state.set('s/till', 1)
+  const ids = ['a', 'b', 'c', 'd', 'e']
+  const shops = await Promise.all(ids.map((id) => runningNode({ id, leader: office.url })))
+  await becomes(async () => (await office.rollout('s/till')).nodes.length, ids.length)
+  await Promise.all(shops.map((shop) => shop.close()))
+  const url = `${office.url}/_skerry/rollout/s/till?on=${ids.join()}`
+  expect((await fetch(url, { method: 'POST', body: `"${text}"` })).status).toBe(200)
+  expect(mostInTurn).toBe(1)
 })

@@ -3,6 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { scanData } from '../../core/json-scan.ts'
 import { memberJson } from '../../core/query/fields.ts'
+import type { Steps } from '../../core/turns.ts'
 import {
   MAX_ERROR_CHARACTERS,
   MAX_VERSION_CHARACTERS,
@@ -13,36 +14,39 @@ import {
 import type { Applied } from '../../core/rollout.ts'
 import type { RolloutState } from './rollout.ts'
 
-/** Caches each setting's version id and name. Computing them hashes the data, and one request needs them often. */
-const versions = new WeakMap<Entry, SettingVersion>()
+/** Caches each setting's version id. Computing it hashes the data, and one request needs it often. */
+const ids = new WeakMap<Entry, string>()
 
-export function versionOf(entry: Entry, hash: Hash): SettingVersion {
-  const known = versions.get(entry)
-  if (known !== undefined) return known
+/** Returns the id of a setting's version. It covers the data, since a merge of members may leave the stamp as it is. */
+export function versionIdOf(entry: Entry, hash: Hash): string {
+  if (!ids.has(entry)) ids.set(entry, hash(`${stampOf(entry)} ${entry.data}`).slice(0, 16))
+  return ids.get(entry)!
+}
+
+/**
+ * Finds the id and name of a setting's version.
+ * @param named the version in a program's report. Any but the current one gets an empty id, which is never up to date.
+ */
+export function* versionOf(
+  entry: Entry,
+  hash: Hash,
+  named?: Applied['version'],
+): Steps<SettingVersion> {
+  yield
   const stamp = String(stampOf(entry))
-  // The id covers the data too, since a merge of members may change the data but not the stamp.
-  const id = hash(`${stamp} ${entry.data}`).slice(0, 16)
-  const version = { id, name: oneLine(labelOf(entry) ?? stamp, MAX_VERSION_CHARACTERS) }
-  versions.set(entry, version)
-  return version
+  const label = labelOf(entry) ?? stamp
+  const name = oneLine(label, MAX_VERSION_CHARACTERS)
+  if (named !== undefined && ![name, stamp, label].includes(String(named))) {
+    return { id: '', name: oneLine(String(named), MAX_VERSION_CHARACTERS) }
+  }
+  yield
+  return { id: versionIdOf(entry, hash), name }
 }
 
 function labelOf({ data }: Entry): string | undefined {
   const member = memberJson(data ?? '', ['version'])
   if (member === undefined || !/^["\d]/.test(member)) return undefined
   return String(JSON.parse(member))
-}
-
-/**
- * Looks up the version of a setting that a program names in its report. Any version but the current one gets an empty
- * id, so it never counts as up to date.
- */
-export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
-  const present = versionOf(entry, hash)
-  const name = String(version ?? present.name)
-  if (name === present.name || name === String(stampOf(entry)) || name === labelOf(entry))
-    return present
-  return { id: '', name: oneLine(name, MAX_VERSION_CHARACTERS) }
 }
 
 /**
@@ -87,10 +91,7 @@ export function amended(
  * Reads from a node's report, `receipt`, whether it has refused, applied or is using a version of a setting. Returns
  * undefined if the report is about another version.
  */
-export function stateOf(
-  receipt: Receipt | undefined,
-  { id }: SettingVersion,
-): RolloutState | undefined {
+export function stateOf(receipt: Receipt | undefined, id: string): RolloutState | undefined {
   if (receipt?.refused?.id === id) return 'refused'
   if (receipt?.applied?.id !== id) return undefined
   return receipt.applied.inUse ? 'in use' : 'applied'

@@ -20,7 +20,7 @@ import {
   type SettingVersion,
 } from './receipt-codec.ts'
 import { Probes } from './probes.ts'
-import { amended, assertApplied, namedVersion, stateOf, versionOf } from './receipt.ts'
+import { amended, assertApplied, stateOf, versionOf } from './receipt.ts'
 import { Receipts } from './receipts.ts'
 import { type Rollout, type RolloutNode, trialPath } from './rollout.ts'
 import { Trials } from './trials.ts'
@@ -46,7 +46,7 @@ export class Rollouts implements SyncExtension {
     this.#context = context
     this.#fleet = fleet
     this.#receipts = new Receipts(context.store)
-    this.#trials = new Trials(context.store, context.env.hash, this.#receipts)
+    this.#trials = new Trials(context.store, context.env, this.#receipts)
     this.#probes = new Probes(context.env)
   }
 
@@ -64,11 +64,10 @@ export class Rollouts implements SyncExtension {
   async report(path: string, report: Applied): Promise<void> {
     assertApplied(report)
     await this.#enqueue(async () => {
-      await this.#amend(
-        path,
-        namedVersion(await this.#setting(path), report, this.#context.env.hash),
-        report,
-      )
+      const { env } = this.#context
+      const turns = new Turns(env)
+      const setting = await this.#setting(path)
+      await this.#amend(path, await turns.run(versionOf(setting, env.hash, report.version)), report)
     })
   }
 
@@ -190,9 +189,11 @@ export class Rollouts implements SyncExtension {
 
   async #rollout(path: string): Promise<Rollout> {
     const { store, env } = this.#context
-    const own = this.#receipts.find(store.nodeId, path)
+    const turns = new Turns(env)
     const placed = await store.placed(path)
-    const stored = placed?.entry.data ? versionOf(placed.entry, env.hash) : undefined
+    const entry = placed?.entry
+    const stored = entry?.data ? await turns.run(versionOf(entry, env.hash)) : undefined
+    const own = this.#receipts.find(store.nodeId, path)
     const version = path === APP_PATH ? own?.applied : stored
     const ids = [...(own ? [store.nodeId] : []), ...this.#peersOf(path).sort()]
     const nodes = ids.map((id) => this.#nodeOf(id, this.#receipts.find(id, path), version, placed))
@@ -208,7 +209,7 @@ export class Rollouts implements SyncExtension {
     const { store, admitted } = this.#context
     const silentSinceMs = this.#fleet.silentSinceMs(node)
     const linked = node === store.nodeId || (admitted.has(node) && silentSinceMs === undefined)
-    const reported = version && stateOf(receipt, version)
+    const reported = version && stateOf(receipt, version.id)
     return {
       node,
       state: reported ?? (placed && this.#hasReceived(node, placed) ? 'received' : 'waiting'),

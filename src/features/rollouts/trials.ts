@@ -1,7 +1,9 @@
-import type { Entry, Hash } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { Turns } from '../../core/turns.ts'
 import type { Store } from '../../store/store.ts'
 import { DurableMap, json } from '../../sync/protocol/records.ts'
-import { stateOf, versionOf } from './receipt.ts'
+import { stateOf, versionIdOf } from './receipt.ts'
 import type { Receipts } from './receipts.ts'
 import { type Trial, trialPath } from './rollout.ts'
 
@@ -19,13 +21,13 @@ interface Plan {
  */
 export class Trials {
   readonly #store: Store
-  readonly #hash: Hash
+  readonly #env: Env
   readonly #receipts: Receipts
   readonly #plans: DurableMap<Plan>
 
-  constructor(store: Store, hash: Hash, receipts: Receipts) {
+  constructor(store: Store, env: Env, receipts: Receipts) {
     this.#store = store
-    this.#hash = hash
+    this.#env = env
     this.#receipts = receipts
     this.#plans = new DurableMap(store, 'trial/', json())
   }
@@ -47,10 +49,10 @@ export class Trials {
   async begin(setting: Entry, data: string, nodes: readonly string[]): Promise<void> {
     const { path } = setting
     await this.takeBack(path, 'another one began')
-    const base = versionOf(setting, this.#hash).id
+    const base = versionIdOf(setting, this.#env.hash)
     await this.#plans.save(path, {
       trial: { nodes, state: 'running' },
-      hash: this.#hash(data),
+      hash: this.#env.hash(data),
       base,
     })
     await this.#writeFor(nodes, path, data)
@@ -72,32 +74,39 @@ export class Trials {
 
   /** Ends each running canary release that has passed or failed, according to the canary nodes' reports. */
   async judge(): Promise<void> {
+    const turns = new Turns(this.#env)
     for (const [path, plan] of this.#plans) {
-      if (plan.trial.state === 'running') await this.#judge(path, plan)
+      if (plan.trial.state === 'running') await this.#judge(path, plan, turns)
     }
   }
 
-  async #judge(path: string, { trial, hash, base }: Plan): Promise<void> {
-    const isBase = (entry?: Entry) =>
-      entry !== undefined && versionOf(entry, this.#hash).id === base
-    const isTried = (entry?: Entry): entry is Entry => this.#hash(entry?.data ?? '') === hash
-    const setting = await this.#store.read(path)
+  async #judge(path: string, { trial, hash, base }: Plan, turns: Turns): Promise<void> {
+    const env = this.#env
+    const isBase = (entry?: Entry) => entry !== undefined && versionIdOf(entry, env.hash) === base
+    const isTried = (entry?: Entry): entry is Entry => env.hash(entry?.data ?? '') === hash
+    const read = async (at: string): Promise<Entry | undefined> => {
+      if (turns.isOver) await turns.next()
+      return this.#store.read(at)
+    }
+    const setting = await read(path)
     if (!isBase(setting)) {
       if (isTried(setting)) return this.#end(path, { state: 'passed' })
       return this.takeBack(path, 'the setting was changed meanwhile')
     }
-    const applied: Entry[] = []
+    let data: Entry['data'] = null
+    let applied = 0
     for (const node of trial.nodes) {
-      const entry = await this.#store.read(trialPath(path, node))
+      const entry = await read(trialPath(path, node))
       if (!isTried(entry)) return this.takeBack(path, `its entry for ${node} is gone or changed`)
       const receipt = this.#receipts.find(node, entry.path)
-      const state = stateOf(receipt, versionOf(entry, this.#hash))
+      const state = stateOf(receipt, versionIdOf(entry, env.hash))
       if (state === 'refused')
         return this.takeBack(path, `${node} refused it: ${receipt!.refused!.error}`)
-      if (state !== undefined) applied.push(entry)
+      if (state !== undefined) applied++
+      data = entry.data
     }
-    if (applied.length < trial.nodes.length) return
-    const decide = (held?: Entry) => (isBase(held) ? applied[0]!.data : undefined)
+    if (applied < trial.nodes.length) return
+    const decide = (held?: Entry) => (isBase(held) ? data : undefined)
     const [written] = await this.#store.write([{ path, decide }])
     if (written?.changed) await this.#end(path, { state: 'passed' })
   }
