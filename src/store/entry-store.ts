@@ -213,6 +213,8 @@ export interface EntryStore {
   readNow?(path: string): Entry | undefined
   /** Estimates the length of a long entry without reading it. Returns 0 for a short one, and if it is not known. */
   lengthOf?(path: string): number
+  /** Estimates the lengths of entries without reading them. Remote stores offer this in place of `lengthOf`. */
+  lengthsOf?(paths: readonly string[]): Promise<Map<string, number>>
   /** Lists the visible entries that match a path or glob, in no particular order. */
   list(pattern: string): Promise<Listing>
   /**

@@ -158,12 +158,12 @@ test('a heavy delete goes through while a full Redis refuses the write before it
   expect(outcomes).toMatchObject([{ reason: code('REDIS_FULL') }, { status: 'fulfilled' }])
 })
 
-test.each(['sizeOf', 'heldMany', 'script'] as const)(
+test.each(['sizesOf', 'heldMany', 'script'] as const)(
   'a heavy request that fails in %s lets the requests behind it go on',
   async (method) => {
     const { store, keyspace } = await open()
     vi.spyOn(keyspace, method).mockRejectedValueOnce(new Error('gone'))
-    const heavy = store.write([put('a', '1')], MEBI)
+    const heavy = store.write([put('a', '1'), put('c', '1')], MEBI)
     const behind = [set(store, 'a', '2'), store.write([put('b', '3')], MEBI)]
     await expect(heavy).rejects.toThrow('gone')
     await Promise.all(behind)

@@ -102,6 +102,15 @@ test.each([
   )
 })
 
+test('each patch of a delivery weighs as much as the entry that an earlier write has made', async () => {
+  const { state, store, write } = await delivering()
+  const deliver = vi.spyOn(store, 'deliver')
+  const first = write('set', 'a', `{"text":"${'x'.repeat(400_000)}"}`)
+  await state.deliver(CLIENT, [first, ...[1, 2, 3].map((n) => write('patch', 'a', `{"n":${n}}`))])
+  expect(deliver.mock.calls[0]![1]).toHaveLength(2)
+  expect((await store.read('a'))?.data).toContain('"n":3')
+})
+
 test('a delivery reaches the store in parts of 1 Mi characters, and a long patch after what it needs', async () => {
   const { state, store, write } = await delivering()
   const deliver = vi.spyOn(store, 'deliver')

@@ -4,7 +4,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { PartSender } from '../../src/sync/parts/sender.ts'
 import { Traffic } from '../../src/sync/peers/traffic.ts'
-import { adoptOlder } from '../../src/sync/repair/following.ts'
+import { adoptBeaten, adoptOlder } from '../../src/sync/repair/following.ts'
 import { SealedChannel } from '../../src/sync/trust/channel.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
@@ -56,6 +56,22 @@ test('a follower adopts an older version of its leader, but no newer one and not
   const now = await Promise.all(held.map(({ path }) => store.read(path)))
   expect(now.map((one) => one?.data)).toEqual(['2', '1', '1', '1.0'])
 })
+
+test.each(['beaten', 'older'])(
+  'a follower adopts %s versions though its own exceed the limit of one step',
+  async (kind) => {
+    const engine = Object.assign(new MemoryEngine(), { maxLoadedCharacters: 1500 })
+    const store = await LocalStore.open(engine, new VirtualEnv(), { nodeId: 'n' })
+    const held = [...'abcd'].map((path) => entry(path, '1'.repeat(1000)))
+    await store.merge(held, { peer: 'a' })
+    const received = held.map(({ path }) => entry(path, '2', 4n))
+    const link = { store, peer: { nodeId: 'leader' }, sharing: { followsAt: () => true } } as never
+    if (kind === 'beaten') await adoptBeaten(link, await store.merge(received, { peer: 'leader' }))
+    else await adoptOlder(link, held.map((one) => ({ entry: one })) as never, received)
+    const { entries } = await store.list('*')
+    expect(entries.map(({ data }) => data)).toEqual(['2', '2', '2', '2'])
+  },
+)
 
 test('traffic is counted for 32 keys and the rest together, and leaves the disk after 31 idle days', async () => {
   const env = new VirtualEnv()

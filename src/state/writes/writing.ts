@@ -132,6 +132,12 @@ export class Planner {
     return this.#merges(request, held) ? mergingWeight(request.data, held) : this.weightOf(request)
   }
 
+  /** Finds the lengths of stored entries that {@link Planner.workOf} leaves out, because the store is remote. */
+  async remoteLengths(paths: readonly string[]): Promise<Map<string, number>> {
+    // Spare a single write the round trip, since it shares its commit with no other.
+    return (paths.length > 1 ? this.#options.store.lengthsOf?.(paths) : undefined) ?? new Map()
+  }
+
   /** Returns the entry at `path` if it is readable synchronously. Ignores errors; the later write reports them. */
   #heldAt(path: string): Entry | undefined {
     if (pathFault(path) !== undefined || this.#options.store.disk?.reopening !== undefined)

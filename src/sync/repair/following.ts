@@ -17,7 +17,7 @@ export async function adoptBeaten(
   const writes = (merged?.beaten ?? [])
     .filter(({ entry, by }) => by.from !== peer.nodeId && sharing.followsAt(entry.path))
     .map(({ entry, by }) => replacing(by.entry, entry.data))
-  if (writes.length > 0) await store.write(writes)
+  await writeEach(store, writes)
 }
 
 /**
@@ -36,7 +36,12 @@ export async function adoptOlder(
     // The merge refuses an invalid entry, but this write bypasses the merge.
     return entryFault(entry) === undefined ? replacing(held, entry.data) : []
   })
-  if (writes.length > 0) await store.write(writes)
+  await writeEach(store, writes)
+}
+
+/** Submits each write by itself. The entries that they replace may be too large for one atomic step. */
+async function writeEach(store: Peering['store'], writes: readonly Write[]): Promise<void> {
+  await Promise.all(writes.map((write) => store.write([write])))
 }
 
 /** Builds a compare-and-set write: it stores `data` only if `version` is still the path's current version. */

@@ -146,13 +146,15 @@ export class Keyspace {
     return (await Promise.all(pages)).flat()
   }
 
-  /** Sums the sizes of the paths' records, in bytes. */
-  async sizeOf(paths: readonly string[]): Promise<number> {
-    let bytes = 0
+  /** Finds the size of each path's record, in bytes. Paths without a record are left out. */
+  async sizesOf(paths: readonly string[]): Promise<Map<string, number>> {
+    const sizes = new Map<string, number>()
     for (const batch of batchesOf(new Set(paths), LOAD_BATCH)) {
-      for (const size of await this.#peek(batch, 0)) if (typeof size === 'number') bytes += size
+      for (const [at, size] of (await this.#peek(batch, 0)).entries()) {
+        if (typeof size === 'number') sizes.set(batch[at]!, size)
+      }
     }
-    return bytes
+    return sizes
   }
 
   /** Reads records page by page, so that other commands go between. The pages do not share a snapshot. */

@@ -163,8 +163,9 @@ export class Lanes {
 
   async #commitAlone<T>(work: Work<T>): Promise<T> {
     await this.#hashed()
-    const stored = await this.#keyspace.sizeOf(work.paths)
     if (work.paths.length > 1) {
+      let stored = 0
+      for (const size of (await this.#keyspace.sizesOf(work.paths)).values()) stored += size
       if (work.inHalves && weightOf(work, stored) > PART) {
         return work.inHalves((half) => this.#commitAlone(half))
       }

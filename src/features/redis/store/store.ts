@@ -11,7 +11,7 @@ import { visible } from '../../../store/held.ts'
 import * as layout from '../../../store/layout.ts'
 import type { StoreNode } from '../../../store/opener.ts'
 import type { DiskHealth } from '../../../store/disk-health.ts'
-import { assertFits } from './attempt.ts'
+import { assertFits, type Work } from './attempt.ts'
 import { RedisCreations } from './creations.ts'
 import { checkDurability } from './durability.ts'
 import { findOrCreate } from './epochs.ts'
@@ -130,6 +130,10 @@ export class RedisStore implements port.Store {
     return this.#server.keyspace.held(path)
   }
 
+  lengthsOf(paths: readonly string[]): Promise<Map<string, number>> {
+    return this.#server.keyspace.sizesOf(paths)
+  }
+
   async list(pattern: string): Promise<port.Listing> {
     const entries: Entry[] = []
     return { seq: await this.visit(pattern, (entry) => entries.push(entry)), entries }
@@ -142,14 +146,7 @@ export class RedisStore implements port.Store {
 
   async write(writes: readonly port.Write[], characters?: number): Promise<port.Written[]> {
     assertGlobsFit(writes)
-    return this.#server.lanes.submit({
-      characters,
-      mayBeRefused: true,
-      paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
-      run: (group) => group.writeAll(writes),
-      renumbered: (written, renumber) =>
-        written.map((each) => ({ ...each, seq: renumber(each.seq) })),
-    })
+    return this.#server.lanes.submit(writing(writes, characters))
   }
 
   async deliver(
@@ -344,4 +341,22 @@ export class RedisStore implements port.Store {
 /** Refuses a delete by glob with too many matches, before the commit reads their records. */
 function assertGlobsFit(writes: readonly Pick<port.Write, 'expansion'>[]): void {
   for (const { expansion } of writes) assertFits(expansion?.count ?? 0)
+}
+
+/** Builds the request of local writes. It is atomic, unless it has only evictions. */
+function writing(writes: readonly port.Write[], characters?: number): Work<port.Written[]> {
+  const work: Work<port.Written[]> = {
+    characters,
+    mayBeRefused: true,
+    paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
+    run: (group) => group.writeAll(writes),
+    renumbered: (written, renumber) => written.map((one) => ({ ...one, seq: renumber(one.seq) })),
+  }
+  if (!writes.every(({ inferred }) => inferred)) return work
+  work.inHalves = async (commit) => {
+    const half = writes.length >> 1
+    const first = await commit(writing(writes.slice(0, half)))
+    return [...first, ...(await commit(writing(writes.slice(half))))]
+  }
+  return work
 }

@@ -1,0 +1,60 @@
+// @module-tag all-features
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { RedisServer, whyNoRedis } from '../redis-server.ts'
+import { directory } from '../server/directory.ts'
+import { CappedNode, type CappedOptions, PATIENCE } from './node.ts'
+
+/** One euro sign makes V8 keep the text in two bytes for each character. */
+const entryOf = (characters: number) => `{"n":0,"text":"€${'x'.repeat(characters)}"}`
+
+const times = <T>(count: number, make: (at: number) => T) =>
+  Array.from({ length: count }, (_, at) => make(at))
+
+/** Sends the writes of an offline client in one message, and resolves to their outcomes. */
+async function deliver(node: CappedNode, writes: [kind: string, path: string, data: string][]) {
+  const now = BigInt(Date.now()) * 1_000_000n
+  const items = writes.map(
+    ([kind, path, data], at) =>
+      `{"kind":"${kind}","path":"${path}","stamp":${now + BigInt(at)},"data":${data}}`,
+  )
+  const client = 'a'.repeat(32)
+  const answer = await node.tell(`{"id":1,"op":"deliver","client":"${client}","data":[${items}]}`)
+  return answer.match(/"written"|SKERRY_\w+|^\d{4}/g)
+}
+
+describe.for(['a disk', 'Redis'])('on %s', (store) => {
+  async function start(skip: (why: string) => never, options: CappedOptions = {}) {
+    if (store === 'a disk') {
+      return CappedNode.start({ memory: false, data: await directory(), ...options })
+    }
+    const why = whyNoRedis()
+    if (why) skip(why)
+    const redis = await RedisServer.start()
+    onTestFinished(() => redis.stop())
+    return CappedNode.start({ memory: false, redis: redis.url, ...options })
+  }
+
+  test.for(['patch', 'set'])(
+    'each small offline %s of an entry of 5 MB is stored, though all exceed the limit of one step',
+    PATIENCE,
+    async (kind, { skip }) => {
+      const node = await start(skip)
+      for (let at = 0; at < 10; at++) await node.send('POST', `box/${at}`, entryOf(5_000_000))
+      const writes = times(10, (at) => [kind, `box/${at}`, '{"n":1}'])
+      expect(await deliver(node, writes as never)).toEqual(times(10, () => '"written"'))
+      expect((await node.send('GET', 'box/*?where=n:eq:1&count')).text).toContain('"count":10')
+      await node.assertShared('offline writes of large entries')
+    },
+  )
+
+  test('entries expire though together they exceed the limit of one step', PATIENCE, async (it) => {
+    const node = await start(it.skip, { filters: { 'box/*': { limit: { count: 10 } } } })
+    for (let at = 0; at < 10; at++) await node.send('POST', `box/${at}`, entryOf(5_000_000))
+    const small = times(10, (at) => ({ op: 'set', path: `box/small${at}`, data: { n: 1 } }))
+    await node.send('POST', '_skerry/batch', JSON.stringify(small))
+    const first = async () => (await node.send('HEAD', 'box/9')).status
+    await expect.poll(first, { timeout: 60_000 }).toBe(404)
+    expect((await node.send('GET', '?api=keys')).text).not.toMatch(/box\/\d/)
+    await node.assertShared('the eviction of large entries')
+  })
+})
