@@ -26,10 +26,7 @@ export function addressAt(base: string, target: string): string {
   return `${base.replace(/\/+$/, '')}/${target.replace(/^\//, '')}`
 }
 
-/**
- * Normalises `http(s)://…`, `ws(s)://…` or `host:port` to an HTTP base URL without a trailing
- * slash. Returns undefined for any other text.
- */
+/** Normalises `http(s)://…`, `ws(s)://…` or `host:port` to an HTTP URL without a trailing slash; else undefined. */
 export function httpUrl(address: string): string | undefined {
   const found = ADDRESS.exec(address)
   if (found === null || Number(found[3] ?? 0) > MAX_PORT) return undefined

@@ -39,10 +39,7 @@ export class Joining {
   }
 }
 
-/**
- * Splits a message that bundles several texts. A bundle of more than {@link MAX_JOINED} texts is returned unsplit, so
- * that the caller rejects it as malformed.
- */
+/** Splits a bundle of texts. One of more than {@link MAX_JOINED} stays whole, so that the caller rejects it. */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]
   const lengths = head?.split(' ').map(Number) ?? []

@@ -253,10 +253,7 @@ export function equalJson(a: string, b: string): boolean {
   return isSameJson(a, b)
 }
 
-/**
- * The same as {@link equalJson} for valid JSON. Long values mostly differ early, so their outer levels are compared
- * part by part instead of being parsed.
- */
+/** Compares valid JSON as {@link equalJson} does. Long values mostly differ early, so it goes part by part. */
 export function isSameJson(a: string, b: string, levels = 3): boolean {
   if (a === b) return true
   const kind = jsonKind(a)

@@ -9,10 +9,7 @@ export const CLIENT_ORIGIN = 'client.'
 /** Maximum number of cached hashes of writer ids (origins). */
 const MAX_ORIGINS = 1024
 
-/**
- * The precondition of a write, checked atomically against the visible entry. Versions are those returned by reads;
- * `*` matches any.
- */
+/** The precondition of a write, checked atomically against the visible entry. `*` matches any version. */
 export interface Condition {
   /** Allows the write only if the entry exists and has one of the given version ids. */
   readonly ifMatch?: string | readonly string[]

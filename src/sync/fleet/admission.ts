@@ -11,10 +11,7 @@ import type { Hello } from '../protocol/messages.ts'
  */
 const PROBE_MS = 2_000
 
-/**
- * The time for which the status lists a process that was refused for using another's node id. A running process retries
- * at least every 30 s, so it stays listed.
- */
+/** The time for which the status lists a process that used another's node id. It retries at least every 30 s. */
 const REFUSED_FOR_MS = 120_000
 
 const MAX_REFUSED = 10

@@ -2,10 +2,7 @@ import { httpUrl } from '../../core/address.ts'
 
 /** The authentication settings that decide whether a node follows its leader to a new address. */
 export interface LeaderTrust {
-  /**
-   * True if replication connections are encrypted with the cluster's shared secret. Only nodes with the secret can then
-   * connect, and no access token is sent.
-   */
+  /** True if the cluster secret encrypts links. Only nodes with the secret can then connect, and no token is sent. */
   readonly sealed: boolean
   /**
    * Additional hosts that may receive this node's access token. The configured leader hosts are always allowed.

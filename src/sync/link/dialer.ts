@@ -115,10 +115,7 @@ export class Dialer {
     this.link = this.#host.link(channel, this)
   }
 
-  /**
-   * Schedules the next connection attempt. After a lost connection, it starts over at the first address. After a failed
-   * attempt, it tries the next address.
-   */
+  /** Schedules the next connection attempt: at the first address after a lost connection, else at the next one. */
   #retry(reason: string, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
     if (attempt !== this.#attempt) return
     this.lastError = reason

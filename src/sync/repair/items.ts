@@ -61,10 +61,7 @@ export function itemOf(hashed: HashedEntry, hash: Hash, isSettled: IsSettled): I
   }
 }
 
-/**
- * Decides which of two nodes must send its version of an entry: the one with the later timestamp. If the timestamps are
- * equal and the contents differ, both send.
- */
+/** Decides which of two nodes must send its version: the later one, or both if only their contents differ. */
 export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; theirs: boolean } {
   if (theirs === undefined) return { mine: !mine.settled, theirs: false }
   if (mine.stamp !== theirs.stamp) {

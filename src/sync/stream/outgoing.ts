@@ -11,10 +11,7 @@ import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from '.
 /** High-priority changes jump the queue only if more than this many changes are waiting to be sent. */
 const SHORT_BACKLOG = 16
 
-/**
- * The minimum send window when some paths are replicated with high priority. A small window keeps high-priority changes
- * from waiting behind much data in flight.
- */
+/** The smallest send window if some paths have priority. A small window keeps them from waiting behind other data. */
 const MIN_WINDOW_BYTES = 64 * 1024
 
 /** Limit on the paths queued for resending; the next repair covers the rest. */
