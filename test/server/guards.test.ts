@@ -13,7 +13,7 @@ import {
   redactedError,
   redactedStatus,
 } from '../../src/server/access/redaction.ts'
-import { Shares } from '../../src/server/access/shares.ts'
+import { Shares } from '../../src/core/shares.ts'
 import { linkUrl, outsideUrl, serverUrl } from '../../src/server/http/address.ts'
 import { OwnNames } from '../../src/server/trust/names.ts'
 import { ClusterSecrets } from '../../src/server/trust/secrets.ts'

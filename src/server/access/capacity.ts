@@ -9,7 +9,7 @@ import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { machineEnv } from '../machine/env.ts'
 import { clientOf } from './client.ts'
-import { Shares } from './shares.ts'
+import { Shares } from '../../core/shares.ts'
 
 /** Requests and responses below this size need no memory reservation. */
 export const SMALL_BYTES = 64 * 1024
