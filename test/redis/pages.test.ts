@@ -49,7 +49,7 @@ describe.each<[string, (server: Server) => Promise<readonly Entry[]>]>([
     const scripts = vi.spyOn(server.keyspace, 'binaryScript')
     expect(lengths(await read(server))).toEqual({ 'a/short': 1, 'a/löng': LONG.length })
     const replies = scripts.mock.settledResults.map(({ value }) => value as Buffer[]).flat(2)
-    expect(Math.max(...replies.map(({ length }) => length))).toBeLessThan(1000)
+    expect(Math.max(...replies.map((item) => String(item).length))).toBeLessThan(1000)
   })
 
   test('shows one moment if a long record changes before it is fetched', async () => {
@@ -62,6 +62,22 @@ describe.each<[string, (server: Server) => Promise<readonly Entry[]>]>([
     })
     expect(lengths(await read(server))).toEqual({ 'a/short': 2, 'a/löng': 3 })
   })
+})
+
+test('large records are read a few at a time, and a small read goes before them', async () => {
+  const { store, keyspace } = await open()
+  await set(store, 'large', `"${'x'.repeat(1_500_000)}"`)
+  await set(store, 'small', '1')
+  const record = keyspace.record.bind(keyspace)
+  let [reading, most] = [0, 0]
+  vi.spyOn(keyspace, 'record').mockImplementation((...given) => {
+    most = Math.max(most, ++reading)
+    return record(...given).finally(() => reading--)
+  })
+  const arrived: unknown[] = []
+  const read = async (path: string) => arrived.push((await store.read(path))?.data?.length)
+  await Promise.all([...Array<string>(8).fill('large'), 'small'].map(read))
+  expect([most, arrived]).toEqual([2, [1, ...Array(8).fill(1_500_002)]])
 })
 
 test('a page counts the release of a long deferred version if it shows that version', async () => {

@@ -1,6 +1,7 @@
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { type Client, connect, isRefusal, newClient } from '../connection.ts'
+import { Shares } from '../../../core/shares.ts'
 import type { EngineItem, EngineRange } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
 import {
@@ -17,7 +18,7 @@ import type { Walk } from '../../../store/store-engine.ts'
 import { BulkConnection } from './bulk-connection.ts'
 import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
-import { SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
+import { READ, SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
 
 const LOAD_BATCH = 1000
 
@@ -28,6 +29,12 @@ const PAGE_BYTES = 1024 * 1024
 
 /** The size of a long record, in bytes. Such a record is fetched by itself, and decoded in its own time slice. */
 const LONG_RECORD = 256 * 1024
+
+/** The most bytes of large records in transfer at once. A single record may exceed it. */
+const MAX_TRANSFER_BYTES = 4 * 1024 * 1024
+
+/** The reason for reading a large record. The purposes take turns, so many reads don't hold up a commit. */
+type Purpose = 'read' | 'page' | 'commit'
 
 /** The item count of a long reply. Processing such a reply waits for its own time slice. */
 const LONG_REPLY = 512
@@ -42,7 +49,7 @@ export type Argument = string | number | Buffer
 export type Peeked = Held | number | undefined
 
 /** A placeholder for a long record in a page. `released` is the store's count of releases when the page was read. */
-type StandIn = readonly [path: Buffer, seq: Buffer, released: Buffer]
+type StandIn = readonly [path: Buffer, seq: Buffer, released: Buffer, size: number]
 
 /** A page of keys and values, with the feed position at the time of the read. */
 export interface KeyPage extends Point {
@@ -62,6 +69,7 @@ export class Keyspace {
   readonly base: string
   readonly #client: Client
   readonly #bulk: BulkConnection
+  readonly #transfers = new Shares({ total: MAX_TRANSFER_BYTES, each: MAX_TRANSFER_BYTES })
   readonly #timeoutMs: number
   readonly #env: Pick<Env, 'nextSlice'>
   #closed = false
@@ -119,15 +127,38 @@ export class Keyspace {
     return parseHead((await this.script('skerryBeat', [server, term])) as (string | null)[])
   }
 
-  async held(path: string, isLong = false): Promise<Held | undefined> {
-    const value = await this.record(path, isLong)
-    return value && this.decode(value)
+  /**
+   * Reads a path's record. A large one takes a second round trip, so that it holds up no small reply.
+   * @param sent called with the first round trip
+   */
+  async held(path: string, sent?: (reply: Promise<unknown>) => void): Promise<Held | undefined> {
+    const reading = this.try(() =>
+      scriptsOf(this.#client)['skerryReadBuffer']!(this.#key('entries'), escapePath(path)),
+    ) as Promise<Buffer | number | null>
+    sent?.(reading)
+    const found = await reading
+    if (typeof found === 'number') return this.#fetch('read', path, found)
+    return found === null ? undefined : parseHeld(found)
   }
 
   /** Reads a path's record without decoding it. */
   async record(path: string, isLong = false): Promise<Buffer | undefined> {
     const read = (client: Client) => client.hgetBuffer(this.#key('entries'), escapePath(path))
     return (await this.#send(read, isLong)) ?? undefined
+  }
+
+  /** Reads and decodes a large record of about `bytes`, on the second connection. */
+  #fetch(purpose: Purpose, path: string, bytes: number): Promise<Held | undefined> {
+    return this.#inTurn(purpose, bytes, async () => {
+      const value = await this.record(path, true)
+      return value && this.decode(value)
+    })
+  }
+
+  /** Bounds the large records in transfer. Redis would otherwise copy all of them into its replies in one go. */
+  async #inTurn<T>(purpose: Purpose, bytes: number, read: () => Promise<T>): Promise<T> {
+    const release = await this.#transfers.take(purpose, bytes)
+    return read().finally(release)
   }
 
   /** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
@@ -164,10 +195,10 @@ export class Keyspace {
       const batch = paths.slice(records.length, records.length + LOAD_BATCH)
       const page = await this.#peek(batch, PAGE_BYTES, 'stop')
       for (const record of page) {
-        const isLeftOut = typeof record === 'number'
-        records.push(
-          isLeftOut ? await this.held(paths[records.length]!, record >= LONG_RECORD) : record,
-        )
+        const path = paths[records.length]!
+        if (typeof record !== 'number') records.push(record)
+        else if (record >= LONG_RECORD) records.push(await this.#fetch('commit', path, record))
+        else records.push(await this.record(path).then((value) => value && parseHeld(value)))
       }
     }
     return records
@@ -277,9 +308,11 @@ export class Keyspace {
     return filled
   }
 
-  async #recordFor([path, seq, released]: StandIn): Promise<Buffer | undefined> {
+  async #recordFor([path, seq, released, size]: StandIn): Promise<Buffer | undefined> {
+    const record = await this.#inTurn('page', size, () =>
+      this.record(unescapePath(String(path)), true),
+    )
     // Compare the count of releases too. A deferred version keeps its sequence number when it becomes visible.
-    const record = await this.record(unescapePath(String(path)), true)
     const head = await this.head()
     const isSame = record && seqOf(record) === Number(seq) && head?.released === Number(released)
     return isSame ? record : undefined
@@ -304,9 +337,8 @@ export class Keyspace {
       0,
     )
     const keys = SCRIPT_KEYS.map((key) => this.#key(key))
-    // `defineCommand` adds the scripts as methods that the types don't know.
     // Pass one list, since tens of thousands of arguments overflow the stack.
-    const run = (client: unknown) => (client as Record<string, Script>)[method]!(...keys, given)
+    const run = (client: Client) => scriptsOf(client)[method]!(...keys, given)
     return this.#send(run, bytes > PAGE_BYTES)
   }
 
@@ -321,11 +353,17 @@ export class Keyspace {
 
 type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
 
+/** Exposes the scripts that `defineCommand` has added as methods, which the types don't know. */
+function scriptsOf(client: unknown): Record<string, Script> {
+  return client as Record<string, Script>
+}
+
 function clientWithScripts(connection: ResolvedRedisOptions['connection']): Client {
   const client = newClient(connection)
   for (const [name, lua] of scripts) {
     client.defineCommand(name, { numberOfKeys: SCRIPT_KEYS.length, lua })
   }
+  client.defineCommand('skerryRead', { numberOfKeys: 1, lua: READ })
   return client
 }
 

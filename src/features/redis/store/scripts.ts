@@ -108,8 +108,18 @@ local long = tonumber(ARGV[#ARGV])
 local function record(path)
   local size = redis.call('HSTRLEN', entries, path)
   if size < long then return redis.call('HGET', entries, path) or '', size end
-  return { path, redis.call('ZSCORE', feed, path), field('released') }, size
+  return { path, redis.call('ZSCORE', feed, path), field('released'), size }, size
 end
+`
+
+/**
+ * Reads one record, or only its size if it has over 64 KiB. This script runs for each read, so it has no prelude.
+ * Key: the hash of entries. Argument: the path.
+ */
+export const READ = `
+local size = redis.call('HSTRLEN', KEYS[1], ARGV[1])
+if size > 65536 then return size end
+return redis.call('HGET', KEYS[1], ARGV[1])
 `
 
 const verbs = {

@@ -113,13 +113,13 @@ export class RedisStore implements port.Store {
 
   async read(path: string): Promise<Entry | undefined> {
     const { keyspace, env } = this.#server
-    const reading = keyspace.record(path)
     // Register only the oldest read with the scheduler, since replies come in order.
-    this.#oldestRead ??= Promise.allSettled([prioritized(env, reading)]).then(
-      () => (this.#oldestRead = undefined),
-    )
-    const record = await reading
-    return visible(record && (await keyspace.decode(record)))
+    const sent = (reply: Promise<unknown>): void => {
+      this.#oldestRead ??= Promise.allSettled([prioritized(env, reply)]).then(
+        () => (this.#oldestRead = undefined),
+      )
+    }
+    return visible(await keyspace.held(path, sent))
   }
 
   async newest(path: string): Promise<Entry | undefined> {
