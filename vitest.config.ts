@@ -21,7 +21,7 @@ export const COSTLY = [
   'test/reporter.test.ts',
   'test/cli/sim.test.ts',
   // Full sizes.
-  'test/budget/{bulk,commits,fuzz,groups,offline,pipelined,redis,requests,sockets,steps,turns,ways}.test.ts',
+  'test/budget/{bulk,commits,fuzz,groups,large-entries,pipelined,redis,requests,sockets,steps,turns,ways}.test.ts',
   'test/cluster/ring/{balance,vectors}.test.ts',
   'test/server/{crowd,thin}.test.ts',
   'test/indexes/cost.test.ts',

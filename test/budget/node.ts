@@ -88,16 +88,23 @@ export class CappedNode {
     await once(this.#child, 'exit')
   }
 
-  /** Sends a request; resolves to its status and the beginning of the answer. */
-  async send(method: string, path: string, body?: string, type = 'application/json') {
-    const headers = { 'content-type': type, 'accept-encoding': 'identity' }
-    const response = await fetch(`${this.url}/${path}`, {
-      method,
-      headers,
-      ...(body !== undefined && { body }),
-    })
+  /** Sends a request; resolves to its status and its answer. */
+  async send(...request: Plain) {
+    const response = await this.#fetch(...request)
     const text = await response.text()
     return { status: response.status, text, code: /"code":"SKERRY_(\w+)"/.exec(text)?.[1] }
+  }
+
+  /** Sends a request, and drops the answer as it arrives. */
+  async status(...request: Plain): Promise<number> {
+    const { body, status } = await this.#fetch(...request)
+    await body?.pipeTo(new WritableStream())
+    return status
+  }
+
+  #fetch(method: string, path: string, body?: string, type = 'application/json') {
+    const headers = { 'content-type': type, 'accept-encoding': 'identity' }
+    return fetch(`${this.url}/${path}`, { method, headers, ...(body !== undefined && { body }) })
   }
 
   async versionOf(path: string): Promise<string | undefined> {

@@ -5,8 +5,11 @@ import { many, SHAPES } from './shapes.ts'
 /** Many small requests on one connection. */
 export type Burst = { readonly pipelined: Plain[] } | { readonly messages: string[] }
 
-/** A request by HTTP, a message on the socket of a client, or a burst of either. */
-export type Ask = Plain | string | Burst
+/** Small requests of one kind, each on a connection of its own. */
+export type Herd = { readonly herd: (Plain | string)[] }
+
+/** A request by HTTP, a message on the socket of a client, or many of either. */
+export type Ask = Plain | string | Burst | Herd
 
 /** The entries of `many/*`, which is filled anew for each round. Its deletes must stay within their limit. */
 export const MAX_MANY = 100_000
@@ -45,6 +48,10 @@ const PAGES = [
   ],
   ...['info', 'filters', 'state', 'pivot', 'rights'],
 ]
+
+/** The ways whose requests may be small, though their work grows with the stored entries. */
+const HERDED =
+  /^(GET|DELETE|PATCH|get|list|watch|add|deliver, many)(?!.*(pipelined|burst|herd))|history|applied/
 
 const FORMS = ['application/json', 'application/merge-patch+json', 'application/add+json']
 
@@ -151,6 +158,7 @@ export class Requests {
     'get, burst': () => this.#burst('get', 'many/#', 'none/#'),
     'set, burst': () => this.#burst('set', 'burst/#'),
     'watch, burst': () => this.#burst('watch', 'many/#', 'none/#/*', `none/#/*${OPTIONS[2]}`),
+    ...Object.fromEntries([1, 2, 3].map((n) => [`GET /{path}, herd ${n}`, () => this.#herd()])),
     get: () => message('get', this.#path()),
     list: () => message('list', this.#pick(GLOBS) + this.#pick(OPTIONS)),
     watch: () => message('watch', this.#pick(GLOBS) + this.#pick(OPTIONS)),
@@ -200,6 +208,12 @@ export class Requests {
   /** The number of entries for `many/*`. */
   crowd(most: number): number {
     return this.#upTo(most)
+  }
+
+  #herd(): Herd {
+    const way = this.ways[this.#pick(Object.keys(this.ways).filter((name) => HERDED.test(name)))]!
+    const asks = Array.from({ length: this.#pick([4, 16]) }, () => way() as Plain | string)
+    return { herd: asks.filter((ask) => String(ask).length < 20_000) }
   }
 
   /** Repeats one of the requests, with a running number in place of `#`. */

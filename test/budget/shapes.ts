@@ -9,6 +9,8 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
   (upTo) => nested('{"a":[', '1', ']}', upTo(63)),
   (upTo) => `{${many(upTo(10_000), (at) => `"name${at}":"${'\\"'.repeat(190)}"`)}}`,
   (upTo) => `{"text":"${'x'.repeat(upTo(9_900_000))}"}`,
+  // One euro sign makes V8 keep the text in two bytes for each character.
+  (upTo) => `{"text":"€${'x'.repeat(upTo(9_900_000))}"}`,
   (upTo) => `{${many(upTo(99_990), (at) => `"name${at}":"${'y'.repeat(80)}"`)}}`,
   (upTo) => `{${many(upTo(99_990), (at) => `"name${at}": ${at}.0`)}}`,
   (upTo) => `{"list":[${many(upTo(499_000), (at) => `${at}.12345678901`)}]}`,

@@ -3,7 +3,7 @@ import type { FastifyReply } from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
-import { Capacity } from '../../src/server/access/capacity.ts'
+import { Capacity, readQueue } from '../../src/server/access/capacity.ts'
 import { Shares } from '../../src/core/shares.ts'
 import { WriteOrder } from '../../src/server/http/order.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
@@ -93,6 +93,27 @@ test('a caller builds four bodies at a time, none for a reader that is gone, and
   ])
   await expect(capacity.text(reply(), () => Promise.reject(new Error('no')))).rejects.toThrow('no')
   expect(capacity.lists.held).toBe(3)
+})
+
+test('a caller has four surveys at a time, and one whose caller has gone is left out', async () => {
+  const [capacity, { started, work, end }] = [new Capacity(), gates()]
+  const gone = Object.assign(reply(true), { send: vi.fn() })
+  for (const name of 'abcde') void capacity.survey(name === 'e' ? gone : reply(), work(name))
+  void capacity.survey(reply(), work('f'))
+  void capacity.survey(reply(), work('other'), { ...EVERYONE, authenticated: true })
+  await expect.poll(() => started.join(), SOON).toBe('a,b,c,d,other')
+  await end('a')
+  await expect.poll(() => started.join(), SOON).toBe('a,b,c,d,other,f')
+})
+
+test("a caller's small read does not queue behind its reads of long entries", () => {
+  const state = { parts: { store: { lengthOf: (path: string) => (path === 'long' ? MIB : 0) } } }
+  const capacity = new Capacity()
+  const read = (path: string, data: string) =>
+    capacity.entry(readQueue('c', state as never, path), () => ({ path, data }) as Entry, turnEnd)
+  void read('long', 'x'.repeat(MIB))
+  expect(read('long', '1')).toBeInstanceOf(Promise)
+  expect(read('small', '1')).toEqual({ path: 'small', data: '1' })
 })
 
 test('a large entry waits for room, and a small or missing one does not', async () => {

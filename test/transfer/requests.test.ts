@@ -20,6 +20,8 @@ import { scratchDir, SkerryCommand } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { ran } from '../cli/scripted.ts'
 import { TERMINAL } from '../cli/terminal.ts'
+import { EVERYONE } from '../../src/server/access/access.ts'
+import { Capacity } from '../../src/server/access/capacity.ts'
 import { runningNode } from '../server/running.ts'
 
 const lineOf = (path: string, more = '') =>
@@ -60,7 +62,8 @@ describe('the routes of export and import', () => {
       hashed: store.hashed.bind(store),
       read: store.read.bind(store),
     }
-    const app = Fastify()
+    const app = Fastify().decorateRequest('principal', { getter: () => EVERYONE })
+    new Capacity().guard(app)
     transferRoutes(app, paged as Store, [], new Imports(store, new VirtualEnv()))
     const { body, headers } = await app.inject('/_skerry/export?key=a/*')
     expect(body.split(/(?<=\n)/).sort()).toEqual(lines.slice(1).sort())

@@ -39,9 +39,11 @@ export const backup: Plugin = {
           await assertSameData(request.query.data, options.data)
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')
           const { joinedBackup } = await import('./joined.ts')
-          const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
-          const bytes = joinedBackup([...parts, ['store', store.backup()]])
-          return sendAll(request, reply.type('application/octet-stream'), bytes)
+          return app.capacity.survey(reply, () => {
+            const parts = features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
+            const bytes = joinedBackup([...parts, ['store', store.backup!()]])
+            return sendAll(request, reply.type('application/octet-stream'), bytes)
+          })
         })
       },
     }

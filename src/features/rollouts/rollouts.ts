@@ -40,6 +40,7 @@ export class Rollouts implements SyncExtension {
   readonly #probes: Probes
   readonly #inTurn = serial()
   readonly #listInTurn = serial()
+  readonly #readInTurn = serial()
   #nextListing: Promise<Rollout[]> | undefined
 
   constructor({ context, fleet }: Sync) {
@@ -155,7 +156,8 @@ export class Rollouts implements SyncExtension {
   async of(path: string): Promise<Rollout> {
     await this.#load()
     await this.#probe([path])
-    return this.#rollout(path)
+    // Take turns, since each call holds its setting in memory.
+    return this.#readInTurn(() => this.#rollout(path))
   }
 
   /**

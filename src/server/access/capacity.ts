@@ -5,6 +5,7 @@ import { getHeapStatistics } from 'node:v8'
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
+import type { State } from '../../state/state.ts'
 import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { machineEnv } from '../machine/env.ts'
@@ -66,11 +67,12 @@ export class Capacity {
    */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
+  readonly #surveys = new Shares(LISTS)
   readonly #writes = new Shares({ total: 1, each: 1 })
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** The clients that have just read a large entry. Their next read waits for the promise, so others get a turn. */
+  /** The queues that have just read a large entry. Their next read waits for the promise, so others get a turn. */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
@@ -112,16 +114,14 @@ export class Capacity {
     raw.setTimeout(STUCK_MS, () => raw.writableLength > 0 && raw.destroy())
   }
 
-  /** Reads an entry for a client. For a large entry, first waits for free memory and yields to other clients. */
-  entry(client: string, read: () => Found, room: Room): Found {
-    const pause = this.#pauses.size === 0 ? undefined : this.#pauses.get(client)
-    if (pause !== undefined) return pause.then(() => this.entry(client, read, room))
+  /** Reads an entry. For a large one, waits for free memory, and pauses the later reads of its {@link readQueue}. */
+  entry(queue: string, read: () => Found, room: Room): Found {
+    const pause = this.#pauses.size === 0 ? undefined : this.#pauses.get(queue)
+    if (pause !== undefined) return pause.then(() => this.entry(queue, read, room))
     const admit = (entry: Entry | undefined): Found => {
       if (entry === undefined || sizeOf(entry) < SMALL_BYTES) return entry
-      this.#pauses.set(
-        client,
-        nextTurn().then(() => this.#pauses.delete(client)),
-      )
+      const resumed = nextTurn().then(() => this.#pauses.delete(queue))
+      this.#pauses.set(queue, resumed)
       // Hold the entry weakly: those of all waiting requests together may not fit into the heap.
       const kept = new WeakRef(entry)
       return room(sizeOf(entry))
@@ -144,6 +144,17 @@ export class Capacity {
     } finally {
       release()
     }
+  }
+
+  /**
+   * Limits the concurrent requests that read many entries, such as exports. If `answer` returns the reply, the request
+   * keeps its place until that is sent.
+   */
+  async survey(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
+    const release = await this.#surveys.take(clientOf(principal, reply.request.ip), 1)
+    return nextSlice()
+      .then(() => (reply.raw.destroyed ? reply.send() : answer()))
+      .finally(release)
   }
 
   /** True if the write is small enough to run at once, without reserving memory or yielding. */
@@ -196,6 +207,11 @@ export class Capacity {
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
     return bytes < SMALL_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
   }
+}
+
+/** Names the queue of a client's read. Long entries have their own, since a client may be a proxy for many people. */
+export function readQueue(client: string, { parts }: State, path: string): string {
+  return parts.store.lengthOf?.(path) ? `long ${client}` : client
 }
 
 /** Waits for a first time slice, and returns the slicer for a long task. */

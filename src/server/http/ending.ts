@@ -2,8 +2,10 @@ import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { END_HEADER, NODE_HEADER } from '../../core/headers.ts'
+import { nextSlice } from '../../runtime/event-loop.ts'
 
 const WORD = /^[\w-]{1,64}$/
+const LONG_PIECE = 1024 * 1024
 
 /**
  * Streams a response. A client can pass an end marker in the request header `x-skerry-end`. The marker is then appended
@@ -16,12 +18,12 @@ export function sendAll(
   pieces: AsyncIterable<string | Uint8Array>,
 ): FastifyReply {
   const word = headers[END_HEADER]
-  if (word === undefined) return reply.send(logged(reply, Readable.from(pieces)))
+  if (word === undefined) return reply.send(logged(reply, Readable.from(paced(pieces))))
   if (typeof word !== 'string' || !WORD.test(word)) {
     throw skerryError('REQUEST_INVALID', `${END_HEADER} takes a word of at most 64 characters`)
   }
   void reply.header(END_HEADER, word)
-  return reply.send(logged(reply, Readable.from(endedBy(pieces, `${word}\n`))))
+  return reply.send(logged(reply, Readable.from(paced(pieces, `${word}\n`))))
 }
 
 /** Logs an error that cuts off a response. Fastify's error handler gets none once the headers are sent. */
@@ -31,9 +33,13 @@ export function logged({ raw, server, request }: FastifyReply, body: Readable): 
   })
 }
 
-async function* endedBy(pieces: AsyncIterable<string | Uint8Array>, end: string) {
-  yield* pieces
-  yield end
+/** Gives each long piece a time slice of its own, and appends `end`. */
+async function* paced(pieces: AsyncIterable<string | Uint8Array>, ...end: string[]) {
+  for await (const piece of pieces) {
+    if (piece.length >= LONG_PIECE) await nextSlice()
+    yield piece
+  }
+  yield* end
 }
 
 /** Adds the node id to responses. Call it after `authenticate`, so that a 401 does not reveal the id. */

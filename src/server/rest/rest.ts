@@ -8,6 +8,7 @@ import type { State } from '../../state/state.ts'
 import type { Performed } from '../../state/writes/commitment.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, EVERYONE } from '../access/access.ts'
+import { readQueue } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { onTarget, writerIn } from '../access/policy.ts'
 import { redactedError } from '../access/redaction.ts'
@@ -113,7 +114,7 @@ function read(
 ): FastifyReply | Promise<FastifyReply> {
   const { capacity } = reply.server
   const found = capacity.entry(
-    clientOf(request.principal, request.ip),
+    readQueue(clientOf(request.principal, request.ip), answers.state, path),
     () => (reply.raw.destroyed ? undefined : answers.state.read(path)),
     (characters) => capacity.hold(reply, characters),
   )

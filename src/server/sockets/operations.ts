@@ -20,7 +20,7 @@ import type { State } from '../../state/state.ts'
 import { reached } from '../../state/writes/writer.ts'
 import type { WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal, type Verb } from '../access/access.ts'
-import type { Capacity } from '../access/capacity.ts'
+import { type Capacity, readQueue } from '../access/capacity.ts'
 import { writerIn } from '../access/policy.ts'
 import { redactedBatchError, redactedError } from '../access/redaction.ts'
 import type { WriteOrder } from '../http/order.ts'
@@ -177,7 +177,8 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
   switch (op) {
     case 'get': {
       const { capacity, connection, room } = performer
-      const entry = await capacity.entry(connection.caller, () => state.read(path), room)
+      const queue = readQueue(connection.caller, state, path)
+      const entry = await capacity.entry(queue, () => state.read(path), room)
       return entry === undefined ? 'null' : entryJson(entry)
     }
     case 'delete': {

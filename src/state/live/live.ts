@@ -146,6 +146,7 @@ export class Live {
     const { pattern, query } = view
     try {
       await this.#rules.beforeRead(pattern)
+      if (this.#store.lengthOf?.(pattern)) await new Turns(this.#env).next()
       if (query === undefined) return await this.#loadWhole(view)
       const needsAll = this.#rules.reader(pattern)?.comparesEntries === true
       const isIndexed = this.#search.indexesFor(pattern)?.serves(pattern, query) === true

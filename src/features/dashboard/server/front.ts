@@ -29,13 +29,16 @@ export function frontRoute(
     const { headers } = request
     const query = targetQuery(request.raw.url!)
     if (query.has('api')) {
-      return apiPage(source, query, await authenticator.principalOf(request.raw))
+      const principal = await authenticator.principalOf(request.raw)
+      return app.capacity.survey(reply, () => apiPage(source, query, principal), principal)
     }
     void reply.header('vary', 'accept')
     if (!asksForJson(headers.accept)) {
       return dashboard?.sendPage(reply) ?? reply.type('text/html; charset=utf-8').send(PAGE)
     }
-    assertMay(await authenticator.principalOf(request.raw), 'read', EVERYTHING)
-    return { keys: await source.state.keys() }
+    const principal = await authenticator.principalOf(request.raw)
+    assertMay(principal, 'read', EVERYTHING)
+    const keys = async () => ({ keys: await source.state.keys() })
+    return app.capacity.survey(reply, keys, principal)
   })
 }

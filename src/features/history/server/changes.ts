@@ -9,6 +9,7 @@ import type { Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
 import { targetQuery } from '../../../server/http/address.ts'
 import { JSON_TYPE } from '../../../server/rest/body.ts'
+import { sendText } from '../../../server/rest/compression.ts'
 import { single } from '../../../server/rest/query.ts'
 import { versionMembers } from './versions.ts'
 
@@ -35,19 +36,25 @@ export function changesRoute(app: FastifyInstance, store: Store, state: State): 
     const [key = EVERYTHING, origin, by] = ['key', 'origin', 'by'].map((one) => single(query, one))
     assertKey(key)
     const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
-    const { changes, upTo } = await store.changesAfter(Number(after), MAX_LOOKED_PATHS)
     const asked = { key, origin, by, since, principal }
-    const found: string[] = []
-    for (const { entry } of changes) {
-      // Earlier changes of a path are older than its newest one.
-      if (stampOf(entry) < since || !matches(key, entry.path)) continue
-      if (principal.may('read', entry.path))
-        found.push(...(await written(state, entry.path, asked)))
-    }
-    void reply.header('content-type', JSON_TYPE)
-    const next = upTo < store.seq && upTo > Number(after) ? `,"next":${upTo}` : ''
-    return `{"changes":[${found.join(',')}]${next}}`
+    return app.capacity.survey(reply, async () => {
+      const json = await pageJson(store, state, asked, Number(after))
+      return sendText(reply.header('content-type', JSON_TYPE), json)
+    })
   })
+}
+
+async function pageJson(store: Store, state: State, asked: Asked, after: number): Promise<string> {
+  const { changes, upTo } = await store.changesAfter(after, MAX_LOOKED_PATHS)
+  const found: string[] = []
+  for (const { entry } of changes) {
+    // Earlier changes of a path are older than its newest one.
+    if (stampOf(entry) < asked.since || !matches(asked.key, entry.path)) continue
+    if (asked.principal.may('read', entry.path))
+      found.push(...(await written(state, entry.path, asked)))
+  }
+  const next = upTo < store.seq && upTo > after ? `,"next":${upTo}` : ''
+  return `{"changes":[${found.join(',')}]${next}}`
 }
 
 /** Returns a path's versions as JSON texts, filtered by the requested origin, author and start time. */

@@ -55,9 +55,11 @@ export function transferRoutes(
   app.get('/_skerry/export', exporting, async (request, reply) => {
     const key = single(targetQuery(request.raw.url!), 'key') ?? EVERYTHING
     assertKey(key)
-    void reply.header(TOTAL_HEADER, await countOf(store, key))
-    void reply.header(DAMAGED_HEADER, damagedCount(store, key))
-    return sendAll(request, reply.type('application/x-ndjson'), exportLines(store, key))
+    return app.capacity.survey(reply, async () => {
+      void reply.header(TOTAL_HEADER, await countOf(store, key))
+      void reply.header(DAMAGED_HEADER, damagedCount(store, key))
+      return sendAll(request, reply.type('application/x-ndjson'), exportLines(store, key))
+    })
   })
   const importing = { config: { access: onKeys('admin') } }
   const order = new ImportOrder()

@@ -47,6 +47,31 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
     },
   )
 
+  test('many small requests for large entries at once hold up nobody', PATIENCE, async (it) => {
+    const node = await start(it.skip, { keys: ['box/*'] })
+    for (let at = 0; at < 6; at++) await node.send('POST', `box/${at}`, entryOf(9_000_000))
+    for (const target of ['?api=keys', '_skerry/rollout/box/#', '_skerry/export?key=box/#']) {
+      const asked = times(18, (at) => node.status('GET', target.replace('#', `${at % 6}`)))
+      expect(new Set(await Promise.all(asked)), target).toEqual(new Set([200]))
+      await node.assertShared(target)
+    }
+  })
+
+  test('a burst of watches of large entries holds up nobody', PATIENCE, async (it) => {
+    const node = await start(it.skip)
+    for (let at = 0; at < 24; at++) await node.send('POST', `box/${at}`, entryOf(9_000_000))
+    await node.longestTurn()
+    const socket = await node.socket()
+    const served = new Set<number>()
+    socket.on('message', (data: Buffer) => {
+      const head = data.toString('latin1', 0, 200)
+      if (/"snapshot":true|WATCH_TOO_LARGE/.test(head)) served.add(parseInt(head))
+    })
+    for (let id = 1; id <= 24; id++) socket.send(`{"id":${id},"op":"watch","path":"box/${id - 1}"}`)
+    await expect.poll(() => served.size, { timeout: 120_000 }).toBe(24)
+    await node.assertShared('watches of large entries')
+  })
+
   test('entries expire though together they exceed the limit of one step', PATIENCE, async (it) => {
     const node = await start(it.skip, { filters: { 'box/*': { limit: { count: 10 } } } })
     for (let at = 0; at < 10; at++) await node.send('POST', `box/${at}`, entryOf(5_000_000))
