@@ -39,6 +39,8 @@ const KEYS = ['box/*', 'small/*', 'many/*', 'foreign/*']
 
 const OPTIONS = {
   keys: KEYS,
+  // Clients on other machines get compressed messages by default.
+  ...(SEED % 4 < 2 && { compress: 'always' as const }),
   // The schema compares elements.
   filters: { 'listed/*': { schema: { type: ['object', 'array'], uniqueItems: true } } },
   // With history, the largest deletes exceed what this heap allows.

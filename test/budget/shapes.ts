@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto'
+
 export const many = (count: number, text: (at: number) => string) =>
   Array.from({ length: count }, (_, at) => text(at)).join()
 
@@ -9,6 +11,7 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
   (upTo) => nested('{"a":[', '1', ']}', upTo(63)),
   (upTo) => `{${many(upTo(10_000), (at) => `"name${at}":"${'\\"'.repeat(190)}"`)}}`,
   (upTo) => `{"text":"${'x'.repeat(upTo(9_900_000))}"}`,
+  (upTo) => `{"photo":"${noise(upTo(7_400_000))}"}`,
   // One euro sign makes V8 keep the text in two bytes for each character.
   (upTo) => `{"text":"€${'x'.repeat(upTo(9_900_000))}"}`,
   (upTo) => `{${many(upTo(99_990), (at) => `"name${at}":"${'y'.repeat(80)}"`)}}`,
@@ -35,6 +38,11 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
     ),
   (upTo) => `"${'z'.repeat(upTo(9_900_000))}"`,
 ]
+
+/** Makes the Base64 of so many bytes that can't be compressed. */
+export function noise(outputLength: number): string {
+  return createHash('shake128', { outputLength }).digest('base64')
+}
 
 function nested(open: string, core: string, close: string, depth: number): string {
   return open.repeat(depth) + core + close.repeat(depth)

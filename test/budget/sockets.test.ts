@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { WebSocket } from 'ws'
 import { CappedNode, PATIENCE } from './node.ts'
+import { noise } from './shapes.ts'
 
 /** A client that sends requests and counts answers; it reads nothing while it is paused. */
 class Asking {
@@ -62,6 +63,20 @@ test('a client that reads gets each list that it asked for', PATIENCE, async () 
   await expect.poll(() => client.answers).toBe(12)
   expect(client.errors).toEqual([])
   await node.assertShared('lists')
+})
+
+test('a photo of 10 MB is compressed for its subscriber in several turns', PATIENCE, async () => {
+  const node = await CappedNode.start({ compress: 'always' })
+  const photo = noise(7_400_000)
+  await node.send('POST', 'photo', `"${photo}"`)
+  await node.longestTurn()
+  const socket = await node.socket()
+  const messages: string[] = []
+  socket.on('message', (data: Buffer) => messages.push(data.toString()))
+  socket.send('{"id":1,"op":"watch","path":"photo"}')
+  await expect.poll(() => messages.length, { timeout: 60_000 }).toBe(2)
+  expect([socket.extensions, messages[1]!.includes(photo)]).toEqual(['permessage-deflate', true])
+  await node.assertShared('a compressed photo', 150)
 })
 
 test.each([

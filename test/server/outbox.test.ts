@@ -64,14 +64,32 @@ test('more than 64 KiB are written before the turn ends, and the stream is uncor
   expect(stream.writableCorked).toBe(0)
 })
 
-test('messages from 1 KiB to 4 MiB are compressed, by default for clients on other machines', () => {
-  const sizes = [1023, 1024, 4 * 1024 * 1024, 4 * 1024 * 1024 + 1]
-  expect(sizes.map((size) => isWorthDeflating({ text: 'x'.repeat(size) }))).toEqual([
-    false,
-    true,
-    true,
-    false,
-  ])
+test.each([
+  ['a patch', (outbox: Outbox, text: string) => outbox.send({ text })],
+  ['a snapshot', (outbox: Outbox, text: string) => outbox.send(inParts(text))],
+  ['an answer', (outbox: Outbox, text: string) => outbox.answer(1, text.slice(2))],
+])('%s of one long text goes out in fragments, which split no character', async (_, send) => {
+  const { outbox, socket } = scene()
+  const fragments: Buffer[] = []
+  socket.send = (data) => void fragments.push(Buffer.from(data))
+  const text = `1\nx${'😀'.repeat(600_000)}`
+  send(outbox, text)
+  expect(fragments).toHaveLength(1)
+  await expect.poll(() => outbox.bufferedBytes).toBe(0)
+  expect([fragments.length, Buffer.concat(fragments).toString() === text]).toEqual([3, true])
+})
+
+test('joined answers that wait behind a long message count as buffered', () => {
+  const { outbox } = scene()
+  outbox.joins = true
+  outbox.send(inParts('a', 'b'))
+  outbox.answer(1, 'x'.repeat(100_000))
+  expect(outbox.bufferedBytes).toBe(100_003)
+})
+
+test('messages from 1 KiB are compressed, by default for clients on other machines', () => {
+  const sizes = [1023, 1024]
+  expect(sizes.map((size) => isWorthDeflating({ text: 'x'.repeat(size) }))).toEqual([false, true])
   expect(
     acceptsDeflate('auto', { headers: {}, socket: { remoteAddress: '192.0.2.1' } } as never),
   ).toBe(true)

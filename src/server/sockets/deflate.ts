@@ -18,9 +18,8 @@ export const AGREE_ONLY: PerMessageDeflateOptions = {
   threshold: Infinity,
 }
 
-/** The range of message sizes that are compressed. Smaller messages fit in one packet; larger ones take too long. */
+/** The size from which a message is compressed. Smaller ones fit in one packet. */
 const MIN_CHARACTERS = 1024
-const MAX_CHARACTERS = 4 * 1024 * 1024
 
 /** Bits of a WebSocket frame's first byte (RFC 6455, 5.2). */
 const FINAL = 0x80
@@ -43,7 +42,7 @@ export function acceptsDeflate(mode: CompressMode, { headers, socket }: Incoming
 }
 
 export function isWorthDeflating(frame: Frame): boolean {
-  return frame.text.length >= MIN_CHARACTERS && frame.text.length <= MAX_CHARACTERS
+  return frame.text.length >= MIN_CHARACTERS
 }
 
 /** Describes one fragment of a WebSocket message: its type, and whether it is the first or last. */

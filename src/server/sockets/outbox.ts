@@ -7,8 +7,12 @@ import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 /** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
 
-/** Caches the bytes of each frame, since many sockets send the same one. */
+/** The longest fragment of a message, in characters. Compressing one takes up to 20 ms. */
+const MAX_FRAGMENT = 512 * 1024
+
+/** Cache the bytes and fragments of each frame, since many sockets send the same one. */
 const encoded = new WeakMap<Frame, Buffer>()
+const fragmented = new WeakMap<Frame, readonly Frame[]>()
 
 /** The outboxes to flush at the end of this turn of the event loop. */
 let waiting: Outbox[] = []
@@ -22,7 +26,7 @@ export class Outbox {
   readonly #stream: Duplex
   readonly #drained: () => void
   /** Batches the responses of one event-loop turn into one message. Used only if the client supports batches. */
-  readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
+  readonly #answers = new Joining((text) => this.#putAnswer(text))
   readonly #deflates: boolean
   #corked = false
   /** The messages that wait while a long one is sent in fragments. WebSocket forbids interleaving them. */
@@ -56,7 +60,7 @@ export class Outbox {
   /** Sends a response. Responses of one event-loop turn share a message if the client supports batching. */
   answer(id: number, result: string): void {
     const text = `${id}\n${result}`
-    if (!this.joins) return this.#write(() => this.#putText(text), { text })
+    if (!this.joins) return this.#putAnswer(text)
     if (!this.#corked) this.#cork()
     this.#answers.add(text)
   }
@@ -68,21 +72,22 @@ export class Outbox {
     this.#write(() => this.#put(frame, false, `${id}\n`), frame)
   }
 
-  #putText(text: string): void {
-    if (this.#deflates) this.#put({ text }, false)
-    else this.#socket.send(text)
+  #putAnswer(text: string): void {
+    const frame = { text }
+    const isPlain = !this.#deflates && text.length <= MAX_FRAGMENT
+    this.#write(() => (isPlain ? this.#socket.send(text) : this.#put(frame, false)), frame)
   }
 
   /** Sends a WebSocket message. A long message is sent in fragments, at the pace at which the client reads. */
   #put(frame: Frame, binary: boolean, prefix = ''): void {
-    const { parts } = frame
     const whole = { prefix, binary, isFirst: true, isLast: true }
-    if (parts === undefined) {
+    if (frame.parts === undefined && frame.text.length <= MAX_FRAGMENT) {
       return this.#putFragment(frame, whole, this.#deflates && isWorthDeflating(frame))
     }
     this.#queued = []
     this.#queuedCharacters = lengthOf(frame)
-    this.#putParts(parts, whole)
+    if (!fragmented.has(frame)) fragmented.set(frame, (frame.parts ?? [frame]).flatMap(fragmentsOf))
+    this.#putParts(fragmented.get(frame)!, whole)
   }
 
   #putFragment(frame: Frame, fragment: Fragment, isDeflated: boolean): void {
@@ -147,6 +152,13 @@ function flush(): void {
   const flushed = waiting
   waiting = []
   for (const outbox of flushed) outbox.flush()
+}
+
+function fragmentsOf({ text }: Frame): Frame[] {
+  if (text.length <= MAX_FRAGMENT) return [{ text }]
+  // Keep the two halves of a surrogate pair together.
+  const end = MAX_FRAGMENT - Number(text.codePointAt(MAX_FRAGMENT - 1)! > 0xffff)
+  return [{ text: text.slice(0, end) }, ...fragmentsOf({ text: text.slice(end) })]
 }
 
 function bytesOf(frame: Frame): Buffer {
