@@ -2,10 +2,7 @@ import { constants } from 'node:os'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 
-/**
- * Resolves with the reason when the process should stop: on SIGTERM, SIGINT, or when the IPC
- * channel to its parent closes. A second signal ends the process at once.
- */
+/** Resolves with the reason to stop: SIGTERM, SIGINT, or a closed IPC channel. A second signal ends the process. */
 export function stopRequest(): Promise<string> {
   return new Promise((resolve) => {
     let asked = false

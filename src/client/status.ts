@@ -31,10 +31,7 @@ export interface SyncState {
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
   /** The number of writes that wait to be delivered; 0 without offline mode. */
   readonly pending: number
-  /**
-   * Writes that a node refused, oldest first. They stay on this device until {@link SyncStatus.retry} succeeds, or
-   * until {@link SyncStatus.dismiss}.
-   */
+  /** Writes that a node refused, oldest first. They stay on this device until a retry succeeds, or until dismissed. */
   readonly refused: readonly RefusedWrite[]
   /** The name under which the node knows this client's token, as of the last connection. */
   readonly principal: string | undefined

@@ -45,10 +45,7 @@ export function elapsedMs(env: Pick<Env, 'monotonicMs' | 'sleptMs'>): number {
   return env.monotonicMs() + (env.sleptMs?.() ?? 0)
 }
 
-/**
- * Throws `error` later, in a timer callback, so that the caller is not interrupted. A Skerry server logs the error.
- * Other programs get an uncaught exception.
- */
+/** Throws `error` in a timer, not at the caller. A Skerry server logs it; other programs get an uncaught exception. */
 export function throwLater(env: Pick<Env, 'setTimer'>, error: unknown): void {
   env.setTimer(0, () => {
     throw error

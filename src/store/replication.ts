@@ -9,10 +9,7 @@ export interface Position {
   readonly seq: number
 }
 
-/**
- * A reserved checkpoint key that stands for no path. Its checkpoint is the furthest position ever seen in a peer's
- * change feed, and reveals a rollback of that peer.
- */
+/** A checkpoint key for no path. It holds the furthest position seen in a peer's feed, which reveals a rollback. */
 export const HIGH_WATERMARK = ''
 
 /** The position up to which this store has merged a peer's change feed, for one replicated path or glob. */

@@ -66,10 +66,7 @@ export interface SyncOptions {
   readonly partsFrom?: number
   readonly zlib?: Zlib
   readonly compress?: CompressMode
-  /**
-   * True if the connection to the leader is billed by the byte. On a node without a leader, the option applies to all
-   * replication connections. Default false.
-   */
+  /** True if the link to the leader is billed by the byte. Without a leader, it applies to all links. Default false. */
   readonly metered?: boolean
   /** Paths and globs to replicate first, highest priority first. Default: none. */
   readonly first?: readonly string[]

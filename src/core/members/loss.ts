@@ -34,10 +34,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
-/**
- * Lists the fields of `entry` that lost to concurrent writes in the merged `result`. Returns undefined if none of the
- * lost writes was made on the node `nodeId`.
- */
+/** Lists the members of `entry` that lost in the merged `result`; undefined if `nodeId` wrote none of them. */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,

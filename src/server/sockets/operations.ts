@@ -48,10 +48,7 @@ export interface LiveRequest {
   readonly version: string | undefined
   /** For `deliver` (uploading offline writes): the id of the client that made the writes. */
   readonly client: string
-  /**
-   * For `deliver`: the counter increments that nodes have already confirmed to this client, as JSON. They are sent
-   * along so that no increment counts twice.
-   */
+  /** The counter increments that nodes have confirmed to this client, as JSON. With them, none counts twice. */
   readonly receipts?: string | undefined
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions

@@ -35,10 +35,7 @@ interface Authored {
   readonly by?: Writer | undefined
 }
 
-/**
- * The most entries of a glob delete that is split into single deletes. That happens in a batch, for an offline client,
- * and for a delete that waits for replicas.
- */
+/** The most entries of a glob that is deleted one by one: in a batch, for an offline client, or with a commit level. */
 const MAX_LISTED_DELETES = 100_000
 
 /** The size assumed for a glob delete, in characters. It is large so that only one such delete runs at a time. */

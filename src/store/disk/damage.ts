@@ -99,10 +99,7 @@ export class Damage implements DamageHealth {
     return this.#keys.size > 0 && this.#keys.has(heldKey(path))
   }
 
-  /**
-   * Adjusts a merge so that a peer can restore entries that are corrupt here. A corrupt entry looks missing, so the
-   * merge would otherwise suspect that it was deleted.
-   */
+  /** Lets a merge restore entries that are corrupt here. They look missing, and so would be suspected as deleted. */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source
     if (this.#keys.size === 0 || (doubted ?? deleted) === undefined) return source

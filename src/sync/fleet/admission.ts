@@ -5,10 +5,7 @@ import type { Link } from '../link/link.ts'
 import { PING_INTERVAL_MS } from '../link/wire.ts'
 import type { Hello } from '../protocol/messages.ts'
 
-/**
- * The time that a connected peer has to answer a ping, when another process connects with the same node id. Without an
- * answer, the new connection replaces the old one.
- */
+/** The time for a peer to answer a ping when another process claims its id. Without an answer, it is replaced. */
 const PROBE_MS = 2_000
 
 /** The time for which the status lists a process that used another's node id. It retries at least every 30 s. */

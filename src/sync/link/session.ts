@@ -318,10 +318,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       .catch(this.fail)
   }
 
-  /**
-   * Resends versions that the peer once had but no longer has, such as purged tombstones. The peer reveals this by
-   * sending an older version of the same path.
-   */
+  /** Resends versions that the peer has lost, such as purged tombstones. It shows that by sending an older one. */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
     const mine = new Set(offered)

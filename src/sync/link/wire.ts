@@ -249,10 +249,7 @@ export class Wire {
     else this.#listener.message(message, bytes)
   }
 
-  /**
-   * Answers a ping. If this node opened the connection, it may send its own ping early, along with the answer. The peer
-   * then wakes up once for both messages.
-   */
+  /** Answers a ping. The dialing node may add its own ping early, so that the peer wakes up once for both. */
   #answerPing(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return

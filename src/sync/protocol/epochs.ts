@@ -6,10 +6,7 @@ import {
 } from '../../store/store.ts'
 import type { Hello, Resume } from './messages.ts'
 
-/**
- * True if the epoch id `other` belongs to the peer's present data history. That holds for its current epoch, and for
- * earlier ones that ended without data loss.
- */
+/** True if `other` is the peer's current epoch, or an earlier one that ended without loss of data. */
 export function isPeerEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
   return epoch === other || previousEpochs.includes(other)
 }

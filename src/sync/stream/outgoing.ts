@@ -139,10 +139,7 @@ export class Outgoing {
     this.wake()
   }
 
-  /**
-   * Tells the store right away which changes the peer has acknowledged. After a clock correction, the store may give
-   * new timestamps only to writes that no peer has.
-   */
+  /** Tells the store at once what the peer has acknowledged. A clock correction may restamp only other writes. */
   recordAcks(): void {
     const { sharing, repairs } = this.#link
     const { nodeId: peer, run: peerRun } = this.#link.peer
