@@ -159,7 +159,8 @@ export interface Commit {
 
 /**
  * Holds back the answers to a commit's writes until `work` has ended. Later commits go on meanwhile.
- * @param paths limits this to the writes of these paths, and replaces their earlier delay. Default: all writes.
+ * @param paths limits this to the writes of these paths, and replaces their earlier delay. Default: all writes, or
+ * only the range deletes if the commit has any.
  */
 export type Delay = (work: Promise<void>, paths?: Iterable<string>) => void
 

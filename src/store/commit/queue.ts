@@ -33,6 +33,7 @@ interface Request {
   committed?: () => void
   /** The request's changes lie between these positions in those of its commit. */
   span?: readonly [from: number, to: number]
+  hasRangeDelete?: boolean
 }
 
 export interface CommitTarget {
@@ -171,10 +172,11 @@ export class CommitQueue {
     const accepted = (this.#underWay = await turns.run(this.#gather(group, lane, most)))
     try {
       if (!group.isEmpty) await this.#target.commit(group, turns)
+      const hasRangeDeletes = accepted.some((request) => request.hasRangeDelete)
       for (const request of accepted) {
-        const { place, result, span, isAbandoned } = request
+        const { place, result, span, isAbandoned, hasRangeDelete } = request
         request.committed?.()
-        const delay = group.delayOf(...span!)
+        const delay = group.delayOf(...span!, hasRangeDelete || !hasRangeDeletes)
         if (place?.isDone?.() === false && !isAbandoned) lane.unshift(request)
         else request.resolve((delay?.then(() => result) ?? result) as never)
       }
@@ -196,9 +198,10 @@ export class CommitQueue {
         break
       }
       try {
-        const from = group.changes.length
+        const [from, ranges] = [group.changes.length, group.rangeDeletes.length]
         request.result = yield* group.attempt(request.run, this.#target.admit)
         request.span = [from, group.changes.length]
+        request.hasRangeDelete = group.rangeDeletes.length > ranges
         accepted.push(request)
       } catch (error) {
         request.reject(error)

@@ -106,11 +106,15 @@ export class Staging {
     for (const path of paths) this.#delays.set(path, work)
   }
 
-  /** Returns a promise for the listeners' work on the changes from `from` to `to`; undefined if there is none. */
-  delayOf(from: number, to: number): Promise<unknown> | undefined {
+  /**
+   * Returns a promise for the listeners' work on the changes from `from` to `to`; undefined if there is none.
+   * @param hasUnlisted false leaves out the work on changes that the commit does not list, such as range deletes
+   */
+  delayOf(from: number, to: number, hasUnlisted = true): Promise<unknown> | undefined {
     if (this.#delays.size === 0) return undefined
     const paths = this.changes.slice(from, to).map(({ entry }) => entry.path)
-    const all = new Set([...paths, ''].flatMap((path) => this.#delays.get(path) ?? []))
+    if (hasUnlisted) paths.push('')
+    const all = new Set(paths.flatMap((path) => this.#delays.get(path) ?? []))
     return all.size > 0 ? Promise.all(all) : undefined
   }
 
