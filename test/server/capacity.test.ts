@@ -13,13 +13,13 @@ import { runningNode } from './running.ts'
 const [KIB, MIB] = [1024, 1024 * 1024]
 const SOON = { interval: 2 }
 
-function reply(destroyed = false) {
+function reply(destroyed = false, url = '/') {
   const raw = Object.assign(new EventEmitter(), {
     destroyed,
     setTimeout: vi.fn(),
     destroy: vi.fn(),
   })
-  const made = { raw, request: { principal: EVERYONE, ip: '127.0.0.1' } }
+  const made = { raw, request: { principal: EVERYONE, ip: '127.0.0.1', routeOptions: { url } } }
   return made as typeof made & FastifyReply
 }
 
@@ -95,15 +95,15 @@ test('a caller builds four bodies at a time, none for a reader that is gone, and
   expect(capacity.lists.held).toBe(3)
 })
 
-test('a caller has four surveys at a time, and one whose caller has gone is left out', async () => {
+test('a caller has two surveys of a route at a time, and one whose caller has gone is left out', async () => {
   const [capacity, { started, work, end }] = [new Capacity(), gates()]
   const gone = Object.assign(reply(true), { send: vi.fn() })
-  for (const name of 'abcde') void capacity.survey(name === 'e' ? gone : reply(), work(name))
-  void capacity.survey(reply(), work('f'))
-  void capacity.survey(reply(), work('other'), { ...EVERYONE, authenticated: true })
-  await expect.poll(() => started.join(), SOON).toBe('a,b,c,d,other')
+  for (const name of 'abcd') void capacity.survey(name === 'c' ? gone : reply(), work(name))
+  void capacity.survey(reply(), work('caller'), { ...EVERYONE, authenticated: true })
+  void capacity.survey(reply(false, '/other'), work('route'))
+  await expect.poll(() => started.join(), SOON).toBe('a,b,caller,route')
   await end('a')
-  await expect.poll(() => started.join(), SOON).toBe('a,b,c,d,other,f')
+  await expect.poll(() => started.join(), SOON).toBe('a,b,caller,route,d')
 })
 
 test("a caller's small read does not queue behind its reads of long entries", () => {

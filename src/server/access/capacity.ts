@@ -67,7 +67,7 @@ export class Capacity {
    */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
-  readonly #surveys = new Shares(LISTS)
+  readonly #surveys = new Shares({ total: 16, each: 2 })
   readonly #writes = new Shares({ total: 1, each: 1 })
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
@@ -147,11 +147,12 @@ export class Capacity {
   }
 
   /**
-   * Limits the concurrent requests that read many entries, such as exports. If `answer` returns the reply, the request
+   * Limits a client's concurrent requests to a route that reads many entries. If `answer` returns the reply, the request
    * keeps its place until that is sent.
    */
   async survey(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
-    const release = await this.#surveys.take(clientOf(principal, reply.request.ip), 1)
+    const { ip, routeOptions } = reply.request
+    const release = await this.#surveys.take(`${routeOptions.url} ${clientOf(principal, ip)}`, 1)
     return nextSlice()
       .then(() => (reply.raw.destroyed ? reply.send() : answer()))
       .finally(release)
