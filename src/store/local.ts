@@ -206,7 +206,7 @@ export class LocalStore implements port.Store {
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
     const parts = { loads: this.#loads, pages: this.pages, ledger: this.#ledger }
-    return merge(entries, source, { ...parts, damage: this.disk.damage })
+    return merge(entries, source, { ...parts, damage: this.disk.damage, hash: this.#env.hash })
   }
 
   watch(listener: CommitListener): () => void {

@@ -22,6 +22,11 @@ const pathsOf = (count: number) => Array.from({ length: count }, (_, at) => `box
 const writesOf = (paths: readonly string[], data: string | null): Write[] =>
   paths.map((path) => ({ path, decide: () => data }))
 
+function gate() {
+  let open!: () => void
+  return { opened: new Promise<void>((resolve) => (open = resolve)), open }
+}
+
 test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', async (_, open) => {
   const env = new HurriedEnv()
   const store = await LocalStore.open(await open(), env)
@@ -235,6 +240,68 @@ test('a glob beyond the first 128 that is watched behind a queued delete keeps i
   await expect
     .poll(() => watcher.copy)
     .toMatchObject(['a/3', 'a/2', 'a/1'].map((path) => ({ path })))
+})
+
+test('a write that shares its commit with a delete by glob does not wait for the watchers of others', async () => {
+  const env = Object.assign(new VirtualEnv(), { nextSlice: (_?: boolean) => Promise.resolve() })
+  const engine = new MemoryEngine()
+  const store = await LocalStore.open(engine, env, { deletesPerStep: 1 })
+  const [state, watcher] = [new State({ store, env }), new Watcher()]
+  await store.write(writesOf(pathsOf(3), '1'))
+  state.watch('box/*', watcher)
+  await watcher.frames(1)
+  // Hold up the watcher's update for a long write, and that write's commit until two requests wait behind it.
+  const [update, disk] = [gate(), gate()]
+  env.nextSlice = (isUrgent) => (isUrgent ? Promise.resolve() : update.opened)
+  const write = engine.write.bind(engine)
+  vi.spyOn(engine, 'write').mockImplementationOnce((...all) =>
+    disk.opened.then(() => write(...all)),
+  )
+  const commits: Commit[] = []
+  store.watch((commit) => void commits.push(commit))
+  const answered: string[] = []
+  void state.set('box/long', `"${'x'.repeat(200_000)}"`)
+  await new Promise(setImmediate)
+  void state.set('small', '1').then(() => answered.push('small'))
+  const deleting = state
+    .batch([{ op: 'delete', path: 'box/*' }])
+    .then(() => answered.push('delete'))
+  await new Promise(setImmediate)
+  disk.open()
+  await expect.poll(() => commits.find(({ deleted }) => deleted)?.changes.length).toBe(1)
+  await expect.poll(() => answered).toEqual(['small'])
+  update.open()
+  await deleting
+  // The glob was listed before the long write was stored.
+  await expect.poll(() => watcher.copy).toMatchObject([{ path: 'box/long' }])
+})
+
+test("small writes go between the steps of a join with a peer's large entry", async () => {
+  const env = new HurriedEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
+  const state = new State({ store, env })
+  await state.set('a', '{"n":1}')
+  const { created } = (await store.read('a'))!
+  env.advance(1000)
+  await state.perform({ op: 'patch', form: 'add', path: 'a', data: '{"n":1}' })
+  const data = `{"n":5,"text":"${'x'.repeat(2_000_000)}"}`
+  const offered = { path: 'a', created, updated: created + 1n, origin: 'peer', data }
+  // A join splits the data into a map of its members.
+  const splits = vi.spyOn(Map.prototype, 'set')
+  const splitsSoFar = () => splits.mock.calls.filter(([name]) => name === 'text').length
+  let before = 0
+  store.watch(
+    ({ changes }) => void (changes[0]!.entry.path === 'small' && (before = splitsSoFar())),
+  )
+  env.meanwhile = () => void store.write(writesOf(['small'], '1'))
+  const commits: number[] = []
+  store.watch(({ changes }) => void (changes[0]!.entry.path === 'a' && commits.push(before)))
+  await store.merge([offered], { peer: 'peer' })
+  env.meanwhile = () => undefined
+  const all = splitsSoFar()
+  splits.mockRestore()
+  expect([all > 0, commits]).toEqual([true, [all]])
+  expect((await store.read('a'))!.data).toMatch(/^\{"n":6,"text"/)
 })
 
 test('in memory, the first digest of a key is built in slices', async () => {

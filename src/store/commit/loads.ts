@@ -30,6 +30,8 @@ export interface Load extends Place {
   readonly items?: () => readonly Item[]
   /** The size of the new data that the items don't show. Default 0. */
   readonly characters?: number
+  /** Does slow work ahead of a heavy request's next commit. Light requests go between its steps. Default none. */
+  readonly prepare?: () => Steps<void>
 }
 
 /** Runs a request in a group commit. Without a `load`, no later request overtakes it. */
@@ -40,6 +42,7 @@ interface Progress {
   readonly items: readonly Item[]
   /** The prefetched records. These references keep the long ones in the reader's weak cache. */
   readonly read: Map<string, Held>
+  readonly steps: Steps<void> | undefined
   at: number
   characters: number
 }
@@ -71,7 +74,9 @@ export class Loads {
     const weight = items().reduce((sum, item) => sum + this.#weightOf(item), characters)
     if (weight < HEAVY && !load.isHeavy) return queue.submit(run, load)
     let progress: Progress | undefined
-    const start = (): Progress => ({ items: items(), read: new Map(), at: 0, characters: 0 })
+    const start = (): Progress => {
+      return { items: items(), steps: load.prepare?.(), read: new Map(), at: 0, characters: 0 }
+    }
     const preparing = (group: Group) => this.#preparing(group, (progress ??= start()))
     function* next(group: Group): Steps<T | undefined> {
       if (!(yield* preparing(group))) return undefined
@@ -124,6 +129,10 @@ export class Loads {
       yield
       reads += engine.lengthOf(path) > 0 ? READS_IN_TURN : 1
       if (!group.isEmpty || (reads >= READS_IN_TURN && queue.isAwaited)) return false
+    }
+    while (progress.steps?.next().done === false) {
+      yield
+      if (queue.isAwaited) return false
     }
     return reads === 0 || !queue.isAwaited
   }

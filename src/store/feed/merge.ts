@@ -1,4 +1,5 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
+import { prejoining } from '../../core/members/entries.ts'
 import type { Steps } from '../../core/turns.ts'
 import type { Group } from '../commit/group.ts'
 import type { Loads } from '../commit/loads.ts'
@@ -6,12 +7,14 @@ import type { Damage } from '../disk/damage.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
 import type { Held } from '../held.ts'
 import type { Merged, MergeSource } from '../replication.ts'
+import { LONG_CHARACTERS } from '../store-engine.ts'
 
 interface MergeParts {
   readonly loads: Loads
   readonly damage: Damage
   readonly pages: { get(path: string): Held | undefined }
   readonly ledger: PeerLedger
+  readonly hash: Hash
 }
 
 /**
@@ -21,7 +24,7 @@ interface MergeParts {
 export async function merge(
   entries: readonly Entry[],
   source: MergeSource,
-  { loads, damage, pages, ledger }: MergeParts,
+  { loads, damage, pages, ledger, hash }: MergeParts,
 ): Promise<Merged> {
   const parts: Merged[] = []
   let taken = 0
@@ -33,6 +36,12 @@ export async function merge(
       yield entry
     }
   }
+  function* prepare(): Steps<void> {
+    for (const entry of items()) {
+      const held = sizeOf(entry) < LONG_CHARACTERS ? undefined : pages.get(entry.path)?.entry
+      if (held && (held.members ?? entry.members)) yield* prejoining(held, entry, hash)
+    }
+  }
   function* run(group: Group): Steps<void> {
     // Read these paths first, so that a corrupt record is noticed and not taken for a deleted one.
     if (parts.length === 0) for (const path of source.deleted ?? []) yield void pages.get(path)
@@ -41,7 +50,7 @@ export async function merge(
   }
   const isDone = () => taken === entries.length
   const isHeavy = items().length < entries.length
-  await loads.submit(run, { items, isHeavy, sender: source.peer || undefined, isDone })
+  await loads.submit(run, { items, prepare, isHeavy, sender: source.peer || undefined, isDone })
   return parts.reduce(joinMerged)
 }
 
