@@ -21,10 +21,7 @@ interface CloseHook {
   readonly feature: string | undefined
 }
 
-/**
- * The shutdown hooks of a node. In each shutdown phase, the application's hooks run first, in the order added. Then the
- * hooks of features run, in reverse order.
- */
+/** The shutdown hooks of a node. Each phase runs the application's in order, then those of features in reverse. */
 export class CloseHooks {
   readonly #hooks: CloseHook[] = []
 

@@ -30,10 +30,7 @@ export interface Acknowledgement {
   readonly peer: string
   readonly key: string
   readonly epoch: string
-  /**
-   * The sequence number up to which tombstones may be purged as far as this peer is concerned. The peer has them, and
-   * none of its older writes is still on its way here.
-   */
+  /** The sequence number up to which this peer has all tombstones, and has no older write still on its way here. */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number

@@ -16,10 +16,7 @@ interface Pipeline {
 
 const pipelines = new WeakMap<Socket, Pipeline>()
 
-/**
- * Starts pipelined requests in time slices, and reads no more from their connection meanwhile. Node would otherwise run
- * thousands of them in one turn of the event loop.
- */
+/** Starts pipelined requests in time slices, and pauses their connection. Node would run them all in one turn. */
 export function slicingPipelined(handle: RequestListener): RequestListener {
   return (request, response) => {
     // A response has no socket while an earlier one on its connection is unfinished.

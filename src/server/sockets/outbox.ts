@@ -17,10 +17,7 @@ const fragmented = new WeakMap<Frame, readonly Frame[]>()
 /** The outboxes to flush at the end of this turn of the event loop. */
 let waiting: Outbox[] = []
 
-/**
- * Buffers a socket's outgoing messages, and writes those of one event-loop turn together. That saves system calls,
- * which are the main cost of sending to many subscribers.
- */
+/** Writes a socket's messages of one turn together. System calls are the main cost of sending to many subscribers. */
 export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex

@@ -33,10 +33,7 @@ export class ClusterPrincipal implements Principal {
   }
 }
 
-/**
- * Installs a hook that rejects a signed request if its body does not match the signed digest. The rejection happens
- * before the route handler has received the complete body.
- */
+/** Installs a hook that rejects a signed request with a wrong digest, before its handler has the whole body. */
 export function checkSignedBodies(app: FastifyInstance): void {
   app.addHook('preParsing', (request, _reply, payload, done) => {
     const { principal } = request

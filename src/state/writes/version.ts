@@ -17,10 +17,7 @@ export interface Condition {
   readonly ifNoneMatch?: string | readonly string[]
 }
 
-/**
- * Computes version ids, which are the same on every node. An id consists of the entry's timestamp and a hash. The hash
- * tells apart different writers with the same timestamp.
- */
+/** Computes version ids, alike on every node: the stamp, and a hash that tells apart writers with the same stamp. */
 export class Versions {
   readonly #hash: Hash
   #digests = new Map<string, string>()

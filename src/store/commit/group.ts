@@ -277,10 +277,7 @@ export class Group extends Staging {
     return { changed, aside, contests, beaten }
   }
 
-  /**
-   * Keeps a peer's version from resurrecting a deleted entry: hides it until an operator decides, or deletes it again.
-   * Returns false if the version is safe to merge.
-   */
+  /** Hides a peer's version that may undo a delete, or deletes it again. Returns false if it is safe to merge. */
   #withhold(entry: Entry, held: Held | undefined, source: MergeSource): boolean {
     const suspicion = suspicionOf(entry, held?.entry, source, this.#context)
     if (suspicion === 'withheld') return true

@@ -129,10 +129,7 @@ export class PeerLedger {
   }
 }
 
-/**
- * True if the checkpoint record at `key` is dropped when the store gets a new epoch (change feed id). False only for
- * the record of the furthest position seen in a peer's feed.
- */
+/** True if a new epoch drops the checkpoint at `key`. Only the furthest position seen in a peer's feed is kept. */
 function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
 }

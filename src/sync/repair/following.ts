@@ -6,10 +6,7 @@ import type { Peering } from '../protocol/peering.ts'
 // Under a pull-only key, the leader's version wins even over a newer local one, such as one from before the key was
 // one-way. The local version is overwritten; a history keeps it.
 
-/**
- * Overwrites local versions that have just won a merge against the leader's. Applies only to paths that replicate one
- * way from the leader, where the leader must always win.
- */
+/** Overwrites local versions that have won a merge against the leader's, under keys that this node only pulls. */
 export async function adoptBeaten(
   { store, peer, sharing }: Peering,
   merged: Merged | undefined,

@@ -108,10 +108,7 @@ export class Repair {
     }
   }
 
-  /**
-   * Copies all of the peer's entries under a replicated path or glob that is empty on this node. Changes made during
-   * the copy are found afterwards, by comparing hash trees.
-   */
+  /** Copies the peer's entries of a key that is empty here. Comparing hash trees then finds the changes meanwhile. */
   async #copy(digest: Digest): Promise<void> {
     const { key, index } = this.#target
     if (!supports(this.#link.peer, 'copy')) return

@@ -44,10 +44,7 @@ interface SentFrame {
   readonly filledMs: number | undefined
 }
 
-/**
- * Streams this store's changes to one peer. One loop sends the backlog and live changes; commits and acknowledgements
- * wake it. A window limits the unacknowledged bytes.
- */
+/** Streams this store's backlog and live changes to one peer. A window limits the unacknowledged bytes. */
 export class Outgoing {
   readonly #store: Store
   readonly #link: OutgoingLink
@@ -383,10 +380,7 @@ export class Outgoing {
     this.#send(placed, upTo, heard, ahead)
   }
 
-  /**
-   * True for a local write that some peer has acknowledged and that predates this replication stream. Other nodes have
-   * seen such a write, and may have deleted it since.
-   */
+  /** True for an acknowledged local write from before this stream. Other nodes may have deleted it since. */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
     if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false
     return this.#store.wasAcknowledged(entry.path, seq)
