@@ -25,11 +25,11 @@ const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after i
  */
 export function amountsIn(patch: string): Map<string, bigint> {
   if (!isObject(patch)) invalid('add takes an object of numbers, such as {"left":-1}')
-  if (countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS) {
+  const members = membersIn(patch, MAX_CHANGED_MEMBERS + 1)
+  if (members.size > MAX_CHANGED_MEMBERS)
     invalid(`add takes at most ${MAX_CHANGED_MEMBERS} members`)
-  }
   const amounts = new Map<string, bigint>()
-  for (const [name, text] of membersIn(patch)) {
+  for (const [name, text] of members) {
     amounts.set(
       name,
       boundedAmountOf(text) ?? invalid(`the amount for '${name}' is not ${A_NUMBER}`),
