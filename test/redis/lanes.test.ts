@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import type { Redis } from 'ioredis'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { State } from '../../src/state/state.ts'
 import type { Commit } from '../../src/store/store.ts'
 import { dataAt, put, set, version } from '../../tools/testing/store/scene.ts'
 import { aroundCommits, beforeNextCommit, code, holdNotices, sharedRedis, soon } from './scene.ts'
@@ -97,6 +98,19 @@ test('a write that waited for a long entry is heavy too, and light again once th
     ...['1', '2', '3'].map((data) => set(store, 'a', data)),
   ])
   expect([heavy.mock.calls.length, await dataAt(store, 'a')]).toEqual([2, '3'])
+})
+
+test('a small write waits for few of many additions to a wide entry', async () => {
+  const { store, env, commits } = await open()
+  const state = new State({ store, env })
+  const add = () => state.perform({ op: 'patch', form: 'add', path: 'wide', data: '{"n":1}' })
+  await set(store, 'wide', `{"text":${text(50_000)}}`)
+  await add()
+  commits.length = 0
+  await Promise.all([...many(20, add), state.set('small', '1')])
+  const paths = pathsOf(commits).join().split(',')
+  expect([paths.length, paths.indexOf('small')]).toEqual([21, 2])
+  expect(await dataAt(store, 'wide')).toContain('"n":21')
 })
 
 test('the deliveries of one client keep their order', async () => {

@@ -12,6 +12,9 @@ import { prioritized } from './priority.ts'
 /** The limit on the stored records that one atomic request replaces, in bytes. */
 const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
 
+/** The most characters of merging entries that wait for a light commit, and the size of those that don't count. */
+const [MAX_MERGED, TINY] = [128 * 1024, 1024]
+
 /** The names of locks on things other than paths. A leading slash keeps them apart from paths. */
 const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']
 
@@ -21,6 +24,8 @@ const BARRIER: Work<void> = { paths: [], isBehind: true, run: () => undefined }
 interface Queued extends Request {
   /** The size of the request's stored records. */
   stored: number
+  /** The size of those records that merge by member, except tiny ones. */
+  merged: number
   /** False if the prefetch has left out some of those records. */
   isLoaded: boolean
 }
@@ -111,13 +116,18 @@ export class Lanes {
 
   #place(request: Queued): void {
     const { work, stored } = request
-    const heavy = isHeavy(work, stored)
+    const heavy = isHeavy(work, stored) || this.#mergesTooMuch(request)
     const locks = heavy || this.#locks.size > 0 ? locksOf(work, heavy) : []
     const isBlocked = locks.some((lock) => this.#locks.has(lock))
     if (!heavy && !isBlocked) return this.#enqueue(request)
     for (const lock of locks) this.#locks.add(lock)
     if (isBlocked) this.#blocked.push(request)
     else void this.#runHeavy(request)
+  }
+
+  /** True if the request would make the light requests merge too much. A merge is slow for the size of its entry. */
+  #mergesTooMuch({ merged }: Queued): boolean {
+    return merged > 0 && this.#light.reduce((sum, each) => sum + each.merged, merged) > MAX_MERGED
   }
 
   #enqueue(request: Queued): void {
@@ -194,18 +204,20 @@ export class Lanes {
 
 function requestFor<T>(work: Work<T>, resolve: (result: T) => void, reject: Queued['reject']) {
   const loaded: Queued['loaded'] = new Map()
-  return { work, resolve, reject, loaded, attempts: 0, stored: 0, isLoaded: true }
+  return { work, resolve, reject, loaded, attempts: 0, stored: 0, merged: 0, isLoaded: true }
 }
 
 /** Gives a request its records, and notes their size. */
 function withRecords(request: Queued, records: ReadonlyMap<string, Peeked>): Queued {
-  request.stored = 0
+  request.stored = request.merged = 0
   request.isLoaded = true
   for (const path of request.work.paths) {
     const record = records.get(path)
     if (typeof record === 'number') request.isLoaded = false
     else request.loaded.set(path, record)
-    request.stored += typeof record === 'object' ? sizeOf(record.entry) : (record ?? 0)
+    const size = typeof record === 'object' ? sizeOf(record.entry) : (record ?? 0)
+    request.stored += size
+    if (typeof record === 'object' && record.entry.members && size > TINY) request.merged += size
   }
   return request
 }
