@@ -165,7 +165,7 @@ export class Committer {
     if (accepted.length === 0 || (group.isEmpty && !fenced)) return void accepted.forEach(settle)
     const ops = await turns.run(storageOps(group, this.#host.env.hash))
     const gc = { revision: tried.gcRevision, ops: ops.filter(changesGcMetadata) }
-    const bulk = isBulk(group, isHeavy) ? await turns.run(summarizing(group)) : undefined
+    const bulk = comesInBatches(group, isHeavy) ? await turns.run(summarizing(group)) : undefined
     const outcome = await this.#send(tried, ops, turns, isHeavy)
     if (outcome?.kind !== 'done') return outcome
     await this.#done(tried, gc, { from: outcome.from, to: outcome.to, isHeavy, bulk })
@@ -205,7 +205,7 @@ export class Committer {
       channel: this.#keyspace.channel,
       commit,
       message: packSteps(group, provisional),
-      isBulk: isBulk(group, isHeavy),
+      isBulk: comesInBatches(group, isHeavy),
     })
     const given = await turns.run(encoding)
     // Let waiting light requests reach Redis first.
@@ -295,7 +295,7 @@ export class Committer {
   }
 }
 
-function isBulk(group: Group, isHeavy: boolean): boolean {
+function comesInBatches(group: Group, isHeavy: boolean): boolean {
   return isHeavy && group.changes.length > CHANGES_AT_ONCE
 }
 
