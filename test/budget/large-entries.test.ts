@@ -18,7 +18,9 @@ async function deliver(node: CappedNode, writes: [kind: string, path: string, da
       `{"kind":"${kind}","path":"${path}","stamp":${now + BigInt(at)},"data":${data}}`,
   )
   const client = 'a'.repeat(32)
-  const answer = await node.tell(`{"id":1,"op":"deliver","client":"${client}","data":[${items}]}`)
+  const answer = await node.tell(
+    `{"id":1,"op":"deliver","client":"${client}","data":[${items.join()}]}`,
+  )
   return answer.match(/"written"|SKERRY_\w+|^\d{4}/g)
 }
 
@@ -47,18 +49,22 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
     },
   )
 
-  test('many small requests for large entries at once hold up nobody', PATIENCE, async (it) => {
-    const node = await start(it.skip, { keys: ['box/*'] })
-    for (let at = 0; at < 6; at++) await node.send('POST', `box/${at}`, entryOf(9_000_000))
-    for (const target of ['?api=keys', '_skerry/rollout/box/#', '_skerry/export?key=box/#']) {
-      const asked = times(18, (at) => node.status('GET', target.replace('#', `${at % 6}`)))
-      expect(new Set(await Promise.all(asked)), target).toEqual(new Set([200]))
-      await node.assertShared(target)
-    }
-  })
+  test(
+    'many small requests for large entries at once hold up nobody',
+    PATIENCE,
+    async ({ skip }) => {
+      const node = await start(skip, { keys: ['box/*'] })
+      for (let at = 0; at < 6; at++) await node.send('POST', `box/${at}`, entryOf(9_000_000))
+      for (const target of ['?api=keys', '_skerry/rollout/box/#', '_skerry/export?key=box/#']) {
+        const asked = times(18, (at) => node.status('GET', target.replace('#', `${at % 6}`)))
+        expect(new Set(await Promise.all(asked)), target).toEqual(new Set([200]))
+        await node.assertShared(target)
+      }
+    },
+  )
 
-  test('a burst of watches of large entries holds up nobody', PATIENCE, async (it) => {
-    const node = await start(it.skip)
+  test('a burst of watches of large entries holds up nobody', PATIENCE, async ({ skip }) => {
+    const node = await start(skip)
     for (let at = 0; at < 24; at++) await node.send('POST', `box/${at}`, entryOf(9_000_000))
     await node.longestTurn()
     const socket = await node.socket()
@@ -72,14 +78,18 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
     await node.assertShared('watches of large entries')
   })
 
-  test('entries expire though together they exceed the limit of one step', PATIENCE, async (it) => {
-    const node = await start(it.skip, { filters: { 'box/*': { limit: { count: 10 } } } })
-    for (let at = 0; at < 10; at++) await node.send('POST', `box/${at}`, entryOf(5_000_000))
-    const small = times(10, (at) => ({ op: 'set', path: `box/small${at}`, data: { n: 1 } }))
-    await node.send('POST', '_skerry/batch', JSON.stringify(small))
-    const first = async () => (await node.send('HEAD', 'box/9')).status
-    await expect.poll(first, { timeout: 60_000 }).toBe(404)
-    expect((await node.send('GET', '?api=keys')).text).not.toMatch(/box\/\d/)
-    await node.assertShared('the eviction of large entries')
-  })
+  test(
+    'entries expire though together they exceed the limit of one step',
+    PATIENCE,
+    async ({ skip }) => {
+      const node = await start(skip, { filters: { 'box/*': { limit: { count: 10 } } } })
+      for (let at = 0; at < 10; at++) await node.send('POST', `box/${at}`, entryOf(5_000_000))
+      const small = times(10, (at) => ({ op: 'set', path: `box/small${at}`, data: { n: 1 } }))
+      await node.send('POST', '_skerry/batch', JSON.stringify(small))
+      const first = async () => (await node.send('HEAD', 'box/9')).status
+      await expect.poll(first, { timeout: 60_000 }).toBe(404)
+      expect((await node.send('GET', '?api=keys')).text).not.toMatch(/box\/\d/)
+      await node.assertShared('the eviction of large entries')
+    },
+  )
 })

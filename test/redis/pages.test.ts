@@ -77,7 +77,7 @@ test('large records are read a few at a time, and a small read goes before them'
   const arrived: unknown[] = []
   const read = async (path: string) => arrived.push((await store.read(path))?.data?.length)
   await Promise.all([...Array<string>(8).fill('large'), 'small'].map(read))
-  expect([most, arrived]).toEqual([2, [1, ...Array(8).fill(1_500_002)]])
+  expect([most, arrived]).toEqual([2, [1, ...Array<number>(8).fill(1_500_002)]])
 })
 
 test('a page counts the release of a long deferred version if it shows that version', async () => {
