@@ -1,6 +1,7 @@
-import { EventEmitter } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import Fastify from 'fastify'
@@ -69,6 +70,32 @@ describe('the routes of export and import', () => {
     expect(body.split(/(?<=\n)/).sort()).toEqual(lines.slice(1).sort())
     expect(Number(headers['x-skerry-total'])).toBeGreaterThanOrEqual(1001)
     expect(headers['x-skerry-damaged']).toBe('0')
+  })
+
+  test.each([
+    ['while they are counted', 1],
+    ['on one connection', 3],
+  ])('give back the places of exports whose caller leaves %s', async (_, pipelined) => {
+    const server = await runningNode()
+    await server.state.text.set('a', '1')
+    let count!: () => void
+    const counted = new Promise<number>((resolve) => (count = () => resolve(0)))
+    const visit = vi.spyOn(server.store, 'visit').mockReturnValue(counted)
+    const request = 'GET /_skerry/export HTTP/1.1\r\nhost: localhost\r\n\r\n'
+    const sockets = Array.from({ length: pipelined === 1 ? 2 : 1 }, () =>
+      connect(Number(new URL(server.url).port), '127.0.0.1'),
+    )
+    for (const socket of sockets) socket.write(request.repeat(pipelined))
+    await expect.poll(() => visit.mock.calls).toHaveLength(2)
+    await Promise.all(sockets.map((socket) => once(socket.end().resume(), 'close')))
+    await fetch(`${server.url}/healthz`)
+    count()
+    // Both places are free again if two further exports reach their count.
+    visit.mockClear().mockReturnValue(new Promise((resolve) => (count = () => resolve(0))))
+    const exports = [1, 2].map(async () => (await fetch(`${server.url}/_skerry/export`)).text())
+    await expect.poll(() => visit.mock.calls).toHaveLength(2)
+    count()
+    expect((await Promise.all(exports)).join('').match(/"path":"a"/g)).toHaveLength(2)
   })
 
   test('take 10,000 lines in a request, and no more', async () => {

@@ -39,8 +39,13 @@ export function slicingPipelined(handle: RequestListener): RequestListener {
 function pipelineOn(socket: Socket): Pipeline {
   const pipeline: Pipeline = { unstarted: 0, ends: [], queued: new Set() }
   // End the queued responses with their connection. Node does not, so their reserved memory would never be freed.
-  socket.once('close', () => pipeline.queued.forEach((queued) => queued.destroy().emit('close')))
+  socket.once('close', () => pipeline.queued.forEach(abort))
   return pipelines.set(socket, pipeline).get(socket)!
+}
+
+function abort(response: ServerResponse): void {
+  // Mark it as closed, or a stream that is piped into it later would wait for its end for ever.
+  Object.defineProperty(response.destroy(), 'closed', { value: true }).emit('close')
 }
 
 function pauseAgain(this: Socket): void {
