@@ -26,6 +26,13 @@ describe('a light write is answered while a heavy request is prepared, which the
       'many paths',
       (store, decide) => store.write([...many(300, (at) => put(at, '1')), write(decide)]),
     ],
+    [
+      'many pushes',
+      (store, decide) => {
+        const push = { path: (stamp: bigint) => `pushed/${stamp}`, decide: () => '1' }
+        return store.write([...many(300, () => push), write(decide)])
+      },
+    ],
     ['a long record', (store, decide) => store.write([write(decide), put('long', null)])],
     [
       'a delivery',

@@ -7,6 +7,7 @@ import { deliver, markKey, outboxesOf, spansKey } from '../../../store/feed/deli
 import type { Digest } from '../../../store/digest.ts'
 import type { CommitListener } from '../../../store/entry-store.ts'
 import type { Group } from '../../../store/commit/group.ts'
+import { ROW_WEIGHT } from '../../../store/commit/loads.ts'
 import { visible } from '../../../store/held.ts'
 import * as layout from '../../../store/layout.ts'
 import type { StoreNode } from '../../../store/opener.ts'
@@ -344,11 +345,13 @@ function assertGlobsFit(writes: readonly Pick<port.Write, 'expansion'>[]): void 
 }
 
 /** Builds the request of local writes. It is atomic, unless it has only evictions. */
-function writing(writes: readonly port.Write[], characters?: number): Work<port.Written[]> {
+function writing(writes: readonly port.Write[], characters = 0): Work<port.Written[]> {
+  const paths = writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : []))
   const work: Work<port.Written[]> = {
-    characters,
+    // Add the weight of pushes, which have no path yet.
+    characters: characters + ROW_WEIGHT * (writes.length - paths.length),
     mayBeRefused: true,
-    paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
+    paths,
     run: (group) => group.writeAll(writes),
     renumbered: (written, renumber) => written.map((one) => ({ ...one, seq: renumber(one.seq) })),
   }
