@@ -15,7 +15,7 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 /** A value that can be encoded: numbers are safe integers or floats, bigints have 64 bits. */
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
-/** The size of the encoder's shared buffer from which results are copied out. Each view would keep all of it alive. */
+/** Copy results out of the encoder's buffer from this buffer size on. A view would keep the whole buffer in memory. */
 const SHARED_BYTES_MAX = 64 * 1024
 
 export function pack(value: Packable): Uint8Array {

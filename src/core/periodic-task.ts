@@ -1,6 +1,6 @@
 import type { CancelTimer, Env } from './env.ts'
 
-/** Runs a task every `periodMs`, and on demand. Runs never overlap: a demand during one run queues the next. */
+/** Runs a task every `periodMs`, and on request. A request during a run waits until that run has ended. */
 export class PeriodicTask {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #periodMs: number

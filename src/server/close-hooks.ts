@@ -21,7 +21,7 @@ interface CloseHook {
   readonly feature: string | undefined
 }
 
-/** The shutdown hooks of a node. Each phase runs the application's in order, then those of features in reverse. */
+/** The shutdown hooks of a node. In each phase, application hooks run in order, then feature hooks in reverse. */
 export class CloseHooks {
   readonly #hooks: CloseHook[] = []
 

@@ -9,7 +9,7 @@ export interface Position {
   readonly seq: number
 }
 
-/** A checkpoint key for no path. It holds the furthest position seen in a peer's feed, which reveals a rollback. */
+/** The checkpoint key for the highest position seen in a peer's change feed. A lower position reveals a rollback. */
 export const HIGH_WATERMARK = ''
 
 /** The position up to which this store has merged a peer's change feed, for one replicated path or glob. */

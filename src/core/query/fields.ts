@@ -49,7 +49,7 @@ export function memberJson(data: string, names: readonly string[]): string | und
 
 /** Returns the last offset at which the name may occur. A text search is far faster than a walk over all members. */
 function lastPlaceOf(data: string, name: string): number {
-  // An escape could hide the name. Only an escaped ASCII code can hide a name of plain letters and digits.
+  // Give up if the name could be written with JSON escapes. For a plain name, that takes an escaped ASCII code.
   if (data.includes('\\') && (/[^\w-]/.test(name) || /\\u00[2-7]/.test(data))) return Infinity
   let last = -1
   for (let at = 0; (at = data.indexOf(`${name}"`, at + 1)) !== -1;) last = at

@@ -49,6 +49,9 @@ const COPIES = 3
 /** Concurrency limits for building responses of unknown size, such as lists: in total, and per caller. */
 const LISTS = { total: 16, each: 4 }
 
+/** Concurrency limits for exports, backups and other scans: in total, and per caller and route. */
+const SURVEYS = { total: 16, each: 2 }
+
 /** The idle timeout for a client that stops reading a large response. */
 const STUCK_MS = 60_000
 
@@ -67,7 +70,7 @@ export class Capacity {
    */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
-  readonly #surveys = new Shares({ total: 16, each: 2 })
+  readonly #surveys = new Shares(SURVEYS)
   readonly #writes = new Shares({ total: 1, each: 1 })
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
@@ -110,7 +113,7 @@ export class Capacity {
     this.#holding.add(raw)
     const release = await this.answers.take(clientOf(request.principal, request.ip), characters)
     whenOver(raw, release)
-    // Close the connection only if unsent data waits for the client. Otherwise the node itself is the slow side.
+    // Disconnect a client that has stopped reading. An empty send buffer means that the client waits for the node.
     raw.setTimeout(STUCK_MS, () => raw.writableLength > 0 && raw.destroy())
   }
 
@@ -210,7 +213,7 @@ export class Capacity {
   }
 }
 
-/** Names the queue of a client's read. Long entries have their own, since a client may be a proxy for many people. */
+/** Picks the queue for a client's read. Long entries get a separate queue, so they don't delay small reads. */
 export function readQueue(client: string, { parts }: State, path: string): string {
   return parts.store.lengthOf?.(path) ? `long ${client}` : client
 }

@@ -43,7 +43,7 @@ export class LagWatch {
       const cancel = this.#env.setTimer(MAX_WAIT_MS, resolve)
       void this.#measure().then(cancel).then(resolve)
     })
-    // Wait for a time slice. All waiting callers would otherwise build their answers in one turn of the event loop.
+    // Yield to the event loop. Otherwise all waiting requests would build their responses without a break.
     await this.#env.nextSlice?.(false)
   }
 

@@ -5,6 +5,8 @@ import { END_HEADER, NODE_HEADER } from '../../core/headers.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 
 const WORD = /^[\w-]{1,64}$/
+
+/** The size from which a piece of a response is sent in its own time slice. */
 const LONG_PIECE = 1024 * 1024
 
 /**

@@ -44,7 +44,7 @@ function pipelineOn(socket: Socket): Pipeline {
 }
 
 function abort(response: ServerResponse): void {
-  // Mark it as closed, or a stream that is piped into it later would wait for its end for ever.
+  // Mark the response as closed. A stream piped into it later would otherwise never end.
   Object.defineProperty(response.destroy(), 'closed', { value: true }).emit('close')
 }
 

@@ -48,7 +48,7 @@ export interface LiveRequest {
   readonly version: string | undefined
   /** For `deliver` (uploading offline writes): the id of the client that made the writes. */
   readonly client: string
-  /** The counter increments that nodes have confirmed to this client, as JSON. With them, none counts twice. */
+  /** The client's confirmed counter increments, as JSON. The node uses them to count each increment once. */
   readonly receipts?: string | undefined
   /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions

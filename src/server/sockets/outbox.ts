@@ -10,14 +10,14 @@ const MAX_CORKED_BYTES = 64 * 1024
 /** The longest fragment of a message, in characters. Compressing one takes up to 20 ms. */
 const MAX_FRAGMENT = 512 * 1024
 
-/** Cache the bytes and fragments of each frame, since many sockets send the same one. */
+/** Caches the bytes and fragments of each frame, since many sockets send the same one. */
 const encoded = new WeakMap<Frame, Buffer>()
 const fragmented = new WeakMap<Frame, readonly Frame[]>()
 
 /** The outboxes to flush at the end of this turn of the event loop. */
 let waiting: Outbox[] = []
 
-/** Writes a socket's messages of one turn together. System calls are the main cost of sending to many subscribers. */
+/** Buffers a socket's messages until the event-loop turn ends. That saves system calls, the main cost of fan-out. */
 export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex

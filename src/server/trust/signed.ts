@@ -33,7 +33,7 @@ export class ClusterPrincipal implements Principal {
   }
 }
 
-/** Installs a hook that rejects a signed request with a wrong digest, before its handler has the whole body. */
+/** Rejects signed requests if the body does not match the signed hash. The handler never gets such a body whole. */
 export function checkSignedBodies(app: FastifyInstance): void {
   app.addHook('preParsing', (request, _reply, payload, done) => {
     const { principal } = request

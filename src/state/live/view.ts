@@ -171,7 +171,7 @@ export class View {
         const pending = (this.#pending = { patches: [], characters: 0 })
         const version = this.#version
         const parts = await new Turns(this.#env).run(this.#contents!.json())
-        // Send in a slice of its own, since one large entry is a single part.
+        // Yield before sending, since building a snapshot of one large entry never pauses.
         await this.#env.nextSlice?.(false)
         const snapshot = longFrame(framed(version, parts))
         if (version === this.#version) this.#snapshot = new WeakRef(snapshot)

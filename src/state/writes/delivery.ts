@@ -41,7 +41,7 @@ export async function deliver(
   let characters = 0
   // Track the lengths of entries, since each patch makes a copy of its whole entry.
   const lengths = await planner.remoteLengths(items.flat().map(({ path }) => path))
-  const replace = ({ kind, path, data }: ClientWrite): number => {
+  const replacedLength = ({ kind, path, data }: ClientWrite): number => {
     const before = lengths.get(path) ?? 0
     lengths.set(path, data.length + (kind === 'patch' || kind === 'add' ? before : 0))
     return before
@@ -56,11 +56,11 @@ export async function deliver(
     if (turns.isOver) await turns.next()
     if (Array.isArray(item)) {
       await flush()
-      item.forEach(replace)
+      item.forEach(replacedLength)
       results.push(await deliverAtomically(store, planner, { origin, turns, writes: item }))
       continue
     }
-    const weight = planner.workOf(requestOf(item)) + replace(item)
+    const weight = planner.workOf(requestOf(item)) + replacedLength(item)
     // A long patch is applied in advance, which needs the preceding writes. A glob is too heavy to share a call.
     const goesFirst = item.kind === 'patch' && item.data.length > STEP_CHARACTERS
     if (goesFirst || characters + weight > MAX_BATCH_CHARACTERS) await flush()

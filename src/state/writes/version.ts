@@ -17,7 +17,7 @@ export interface Condition {
   readonly ifNoneMatch?: string | readonly string[]
 }
 
-/** Computes version ids, alike on every node: the stamp, and a hash that tells apart writers with the same stamp. */
+/** Computes version ids from a timestamp and a hash of the writer. All nodes get the same id for a version. */
 export class Versions {
   readonly #hash: Hash
   #digests = new Map<string, string>()

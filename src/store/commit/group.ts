@@ -59,7 +59,7 @@ export class Group extends Staging {
     return this.rangeDeletes.slice(this.#context.rangeDeletes?.length)
   }
 
-  /** Reads a path's newest record, with this commit's writes. Adds the tombstone of a pending range delete first. */
+  /** Reads a path's record as this commit sees it. If a range delete covers the path, first writes its tombstone. */
   held(path: string): Held | undefined {
     const staged = this.records.get(path)
     if (staged !== undefined) return staged

@@ -5,10 +5,10 @@ import type { Link } from '../link/link.ts'
 import { PING_INTERVAL_MS } from '../link/wire.ts'
 import type { Hello } from '../protocol/messages.ts'
 
-/** The time for a peer to answer a ping when another process claims its id. Without an answer, it is replaced. */
+/** The ping timeout when two connections claim one node id. The new connection replaces a silent old one. */
 const PROBE_MS = 2_000
 
-/** The time for which the status lists a process that used another's node id. It retries at least every 30 s. */
+/** The time for which the status lists a process with a duplicate node id. It retries at least every 30 s. */
 const REFUSED_FOR_MS = 120_000
 
 const MAX_REFUSED = 10

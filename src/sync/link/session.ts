@@ -318,7 +318,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       .catch(this.fail)
   }
 
-  /** Resends versions that the peer has lost, such as purged tombstones. It shows that by sending an older one. */
+  /** Resends a version if the peer offers an older one. The peer may have purged the tombstone, for example. */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
     const mine = new Set(offered)

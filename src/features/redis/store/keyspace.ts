@@ -30,7 +30,7 @@ const PAGE_BYTES = 1024 * 1024
 /** The size of a long record, in bytes. Such a record is fetched by itself, and decoded in its own time slice. */
 const LONG_RECORD = 256 * 1024
 
-/** The most bytes of large records in transfer at once. A single record may exceed it. */
+/** The limit on the bytes of large records being fetched at once. A record above the limit is fetched alone. */
 const MAX_TRANSFER_BYTES = 4 * 1024 * 1024
 
 /** The reason for reading a large record. The purposes take turns, so many reads don't hold up a commit. */

@@ -12,8 +12,11 @@ import { prioritized } from './priority.ts'
 /** The limit on the stored records that one atomic request replaces, in bytes. */
 const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
 
-/** The most characters of merging entries that wait for a light commit, and the size of those that don't count. */
-const [MAX_MERGED, TINY] = [128 * 1024, 1024]
+/** The limit on the entries that queued light requests merge by member, in characters. */
+const MAX_MERGED = 128 * 1024
+
+/** The size up to which a merge is too cheap to count. */
+const TINY = 1024
 
 /** The names of locks on things other than paths. A leading slash keeps them apart from paths. */
 const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']

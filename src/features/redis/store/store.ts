@@ -344,7 +344,7 @@ function assertGlobsFit(writes: readonly Pick<port.Write, 'expansion'>[]): void 
   for (const { expansion } of writes) assertFits(expansion?.count ?? 0)
 }
 
-/** Builds the request of local writes. It is atomic, unless it has only evictions. */
+/** Builds the commit request for local writes. Evictions may be split over several commits; all else is atomic. */
 function writing(writes: readonly port.Write[], characters = 0): Work<port.Written[]> {
   const paths = writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : []))
   const work: Work<port.Written[]> = {
