@@ -1,3 +1,4 @@
+import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
 import { CappedNode, IS_BY_HAND, PATIENCE } from './node.ts'
@@ -67,6 +68,25 @@ test('deletes with history never end the node', PATIENCE, async () => {
   expect(JSON.parse(text)).toMatchObject([{ deleted: MAX_MANY / 2 }, { deleted: MAX_MANY / 2 }])
   await node.assertShared('history')
 })
+
+test(
+  'long lists of several callers never end the node',
+  { ...PATIENCE, tags: ['tokens'] },
+  async () => {
+    const [data, rights] = [await directory(), [{ verbs: ['read'], paths: ['many/*'] }]]
+    const tokens = [...'abcd'].map((name) => ({ name, token: name.repeat(32), rights }))
+    const tokenFile = `${await directory()}/tokens.json`
+    await writeFile(tokenFile, JSON.stringify({ tokens }))
+    const node = await CappedNode.start({ memory: false, data, tokenFile })
+    await node.fill('many', 60_000)
+    const lengths = [...tokens, ...tokens, ...tokens, ...tokens].map(async ({ token }) => {
+      const headers = { authorization: `Bearer ${token}`, 'accept-encoding': 'identity' }
+      return ((await (await fetch(`${node.url}/many/*`, { headers })).json()) as unknown[]).length
+    })
+    expect(new Set(await Promise.all(lengths))).toEqual(new Set([60_000]))
+    await node.assertShared('lists')
+  },
+)
 
 test('a batch that would read more than the heap holds is refused', PATIENCE, async () => {
   const node = await CappedNode.start({ memory: false, data: await directory() })

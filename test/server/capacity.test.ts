@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events'
 import type { FastifyReply } from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
+import { nextSlice } from '../../src/runtime/event-loop.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Capacity, readQueue } from '../../src/server/access/capacity.ts'
 import { Shares } from '../../src/core/shares.ts'
@@ -104,6 +105,23 @@ test('a caller has two surveys of a route at a time, and one whose caller has go
   await expect.poll(() => started.join(), SOON).toBe('a,b,caller,route')
   await end('a')
   await expect.poll(() => started.join(), SOON).toBe('a,b,caller,route,d')
+})
+
+test.each([
+  { heap: 304 * MIB, lists: [2, 3], surveys: 5 },
+  { heap: 1024 * MIB, lists: [4, 10], surveys: 12 },
+  { heap: 4096 * MIB, lists: [4, 16], surveys: 16 },
+])('a heap of $heap bytes has places for $lists lists and $surveys surveys', async (places) => {
+  const [capacity, { started, work }] = [new Capacity(places.heap), gates()]
+  const held = ['one', undefined].map((caller) => {
+    for (let at = 0; at < 20; at++) void capacity.lists.take(caller ?? `other ${at}`, 1)
+    return capacity.lists.held
+  })
+  expect(held).toEqual(places.lists)
+  for (let at = 0; at < 20; at++) void capacity.survey(reply(false, `/${at}`), work(`${at}`))
+  await expect.poll(() => started.length, SOON).toBeGreaterThanOrEqual(places.surveys)
+  await nextSlice()
+  expect(started).toHaveLength(places.surveys)
 })
 
 test("a caller's small read does not queue behind its reads of long entries", () => {

@@ -46,11 +46,8 @@ const ONE_MESSAGE = 1 / 12
 /** The number of copies of a request body in memory: as bytes, as text, and encoded for the store. */
 const COPIES = 3
 
-/** Concurrency limits for building responses of unknown size, such as lists: in total, and per caller. */
-const LISTS = { total: 16, each: 4 }
-
-/** Concurrency limits for exports, backups and other scans: in total, and per caller and route. */
-const SURVEYS = { total: 16, each: 2 }
+/** The heap for each response of unknown size that is built at once. A long list takes up to a third of that. */
+const HEAP_PER_LIST = 96 * 1024 * 1024
 
 /** The idle timeout for a client that stops reading a large response. */
 const STUCK_MS = 60_000
@@ -69,8 +66,9 @@ export class Capacity {
    * from {@link requests} first, or two callers could deadlock.
    */
   readonly answers: Shares
-  readonly lists = new Shares(LISTS)
-  readonly #surveys = new Shares(SURVEYS)
+  readonly lists: Shares
+  /** The places for exports, backups and other scans. A caller has a share for each route. */
+  readonly #surveys: Shares
   readonly #writes = new Shares({ total: 1, each: 1 })
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
@@ -87,6 +85,9 @@ export class Capacity {
     this.maxMessageCharacters = heap * ONE_MESSAGE
     this.requests = new Shares(memory)
     this.answers = new Shares(memory)
+    const lists = Math.min(16, Math.max(3, Math.floor(heap / HEAP_PER_LIST)))
+    this.lists = new Shares({ total: lists, each: Math.min(4, lists - 1) })
+    this.#surveys = new Shares({ total: Math.min(16, lists + 2), each: 2 })
   }
 
   /** Delays reading a large request body until memory is reserved for it. */
