@@ -5,7 +5,8 @@ import type { Group } from '../commit/group.ts'
 import { left } from '../commit/outcome.ts'
 import type { Load, Submit } from '../commit/loads.ts'
 import { isRange } from '../entry-store.ts'
-import type { Commit, Delivered, Delivery, EntryStore, Write, Written } from '../entry-store.ts'
+import type { Change, Commit, Delivered, Delivery } from '../entry-store.ts'
+import type { EntryStore, Write, Written } from '../entry-store.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
 
@@ -15,8 +16,6 @@ type Item = Write | Delivery
 interface Compressed<Result> {
   /** The results of the writes that the batch's own commit applied. */
   readonly results: Map<Item, Result>
-  /** The tombstones that the batch's range deletes wrote afterwards, by path. */
-  readonly tombstones: Map<string, Written>
   /** False if the store closed or its disk failed before all tombstones were written. */
   readonly isSettled: boolean
 }
@@ -51,8 +50,11 @@ export class Expansions {
   }
 
   async write(writes: readonly Write[], load?: Load): Promise<Written[]> {
-    const compressed = await this.#commit(writes, (group, some) => group.writeAll(some), load)
-    const { results, tombstones, isSettled } = compressed
+    const tombstones = new Map<string, Written>()
+    const keep = ({ entry, seq }: Change) =>
+      tombstones.set(entry.path, { entry, changed: true, seq })
+    const run = (group: Group, some: readonly Write[]) => group.writeAll(some)
+    const { results, isSettled } = await this.#commit(writes, run, load, keep)
     const written: Written[] = []
     await new Turns(this.#env).each(writes, (write) => {
       const path = write.path as string
@@ -75,7 +77,10 @@ export class Expansions {
     run: (group: Group, deliveries: readonly Delivery[]) => Steps<Delivered[]>,
     load?: Load,
   ): Promise<Delivered[]> {
-    const { results, tombstones } = await this.#commit(deliveries, run, load)
+    const deleted = new Set<string>()
+    const { results } = await this.#commit(deliveries, run, load, ({ entry }) =>
+      deleted.add(entry.path),
+    )
     const ofRanges = [...results].filter(([item]) => isRange(item))
     const ofGlobs = new Map(ofRanges.map(([{ expansion }, result]) => [expansion, result]))
     const delivered: Delivered[] = []
@@ -84,7 +89,7 @@ export class Expansions {
       const { path, expansion } = delivery
       const own = results.get(delivery)
       const { outcome } = own ?? ofGlobs.get(expansion)!
-      if (!own && outcome === 'written' && !tombstones.delete(path)) spared.push(delivered.length)
+      if (!own && outcome === 'written' && !deleted.delete(path)) spared.push(delivered.length)
       delivered.push({ path, outcome })
     })
     // Deliver the deletes that lost to newer entries one by one, so that the history records them.
@@ -100,19 +105,20 @@ export class Expansions {
     return delivered
   }
 
+  /** @param deleted called for each tombstone that the batch's range deletes write afterwards */
   async #commit<T extends Item, Result>(
     items: readonly T[],
     run: (group: Group, items: readonly T[]) => Steps<Result[]>,
     load: Load | undefined,
+    deleted: (change: Change) => void,
   ): Promise<Compressed<Result>> {
     // A range delete spares records written after its glob was expanded. Their deletes stay in the atomic step.
     const rewritten = new Set<unknown>()
-    const tombstones = new Map<string, Written>()
     let ranges = new Set<RangeDelete>()
     const follow = ({ changes }: Commit): void => {
-      for (const { entry, seq, range, after } of changes) {
-        if (range && ranges.has(range)) tombstones.set(entry.path, { entry, changed: true, seq })
-        else if (after !== undefined && ranges.size === 0) rewritten.add(entry.path)
+      for (const change of changes) {
+        if (change.range && ranges.has(change.range)) deleted(change)
+        else if (change.after !== undefined && ranges.size === 0) rewritten.add(change.entry.path)
       }
     }
     const since = items.reduce((min, item) => Math.min(min, item.expansion?.seq ?? min), Infinity)
@@ -136,7 +142,7 @@ export class Expansions {
     try {
       await this.#addWrittenPaths(since, rewritten)
       const results = await this.#submit(step, load)
-      return { results, tombstones, isSettled: await this.#ranges.settled(ranges) }
+      return { results, isSettled: await this.#ranges.settled(ranges) }
     } finally {
       stop()
     }
