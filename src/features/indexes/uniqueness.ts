@@ -5,6 +5,7 @@ import { wholeStamp } from '../../core/members/entries.ts'
 import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson } from '../../core/query/key.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import type { Uniqueness } from '../../state/indexes.ts'
 import { caughtUp } from '../../state/reads/search.ts'
 import type {
@@ -17,6 +18,9 @@ import type {
 } from '../../store/entry-store.ts'
 import type { Index } from './index.ts'
 import { isClaimable } from './rows.ts'
+
+/** The number of writes that get their guards without a pause. */
+const GUARDS_AT_ONCE = 4096
 
 /** The reservation of a unique value by a write that is not yet committed, and so not yet in the index. */
 interface Claim {
@@ -104,22 +108,31 @@ export class UniqueMembers implements Uniqueness {
     )
     if (concerned.length === 0) return submit(writes)
     const call: Call = new Map()
+    const guarding = this.#guarding(writes, call)
+    const send = (guarded: readonly W[]) =>
+      this.#submitWhenCurrent(concerned, () => submit(guarded))
+    // Only the deletes of a glob make such a long call. Their scan has already let later calls go first.
+    const isLong = writes.length > GUARDS_AT_ONCE
+    const sent = isLong ? new Turns(this.#env).run(guarding).then(send) : send(atOnce(guarding))
+    return sent.finally(() => this.#release(call))
+  }
+
+  /** Copies the writes, so that their callbacks claim and release unique values. */
+  *#guarding<W extends Write | Delivery>(writes: readonly W[], call: Call): Steps<W[]> {
     // The many deletes of a glob share one decision, and so one guard.
     const guards = new Map<Decide, Decide>()
     const isDeleted = this.#deletedByGlob(writes)
-    const guarded = writes.map((write, at) => {
-      const { decide } = write
+    const guarded: W[] = []
+    for (const write of writes) {
+      const [{ decide, prepare }, at] = [write, guarded.length]
       if (!guards.has(decide)) {
         guards.set(decide, this.#guard({ call, isDeleted: (path) => isDeleted(path, at) }, decide))
       }
-      const guard = guards.get(decide)!
-      // Leave out `prepare` where there is none: adding a property makes the copy thirty times as slow.
-      if (write.prepare === undefined) return { ...write, decide: guard }
-      return { ...write, decide: guard, prepare: this.#releasing(call, write.prepare) }
-    })
-    return this.#submitWhenCurrent(concerned, () => submit(guarded)).finally(() =>
-      this.#release(call),
-    )
+      const copy = Object.assign({}, write, { decide: guards.get(decide)! })
+      if (prepare) Object.assign(copy, { prepare: this.#releasing(call, prepare) })
+      if (guarded.push(copy) % GUARDS_AT_ONCE === 0) yield
+    }
+    return guarded
   }
 
   /** Runs the writes in `submit` once the indexes are up to date. Resolves once the indexes include these writes. */
