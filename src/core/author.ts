@@ -13,8 +13,9 @@ export type AuthorFields = { readonly [name in keyof Author]?: string | undefine
 
 /** Returns a copy of `target` with the author's defined fields, or `target` itself if there are none. */
 export function withAuthor<T extends object>(target: T, { by, via }: AuthorFields): T & Author {
-  const named = by === undefined ? target : { ...target, by }
-  return via === undefined ? named : { ...named, via }
+  // Avoid a spread with a new property. On Node 20, it gives each copy its own hidden class, which is slow and large.
+  const named = by === undefined ? target : Object.assign({}, target, { by })
+  return via === undefined ? named : Object.assign({}, named, { via })
 }
 
 /** Serialises an author as members to append to a JSON object, such as `,"by":"ada"`. */

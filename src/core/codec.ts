@@ -92,7 +92,7 @@ export function readEntry(value: unknown): Entry {
 /** Attaches any merge metadata to an entry. Copies the bytes, so that the entry holds no whole network message. */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry
-  return { ...entry, members: new Uint8Array(readBytes(members, 'members')) }
+  return Object.assign({}, entry, { members: new Uint8Array(readBytes(members, 'members')) })
 }
 
 /** The entries whose data {@link prechecking} has found to be JSON. */

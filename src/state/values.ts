@@ -330,7 +330,7 @@ export class ValueState {
   }
 
   #versioned<T>(entry: Entry): VersionedEntry<T> {
-    return { ...(valueOf(entry) as StateEntry<T>), version: this.text.versionOf(entry) }
+    return Object.assign(valueOf(entry) as StateEntry<T>, { version: this.text.versionOf(entry) })
   }
 }
 

@@ -181,13 +181,10 @@ export function replacedTuple({ known, own }: Replaced): Packable {
 }
 
 export function readReplaced(value: unknown): Replaced {
-  const [known, seq, stamp] = readTuple(value, 'replaced')
-  const replaced = { known: readStamp(known, 'stamp') }
-  if (seq === undefined) return replaced
-  return {
-    ...replaced,
-    own: { seq: readCount(seq, 'sequence'), stamp: readStamp(stamp, 'stamp') },
-  }
+  const [highest, seq, stamp] = readTuple(value, 'replaced')
+  const known = readStamp(highest, 'stamp')
+  if (seq === undefined) return { known }
+  return { known, own: { seq: readCount(seq, 'sequence'), stamp: readStamp(stamp, 'stamp') } }
 }
 
 function depthKey(depth: number): string {

@@ -158,8 +158,8 @@ class MemberReader {
     for (const tally of tuples.map((each) => this.#tally(each))) tallies.set(tallyKey(tally), tally)
     if (assigned === null) return tallies.size > 0 ? { tallies } : invalid('a member')
     const [age, author, knew = 0] = readTuple(assigned, 'assignment')
-    const write = { stamp: this.stamp(age), author: this.author(author) }
-    return { assignment: { ...write, text, knew: readStamp(knew, 'stamp') }, tallies }
+    const [stamp, by] = [this.stamp(age), this.author(author)]
+    return { assignment: { stamp, author: by, text, knew: readStamp(knew, 'stamp') }, tallies }
   }
 
   #tally(value: unknown): Tally {

@@ -102,7 +102,7 @@ export function edited(held: Version, changes: Changes, editor: Editor): Version
       const assignment = steps === STEPS_CUT_OFF ? undefined : settlement(held, name)
       members.set(name, { assignment, tallies })
     } else {
-      members.set(name, { ...UNCHANGED, assignment: assigned(member, change, editor) })
+      members.set(name, { assignment: assigned(member, change, editor), ...UNCHANGED })
     }
   }
   return join(held, { whole: held.whole, members })

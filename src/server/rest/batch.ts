@@ -68,7 +68,7 @@ export function* allowedBatch(body: string, principal: Principal): Steps<WriteRe
   const requests = yield* readBatch(body)
   for (const [item, write] of requests.entries()) assertRight(principal, write, item)
   const by = writerIn({ principal })
-  return by === undefined ? requests : requests.map((write) => ({ ...write, by }))
+  return by === undefined ? requests : requests.map((write) => Object.assign(write, { by }))
 }
 
 /** Checks the right to read if a JSON Patch may contain a `test` operation, which reveals the stored value. */

@@ -304,8 +304,8 @@ class LiveSocket {
     const { principal } = this.#peer
     const ofFeature = this.#context.operation(op)
     if (ofFeature !== undefined) return ofFeature(request, principal)
-    const given = { state, principal, order: this.#order, capacity, room }
-    return perform(request, { ...given, connection: this.#connection })
+    const [order, connection] = [this.#order, this.#connection]
+    return perform(request, { state, principal, order, capacity, room, connection })
   }
 
   /** Answers a client's ping, with the node's time if asked. A ping may also report the client's rejected writes. */

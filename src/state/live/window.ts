@@ -77,5 +77,6 @@ function visiblePart({ limit, compare }: Query, held: Timeline): Timeline {
 export function admitted(query: Query, entry: Entry): (Entry & Place) | undefined {
   const fields = fieldsOf(entry)
   if (!query.accepts(entry, fields)) return undefined
-  return query.options.orderBy === undefined ? entry : { ...entry, ...query.placeOf(entry, fields) }
+  if (query.options.orderBy === undefined) return entry
+  return Object.assign({}, entry, query.placeOf(entry, fields))
 }

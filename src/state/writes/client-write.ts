@@ -51,12 +51,8 @@ export function* readingDelivery(
     yield
     const members = splitMembers(text)
     const place = placeIn(members)
-    const placed = (write: ClientWrite) => ({
-      ...write,
-      by,
-      place,
-      receipts: receipts.get(write.path),
-    })
+    const placed = (write: ClientWrite) =>
+      Object.assign(write, { by, place, receipts: receipts.get(write.path) })
     if (members.get('kind') !== '"batch"') {
       items.push(placed(readWrite(members)))
       continue

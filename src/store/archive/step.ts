@@ -119,7 +119,7 @@ export class Step {
   ): HistoryIndex {
     const copy = version.kind === 'superseded' ? copyOf(this.#parts, version.entry) : undefined
     this.#parts.copies.delete(path)
-    const value = copy ? undefined : packKept({ ...version, keptAt: this.#parts.time() })
+    const value = copy ? undefined : packKept({ keptAt: this.#parts.time(), ...version })
     if (value) this.#ops.set(keptKey(path, index.next), value)
     return { ...index, next: index.next + 1, bytes: index.bytes + (value?.length ?? copy!.bytes) }
   }

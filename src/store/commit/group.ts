@@ -74,11 +74,11 @@ export class Group extends Staging {
     const range = deletedBy(durable, this.rangeDeletes)
     if (range === undefined) return durable
     const { stamp, by, client } = range
-    const hand = client && { ...client, by, via: this.#context.nodeId }
+    const hand = client && { by, via: this.#context.nodeId, ...client }
     if (hand)
       this.#putDelivered(this.#winner(durable, versionOf(path, undefined, null, hand)), durable)
     else this.#put(this.#version(durable, { path, data: null, next: stamp, by }), '', durable)
-    this.changes.push({ ...this.changes.pop()!, range })
+    Object.assign(this.changes.at(-1)!, { range })
     return this.records.get(path)
   }
 
@@ -363,7 +363,7 @@ export class Group extends Staging {
     const { path } = entry
     const replaced = overruling(entry, held, this.#context)
     if (replaced === undefined) return
-    this.set(this.records, path, { ...held, replaced })
+    this.set(this.records, path, Object.assign({}, held, { replaced }))
   }
 
   /**

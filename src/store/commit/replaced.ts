@@ -27,7 +27,7 @@ export function replacing(
     const before = replaced?.own
     return { known, own: { seq: before?.seq ?? seq, stamp: higher(before?.stamp ?? 0n, stamp) } }
   }
-  return { ...replaced, known: higher(known, stamp) }
+  return withKnown(replaced, higher(known, stamp))
 }
 
 /** Notes that a peer's version is older than a purged tombstone of its path. The next local write must exceed both. */
@@ -48,7 +48,11 @@ export function ceilingOf({ entry, replaced }: Held): bigint {
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
   if (!isUnacknowledged(held, knowledge) || stamp <= (held.replaced?.known ?? 0n)) return undefined
-  return { ...held.replaced, known: stamp }
+  return withKnown(held.replaced, stamp)
+}
+
+function withKnown(replaced: Replaced | undefined, known: bigint): Replaced {
+  return replaced?.own ? { known, own: replaced.own } : { known }
 }
 
 /** True if this node wrote the stored version and no peer has acknowledged it yet. */

@@ -128,7 +128,7 @@ export class Staging {
     this.set(this.records, entry.path, held)
     if (this.isCollected(entry.path)) this.set(this.collected, entry.path, undefined)
     const change = { seq, entry, before: visible(old), after: visible(held), from }
-    this.changes.push(this.by === undefined ? change : { ...change, by: this.by })
+    this.changes.push(this.by === undefined ? change : Object.assign(change, { by: this.by }))
     const size = sizeOf(entry) * (entry.members === undefined ? 1 : MERGED_WEIGHT)
     this.characters += Math.max(size, old === undefined ? 0 : sizeOf(old.entry))
   }

@@ -116,12 +116,12 @@ export function heldOf(row: Row, connection: Connection): Held | undefined {
     withMembers(overrules === true ? { ...entry, overrules } : entry, members),
     readAuthor(state === NEWEST ? author : olderAuthor),
   )
-  const rest = replaced === null ? {} : { replaced: readReplaced(replaced) }
-  if (state === NEWEST) return { ...held, entry: shown, ...rest }
+  Object.assign(held, { entry: shown }, replaced !== null && { replaced: readReplaced(replaced) })
+  if (state === NEWEST) return held
   const deferred = connection.get(`SELECT ${DEFERRED} FROM deferred WHERE id = ?`, id!)
   const newest = deferred && deferredEntry(path, deferred)
   const visibleEntry = state === NOTHING_SEEN ? null : shown
-  return newest && { ...held, entry: withAuthor(newest, readAuthor(author)), visibleEntry, ...rest }
+  return newest && { ...held, entry: withAuthor(newest, readAuthor(author)), visibleEntry }
 }
 
 function deferredEntry(path: string, row: Row): Entry | undefined {

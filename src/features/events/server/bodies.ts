@@ -57,7 +57,7 @@ export function* readingBatch(body: string, generateKey: KeyGenerator): Steps<Ba
   for (const [index, { text, line }] of items.entries()) {
     try {
       if (!isArray) yield* checking(text)
-      events.push({ ...(yield* readingItem(text, generateKey)), line })
+      events.push({ line, ...(yield* readingItem(text, generateKey)) })
     } catch (error) {
       const place = isArray ? `index ${index}` : `line ${line}`
       throw skerryErrorFrom(error, 'EVENTS_BATCH_INVALID', place, messageOf(error))

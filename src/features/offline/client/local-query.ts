@@ -22,7 +22,7 @@ export function selected(
   const chosen = new Set(confirmed)
   return entries
     .filter((entry) => chosen.has(entry) || query.accepts(entry, fieldsOf(entry)))
-    .map((entry) => ({ ...query.placeOf(entry, fieldsOf(entry)), entry }))
+    .map((entry) => ({ entry, ...query.placeOf(entry, fieldsOf(entry)) }))
     .sort(query.compare)
     .slice(0, query.limit)
     .map(({ entry }) => entry)

@@ -374,7 +374,7 @@ export function afterKey(key: string): string {
 
 /** Decodes a stored record: its decimal sequence number, a space, and the packed entry. */
 export function parseHeld(value: Buffer): Held {
-  return { ...unpackHeld(value.subarray(value.indexOf(' ') + 1)), seq: seqOf(value) }
+  return Object.assign(unpackHeld(value.subarray(value.indexOf(' ') + 1)), { seq: seqOf(value) })
 }
 
 function seqOf(record: Buffer): number {

@@ -98,7 +98,7 @@ export function heldAfter({ change, isDeferred, replaced }: Step): Held {
 function collectedStep({ entry, seq, from }: Held): Step {
   const change = { seq, entry, before: undefined, after: undefined, from }
   const step = { change, old: entry, isDeferred: false, replaced: undefined, release: false }
-  return { ...step, collected: true }
+  return { collected: true, ...step }
 }
 
 function packStep({ change, old, isDeferred, replaced, release, collected }: Step): Packable {
