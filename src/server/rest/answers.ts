@@ -1,10 +1,11 @@
+import { getHeapStatistics } from 'node:v8'
 import { type Entry, entryJson } from '../../core/entry.ts'
 import type { State } from '../../state/state.ts'
 import { ClockCache } from '../../store/reads/cache.ts'
 import { etagOf } from './conditions.ts'
 
-/** The size limit of the response cache, in characters. */
-const MAX_CHARACTERS = 8 * 1024 * 1024
+/** The size limit of the response cache, in characters. Small responses take several bytes for each. */
+const MAX_CHARACTERS = Math.min(8 * 1024 * 1024, getHeapStatistics().heap_size_limit / 128)
 
 /** The serialised response for an entry. */
 export interface Answer {

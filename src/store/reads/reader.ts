@@ -13,7 +13,7 @@ import { ClockCache } from './cache.ts'
 import type { HashedEntry, HashedPage, OrderedPage, OrderedReads } from '../replication.ts'
 import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
-/** The default limit of the cache, in characters of paths and data. It also takes at most 1/32 of the heap. */
+/** The default limit of the cache, in characters of paths and data. It also takes at most 1/64 of the heap. */
 const CACHE_CHARACTERS = 32 * 1024 * 1024
 
 /** The fixed overhead of one cached record, in characters. It is added to the size of the path and data. */
@@ -35,7 +35,7 @@ export class Reader implements OrderedReads, CreationIndex {
     engine: ClosableEngine,
     hash: Hash,
     ranges: RangeDeletes,
-    characters = Math.min(CACHE_CHARACTERS, (engine.maxLoadedCharacters ?? Infinity) / 4),
+    characters = Math.min(CACHE_CHARACTERS, (engine.maxLoadedCharacters ?? Infinity) / 8),
   ) {
     this.#engine = engine
     this.#hash = hash
