@@ -120,6 +120,27 @@ test('each long entry that a batch replaces goes to the history in a commit of i
   for (const path of paths) expect((await earlier(path)).join() === text(MEBI, 'é')).toBe(true)
 })
 
+test('the many tombstones that a range delete owes to a heavy batch get a commit of their own', async () => {
+  const { engine, store, earlier } = await scene()
+  const paths = Array.from({ length: 1200 }, (_, at) => `box/${1000 + at}`)
+  const writesOf = (some: string[], data: string) => some.map((path) => put(path, data))
+  await store.write(writesOf(paths, '"old"'))
+  const commits: string[] = []
+  store.watch(({ changes }) => {
+    const data = new Set(changes.map(({ entry }) => String(entry.data)))
+    commits.push(`${changes.length} × ${[...data].join()}`)
+  })
+  let batch: Promise<unknown> | undefined
+  duringWrites(engine, 2, (at) => {
+    if (at === 0) batch = store.write(writesOf(paths.slice(600), '"new"'), 0)
+    else void store.write([put('light', '1')])
+  })
+  await store.deleteAll('box/*', () => undefined)
+  await batch
+  expect(commits.slice(1, 4)).toEqual(['600 × null', '1 × 1', '600 × "new"'])
+  expect(await earlier(paths.at(-1)!)).toEqual([null, '"old"'])
+})
+
 test('the commit of a heavy batch reads nothing from the disk', async () => {
   const { engine, store } = await scene(await openEngine(await directory()))
   const paths = Array.from({ length: 1000 }, (_, at) => `box/${at}`)

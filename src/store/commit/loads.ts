@@ -51,7 +51,7 @@ interface LoadsParts {
   readonly queue: CommitQueue
   readonly disk: Pick<StoreEngine, 'trouble'>
   readonly engine: Pick<StoreEngine, 'maxLoadedCharacters'> & { lengthOf(path: string): number }
-  readonly pages: { get(path: string): Held | undefined }
+  readonly pages: { get(path: string): Held | undefined; isDeleted(path: string): boolean }
   readonly archive: { prepare(group: Group, entry: Entry): void }
   readonly ahead: { keep<T>(read: () => T): T; clear(): void }
 }
@@ -134,6 +134,14 @@ export class Loads {
       yield
       if (queue.isAwaited) return false
     }
-    return reads === 0 || !queue.isAwaited
+    if (reads > 0 && queue.isAwaited) return false
+    const owed =
+      group.rangeDeletes.length > 0 ? [...read.keys()].filter((path) => pages.isDeleted(path)) : []
+    if (owed.length <= READS_IN_TURN) return true
+    // Commit the many tombstones of a range delete first, since they would double the request's own commit.
+    for (const path of owed) yield void group.held(path)
+    progress.at = progress.characters = 0
+    read.clear()
+    return false
   }
 }
