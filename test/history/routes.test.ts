@@ -1,5 +1,7 @@
+import { type EventEmitter, once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
 import {
   createServer,
   type Filters,
@@ -107,6 +109,27 @@ test.each(['limit=0', 'limit=1001', 'limit=x', 'limit=1&limit=2', 'before=-1', '
     expect(await failure(answer)).toEqual({ status: 400, code: 'SKERRY_RANGE_INVALID' })
   },
 )
+
+test('a page waits for a place among the lists, holds its memory, and is not read for a caller that has left', async () => {
+  const { app, url, state } = await documents()
+  await state.set('docs/a', 'x'.repeat(100_000))
+  const { lists, answers } = app.capacity
+  const [read, hold] = [vi.spyOn(state.text, 'history'), vi.spyOn(answers, 'take')]
+  const release = await lists.take('127.0.0.1', Infinity)
+  const [page, leaving] = [`${url}/_skerry/history/docs/a`, new AbortController()]
+  const asked = once(app.server, 'request') as Promise<[unknown, EventEmitter]>
+  const refused = expect(fetch(page, { signal: leaving.signal })).rejects.toThrow()
+  const closed = once((await asked)[1], 'close')
+  const answered = fetch(page).then((response) => response.text())
+  await expect.poll(() => lists.waiting).toBe(2)
+  leaving.abort()
+  await Promise.all([refused, closed])
+  release()
+  const { length } = await answered
+  expect([read.mock.calls.length, hold.mock.calls]).toEqual([1, [['127.0.0.1', length]]])
+  read.mockRejectedValueOnce(skerryError('STORE_BUSY'))
+  expect([(await fetch(page)).status, lists.held]).toEqual([503, 0])
+})
 
 test('globs and bad paths have no history', async () => {
   const node = await documents()

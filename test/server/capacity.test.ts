@@ -78,24 +78,6 @@ test.each(['finish', 'close'])(
   },
 )
 
-test('a caller builds four bodies at a time, none for a reader that is gone, and holds what it has built', async () => {
-  const [capacity, { started, work, end }] = [new Capacity(), gates()]
-  const build = (name: string) => () => work(name)().then(() => 'x'.repeat(MIB))
-  for (const name of 'abcd') void capacity.text(reply(), build(name))
-  const gone = capacity.text(reply(true), build('gone'))
-  await expect.poll(() => started.length, SOON).toBe(4)
-  expect(capacity.lists.waiting).toBe(1)
-  await end('a')
-  expect([await gone, started.length, capacity.lists.held, capacity.answers.held]).toEqual([
-    '',
-    4,
-    3,
-    MIB,
-  ])
-  await expect(capacity.text(reply(), () => Promise.reject(new Error('no')))).rejects.toThrow('no')
-  expect(capacity.lists.held).toBe(3)
-})
-
 test('a caller has two surveys of a route at a time, and one whose caller has gone is left out', async () => {
   const [capacity, { started, work, end }] = [new Capacity(), gates()]
   const gone = Object.assign(reply(true), { send: vi.fn() })

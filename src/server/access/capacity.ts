@@ -136,20 +136,6 @@ export class Capacity {
     return found instanceof Promise ? found.then(admit) : admit(found)
   }
 
-  /** Builds a response body by calling `make`. Limits the concurrent builds per client, to bound memory use. */
-  async text(reply: FastifyReply, make: () => Promise<string>): Promise<string> {
-    const { principal, ip } = reply.request
-    const release = await this.lists.take(clientOf(principal, ip), 1)
-    try {
-      await nextSlice()
-      const text = reply.raw.destroyed ? '' : await make()
-      await this.hold(reply, text.length)
-      return text
-    } finally {
-      release()
-    }
-  }
-
   /**
    * Limits a client's concurrent requests to a route that reads many entries. If `answer` returns the reply, the request
    * keeps its place until that is sent.

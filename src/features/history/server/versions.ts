@@ -16,6 +16,7 @@ import type { Verb } from '../../../server/access/access.ts'
 import { clientOf } from '../../../server/access/client.ts'
 import { type Access, OPERATORS, writerIn } from '../../../server/access/policy.ts'
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import { bodyText, JSON_TYPE, readBodiesAsJson } from '../../../server/rest/body.ts'
 import { commitAskedBy, commitShortfall } from '../../../server/rest/commit.ts'
 import { sendText } from '../../../server/rest/compression.ts'
@@ -38,10 +39,16 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
   app.get('/_skerry/history/*', { config: { access: onPath('read') } }, async (request, reply) => {
     const path = pathOf(request)
     const range = rangeOf(targetQuery(request.raw.url!))
-    const page = async () => pageJson(path, await state.history(path, range))
-    const json = await app.capacity.text(reply, page)
-    void reply.header('content-type', JSON_TYPE)
-    return sendText(reply, json)
+    const page = async (): Promise<string> => {
+      await machineEnv.nextSlice?.(false)
+      const json = reply.raw.destroyed ? '' : pageJson(path, await state.history(path, range))
+      await app.capacity.hold(reply, json.length)
+      return json
+    }
+    // Take a place among the lists, since the size of a page is unknown until it is built.
+    const release = await app.capacity.lists.take(clientOf(request.principal, request.ip), 1)
+    const json = await page().finally(release)
+    return sendText(reply.header('content-type', JSON_TYPE), json)
   })
   // Restoring shows a version and writes it, so it takes both rights.
   const restoring = { config: { access: onPath('write', 'read') } }
