@@ -195,8 +195,8 @@ test('a bulk load is not cached, but cached entries that it overwrites stay curr
   expect([(await store.read('old'))?.data, held.mock.calls]).toEqual(['2', [['a/0']]])
 })
 
-test('on a small heap, the cache takes a quarter of what a commit may load', async () => {
-  const engine = Object.assign(new MemoryEngine(), { maxLoadedCharacters: 16_000 })
+test('on a small heap, the cache takes an eighth of what a commit may load', async () => {
+  const engine = Object.assign(new MemoryEngine(), { maxLoadedCharacters: 32_000 })
   const store = await LocalStore.open(engine, new VirtualEnv())
   await store.write([put('cached', text(1700)), put('uncached', text(1900))])
   const held = vi.spyOn(engine, 'held')
