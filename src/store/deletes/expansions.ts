@@ -12,14 +12,6 @@ import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
 
 type Item = Write | Delivery
 
-/** The outcome of a batch whose many single deletes were replaced by range deletes. */
-interface Compressed<Result> {
-  /** The results of the writes that the batch's own commit applied. */
-  readonly results: Map<Item, Result>
-  /** False if the store closed or its disk failed before all tombstones were written. */
-  readonly isSettled: boolean
-}
-
 /**
  * Speeds up a batch that deletes many entries by glob, so that other writes don't wait for it. The batch commits one
  * range tombstone per glob. The per-entry tombstones follow in small commits, and the caller waits for those.
@@ -105,13 +97,16 @@ export class Expansions {
     return delivered
   }
 
-  /** @param deleted called for each tombstone that the batch's range deletes write afterwards */
+  /**
+   * Commits a batch with range deletes in place of its single ones, and passes each later tombstone to `deleted`.
+   * `isSettled` is false if the store closed or its disk failed before all tombstones were written.
+   */
   async #commit<T extends Item, Result>(
     items: readonly T[],
     run: (group: Group, items: readonly T[]) => Steps<Result[]>,
     load: Load | undefined,
     deleted: (change: Change) => void,
-  ): Promise<Compressed<Result>> {
+  ): Promise<{ results: Map<Item, Result>; isSettled: boolean }> {
     // A range delete spares records written after its glob was expanded. Their deletes stay in the atomic step.
     const rewritten = new Set<unknown>()
     let ranges = new Set<RangeDelete>()
