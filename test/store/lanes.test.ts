@@ -120,7 +120,32 @@ test('each long entry that a batch replaces goes to the history in a commit of i
   for (const path of paths) expect((await earlier(path)).join() === text(MEBI, 'é')).toBe(true)
 })
 
-test('the many tombstones that a range delete owes to a heavy batch get a commit of their own', async () => {
+test.each([
+  ['light', 'read', ['light', 'copy', 'box/a'], ['"old"']],
+  ['light', 'encoded', ['light', 'copy', 'box/a'], ['"old"']],
+  ['box/a', 'encoded', ['box/a', 'box/a'], ['"light"', '"old"']],
+] as const)(
+  'a write to %s that comes while a long entry is %s goes before its copy to the history',
+  async (path, stage, order, history) => {
+    // The store reads the index of the history just before it encodes the entry.
+    const reading = stage === 'read' ? 'held' : 'get'
+    const memory = Object.assign(new MemoryEngine(), { lengthOf: () => MEBI })
+    const { store, earlier } = await scene(memory)
+    await store.write([put('box/a', '"old"')])
+    store.pages.clearCache()
+    const read = memory[reading].bind(memory)
+    vi.spyOn(memory, reading).mockImplementationOnce((key) => {
+      void store.write([put(path, '"light"')])
+      return read(key)
+    })
+    const writes = vi.spyOn(memory, 'write')
+    await store.write([put('box/a', '"heavy"')], 0)
+    const written = writes.mock.calls.map(([steps]) => steps.find(isHeldStep)?.path ?? 'copy')
+    expect([written, await earlier('box/a')]).toEqual([order, history])
+  },
+)
+
+test('the many tombstones that a range delete owes to a heavy batch get commits of their own', async () => {
   const { engine, store, earlier } = await scene()
   const paths = Array.from({ length: 1200 }, (_, at) => `box/${1000 + at}`)
   const writesOf = (some: string[], data: string) => some.map((path) => put(path, data))
@@ -137,7 +162,7 @@ test('the many tombstones that a range delete owes to a heavy batch get a commit
   })
   await store.deleteAll('box/*', () => undefined)
   await batch
-  expect(commits.slice(1, 4)).toEqual(['600 × null', '1 × 1', '600 × "new"'])
+  expect(commits.slice(1, 5)).toEqual(['512 × null', '1 × 1', '88 × null', '600 × "new"'])
   expect(await earlier(paths.at(-1)!)).toEqual([null, '"old"'])
 })
 

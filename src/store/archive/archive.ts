@@ -71,25 +71,29 @@ export class Archive {
   }
 
   /**
-   * Prefetches the history records for replacing `entry`. Also writes a long entry to the next history slot, which
-   * stays hidden until the replacement commits. The group must hold no other change of the path.
+   * Prefetches the history records for replacing `entry`, and encodes a long entry.
+   * @returns a function that writes that copy to the next history slot, which stays hidden until the replacement
+   * commits. Its group must hold no other change of the path.
    */
-  prepare(group: ArchiveGroup, entry: Entry): void {
+  prepare(entry: Entry): ((group: ArchiveGroup) => void) | undefined {
     const { path } = entry
-    if (!this.keeps(path)) return
+    if (!this.keeps(path)) return undefined
     const { engine, copies } = this.#parts
-    const index = readIndex(engine, path)
+    const { first, next } = readIndex(engine, path)
     // Prefetch the size of the oldest version. The commit needs it to evict that version.
-    if (index.next > index.first) engine.sizeOf(keptKey(path, index.first))
-    if (engine.lengthOf(path) === 0 || copyOf(this.#parts, entry)) return
+    if (next > first) engine.sizeOf(keptKey(path, first))
+    if (engine.lengthOf(path) === 0 || copyOf(this.#parts, entry)) return undefined
     const keptAt = this.#parts.time()
     const value = packKept({ entry, kind: 'superseded', keptAt })
-    copies.delete(path)
-    group.keep({ key: keptKey(path, index.next), value })
-    // Store even an empty index, so that clearing the history finds the copy.
-    group.keep({ key: indexKey(path), value: packIndex(index) })
-    const copy = { entry: new WeakRef(entry), bytes: value.length, keptAt }
-    group.afterwards(() => copies.set(path, copy))
+    return (group) => {
+      const index = readIndex(engine, path)
+      copies.delete(path)
+      group.keep({ key: keptKey(path, index.next), value })
+      // Store even an empty index, so that clearing the history finds the copy.
+      group.keep({ key: indexKey(path), value: packIndex(index) })
+      const copy = { entry: new WeakRef(entry), bytes: value.length, keptAt }
+      group.afterwards(() => copies.set(path, copy))
+    }
   }
 
   /** Converts one transaction's updates to the version history into storage engine operations, in order. */

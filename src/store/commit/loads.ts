@@ -37,22 +37,15 @@ export interface Load extends Place {
 /** Runs a request in a group commit. Without a `load`, no later request overtakes it. */
 export type Submit = <T>(run: (group: Group) => T | Steps<T>, load?: Load) => Promise<T>
 
-/** Tracks how far a heavy request has read ahead. */
-interface Progress {
-  readonly items: readonly Item[]
-  /** The prefetched records. These references keep the long ones in the reader's weak cache. */
-  readonly read: Map<string, Held>
-  readonly steps: Steps<void> | undefined
-  at: number
-  characters: number
-}
+/** The work ahead of a heavy request's commit. It yields the cost of each step in reads, and gets the open group. */
+type Stages = Generator<number, void, Group>
 
 interface LoadsParts {
   readonly queue: CommitQueue
   readonly disk: Pick<StoreEngine, 'trouble'>
   readonly engine: Pick<StoreEngine, 'maxLoadedCharacters'> & { lengthOf(path: string): number }
   readonly pages: { get(path: string): Held | undefined; isDeleted(path: string): boolean }
-  readonly archive: { prepare(group: Group, entry: Entry): void }
+  readonly archive: { prepare(entry: Entry): ((group: Group) => void) | undefined }
   readonly ahead: { keep<T>(read: () => T): T; clear(): void }
 }
 
@@ -73,21 +66,21 @@ export class Loads {
     const { items, characters = 0 } = load
     const weight = items().reduce((sum, item) => sum + this.#weightOf(item), characters)
     if (weight < HEAVY && !load.isHeavy) return queue.submit(run, load)
-    let progress: Progress | undefined
-    const start = (): Progress => {
-      return { items: items(), steps: load.prepare?.(), read: new Map(), at: 0, characters: 0 }
-    }
-    const preparing = (group: Group) => this.#preparing(group, (progress ??= start()))
+    let stages: Stages | undefined
+    // Keep the prefetched records, so that the long ones stay in the reader's weak cache.
+    const read = new Map<string, Held>()
+    const start = () => this.#stages(items(), read, load.prepare?.())
     function* next(group: Group): Steps<T | undefined> {
-      if (!(yield* preparing(group))) return undefined
+      if (!(yield* advancing((stages ??= start()), group, queue))) return undefined
       const started = run(group)
       const result = isSteps(started) ? yield* started : started
-      progress = undefined
+      stages = undefined
+      read.clear()
       return result
     }
     const isDone = (): boolean => {
-      if (progress === undefined) ahead.clear()
-      return progress === undefined && load.isDone?.() !== false
+      if (stages === undefined) ahead.clear()
+      return stages === undefined && load.isDone?.() !== false
     }
     const result = queue.submit(next, { ...load, isHeavy: true, isDone }) as Promise<T>
     return result.catch((error: unknown) => {
@@ -109,39 +102,52 @@ export class Loads {
     return ROW_WEIGHT + (data?.length ?? 0) + old
   }
 
-  /** Continues prefetching. Returns true if the request itself can run in this group. */
-  *#preparing(group: Group, progress: Progress): Steps<boolean> {
-    const { queue, engine, pages, archive, ahead, disk } = this.#parts
-    const { items, read } = progress
-    const most = engine.maxLoadedCharacters ?? Infinity
-    let reads = 0
-    while (progress.at < items.length && progress.characters <= most) {
-      const { path, expansion } = items[progress.at++]!
+  *#stages(items: readonly Item[], read: Map<string, Held>, own: Steps<void> | undefined): Stages {
+    yield* this.#prefetching(items, read)
+    const owed = [...read.keys()].filter((path) => this.#parts.pages.isDeleted(path))
+    if (owed.length > READS_IN_TURN) {
+      // Commit the many tombstones of a range delete first, since they would double the request's own commit.
+      while (owed.length > 0) {
+        const group = yield 0
+        for (const path of owed.splice(0, READS_IN_TURN)) group.held(path)
+      }
+      yield 0
+      read.clear()
+      yield* this.#prefetching(items, read)
+    }
+    while (own?.next().done === false) yield READS_IN_TURN
+  }
+
+  /** Reads the records that the items replace, and copies the long ones to their history. */
+  *#prefetching(items: readonly Item[], read: Map<string, Held>): Stages {
+    const { engine, pages, archive, ahead, disk } = this.#parts
+    let room = engine.maxLoadedCharacters ?? Infinity
+    for (const { path, expansion } of items) {
+      if (room < 0) return
       if (typeof path !== 'string' || expansion || read.has(path)) continue
       const held = ahead.keep(() => pages.get(path))
-      if (held !== undefined) {
-        read.set(path, held)
-        progress.characters += sizeOf(held.entry)
-        yield
-        // Skip the history copy on a full disk, since deletes need the remaining space.
-        if (!disk.trouble) ahead.keep(() => archive.prepare(group, held.entry))
-      }
-      yield
-      reads += engine.lengthOf(path) > 0 ? READS_IN_TURN : 1
-      if (!group.isEmpty || (reads >= READS_IN_TURN && queue.isAwaited)) return false
+      yield engine.lengthOf(path) > 0 ? READS_IN_TURN : 1
+      if (held === undefined) continue
+      read.set(path, held)
+      room -= sizeOf(held.entry)
+      // Skip the history copy on a full disk, since deletes need the remaining space.
+      const copy = disk.trouble ? undefined : ahead.keep(() => archive.prepare(held.entry))
+      if (copy === undefined) continue
+      const group = yield READS_IN_TURN
+      // A light write may have replaced the entry while its copy waited.
+      if (!disk.trouble && pages.get(path) === held) copy(group)
+      yield 0
     }
-    while (progress.steps?.next().done === false) {
-      yield
-      if (queue.isAwaited) return false
-    }
-    if (reads > 0 && queue.isAwaited) return false
-    const owed =
-      group.rangeDeletes.length > 0 ? [...read.keys()].filter((path) => pages.isDeleted(path)) : []
-    if (owed.length <= READS_IN_TURN) return true
-    // Commit the many tombstones of a range delete first, since they would double the request's own commit.
-    for (const path of owed) yield void group.held(path)
-    progress.at = progress.characters = 0
-    read.clear()
-    return false
   }
+}
+
+/** Runs stages until they have written to the group or hold up a light request. Returns true once they have ended. */
+function* advancing(stages: Stages, group: Group, queue: CommitQueue): Steps<boolean> {
+  let reads = 0
+  for (let step = stages.next(group); !step.done; step = stages.next(group)) {
+    yield
+    reads += step.value
+    if (!group.isEmpty || (reads >= READS_IN_TURN && queue.isAwaited)) return false
+  }
+  return reads === 0 || !queue.isAwaited
 }
