@@ -133,8 +133,9 @@ test.each([
     const { store, earlier } = await scene(memory)
     await store.write([put('box/a', '"old"')])
     store.pages.clearCache()
-    const read = memory[reading].bind(memory)
-    vi.spyOn(memory, reading).mockImplementationOnce((key) => {
+    const reads: Record<typeof reading, (key: string) => unknown> = memory
+    const read = reads[reading].bind(memory)
+    vi.spyOn(reads, reading).mockImplementationOnce((key) => {
       void store.write([put(path, '"light"')])
       return read(key)
     })
