@@ -272,10 +272,11 @@ test.each<[WriteRequest, string]>([
 test('a write weighs its data, a patch also its entry, and a glob delete as much as a large write', async () => {
   const { state } = await scene()
   await state.set('a', '{"n":100}')
-  const weights = (['set', 'patch', 'delete'] as const).map((op) =>
+  const weights = (['set', 'patch'] as const).map((op) =>
     state.weightOf({ op, path: 'a', data: '{}' }),
   )
-  expect(weights).toEqual([2, 11, 0])
+  expect([...weights, state.weightOf({ op: 'delete', path: 'a' })]).toEqual([2, 11, 0])
+  expect(state.weightOf({ op: 'patch', path: 'a', data: '{}', form: 'add' })).toBe(16 * 2 + 9)
   expect(state.weightOf({ op: 'delete', path: '*' })).toBe(4 * 1024 * 1024)
   expect(state.weightOf({ op: 'patch', path: 'a//b', data: '{}' })).toBe(2)
 })

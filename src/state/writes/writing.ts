@@ -7,7 +7,7 @@ import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
 import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
-import { DELETE } from './batch.ts'
+import { charactersOf, DELETE } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes.ts'
@@ -114,12 +114,14 @@ export class Planner {
   }
 
   /** Estimates a write's size in characters. That includes the stored entry if it is patched or long. */
-  weightOf({ op, path, ...request }: WriteRequest): number {
+  weightOf(request: WriteRequest): number {
+    const { op, path } = request
     if (op === 'delete' && isGlob(path)) return LISTED_WEIGHT
-    const data = op === 'delete' ? '' : (request as { data: string }).data
     const long = this.#options.store.lengthOf?.(path) ?? 0
     const held = op === 'patch' && long === 0 ? this.#heldAt(path) : undefined
-    return data.length + long + (held?.data?.length ?? 0) + membersWeight(held)
+    // Count a patch 16 times if it merges by member. A burst of wide ones must not pass as small writes.
+    const times = op === 'patch' && this.#merges(request, held) ? 16 : 1
+    return times * charactersOf([request]) + long + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
   /** Estimates the CPU cost of a write, as a number of characters to process. */
