@@ -56,6 +56,24 @@ test(
 )
 
 test(
+  'a JSON Patch that fails deep in a long array is refused, and the node goes on',
+  PATIENCE,
+  async () => {
+    const node = await CappedNode.start()
+    const data = `${'['.repeat(64)}${'1,'.repeat(499_000)}1${']'.repeat(64)}`
+    expect((await node.send('POST', 'deep', data)).status).toBe(200)
+    const patch = JSON.stringify([{ op: 'remove', path: `${'/0'.repeat(63)}/499001` }])
+    const answers = await Promise.all(
+      Array.from({ length: 4 }, () =>
+        node.send('PATCH', 'deep', patch, 'application/json-patch+json'),
+      ),
+    )
+    expect(answers.map(({ code }) => code)).toEqual(Array(4).fill('PATCH_INVALID'))
+    await node.assertShared('failing patches')
+  },
+)
+
+test(
   'data with more members, elements or levels than stated is refused at once',
   PATIENCE,
   async () => {

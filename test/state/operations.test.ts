@@ -114,6 +114,29 @@ test('a patch that a library finds between two values turns one into the other, 
   )
 })
 
+test('each add, replace and remove gives the result of a library, or is refused as by that library', () => {
+  const data = { a: { b: [1, { 0: [] }] }, b: [[], { a: 2 }], 1: 0 }
+  const names = ['a', 'b', '0', '1', '2', '3', '-']
+  const below = (paths: string[]) => paths.flatMap((path) => names.map((name) => `${path}/${name}`))
+  const outcome = (patch: () => unknown): unknown => {
+    try {
+      return patch()
+    } catch (error) {
+      if (error instanceof SkerryError) expect(error.code).toBe(invalid)
+      return 'refused'
+    }
+  }
+  for (const path of [...below(['']), ...below(below([''])), ...below(below(below([''])))]) {
+    for (const op of ['add', 'replace', 'remove'] as const) {
+      const operation = { op, path, value: 'new' }
+      expect(
+        outcome(() => JSON.parse(apply(JSON.stringify(data), [operation]))),
+        `${op} ${path}`,
+      ).toEqual(outcome(() => jsonPatch.applyOperation(data, operation, true, false).newDocument))
+    }
+  }
+})
+
 test('whatever comes as a patch is applied or refused with a Skerry error', () => {
   const operation = fc.record(
     {

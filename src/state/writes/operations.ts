@@ -1,5 +1,4 @@
-import jsonPatch, { type Operation } from 'fast-json-patch'
-import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { skerryError } from '../../core/errors.ts'
 import {
   comparing,
   jsonKind,
@@ -14,8 +13,8 @@ import {
 } from '../../core/json.ts'
 import { endsStep, type Steps } from '../../core/turns.ts'
 
-// JSON Patch (RFC 6902) as clients send it. A library applies the operations, to a tree that is unfolded only
-// where they reach: everything else in it is a leaf, the JSON text as it was written.
+// JSON Patch (RFC 6902) as clients send it. The operations change a tree that is unfolded only where they reach.
+// Everything else in it is a leaf: the JSON text as it was written.
 
 /** Maximum number of operations in one JSON Patch. */
 const MAX_OPERATIONS = 1000
@@ -137,16 +136,17 @@ class Patching {
     if (op === 'remove' && pointer === '') {
       throw invalid(at, 'the whole can not be removed; delete the entry instead')
     }
-    const parent = yield* this.#unfold(pointer, at)
-    if (Array.isArray(parent)) this.#spend(parent.length / ELEMENTS_MOVED)
-    const operation = { op, path: pointer, value } as Operation
-    try {
-      this.#tree = jsonPatch.applyOperation<Tree>(this.#tree, operation, true).newDocument
-    } catch (error) {
-      if (error instanceof SkerryError) throw error
-      const [why = ''] = messageOf(error).split('\n')
-      throw skerryErrorFrom(error, 'PATCH_INVALID', `operation ${at}: ${why}`)
-    }
+    if (pointer === '') return void (this.#tree = value!)
+    if (op !== 'add') yield* this.#find(pointer, at)
+    const parent = (yield* this.#unfold(pointer, at)) as Tree[] | Members
+    const name = namesIn(pointer, at).at(-1)!
+    if (Array.isArray(parent)) {
+      const index = name === '-' ? parent.length : Number(name)
+      if (index > parent.length) throw invalid(at, `'${pointer}' is beyond the end of its array`)
+      this.#spend(parent.length / ELEMENTS_MOVED)
+      parent.splice(index, op === 'add' ? 0 : 1, ...(op === 'remove' ? [] : [value!]))
+    } else if (op === 'remove') delete parent[name]
+    else parent[name] = value!
   }
 
   *#equals(text: string, value: string): Steps<boolean> {
