@@ -1,0 +1,60 @@
+import type { Steps } from './turns.ts'
+
+/** The nesting depth to which a value is serialised in steps. `JSON.stringify` does the rest, and detects cycles. */
+const MAX_PRINTED_DEPTH = 128
+
+/** The length of the JSON that is printed between two chances to yield to the event loop. */
+export const PIECE_CHARACTERS = 8 * 1024
+
+/** Lists the members or elements of a value, as `partsIn` does for a text. */
+export function* partsOf(value: object): Iterable<[name: string, part: unknown]> {
+  if (Array.isArray(value)) for (const element of value) yield ['', element]
+  else for (const name of Object.keys(value)) yield [name, Reflect.get(value, name)]
+}
+
+/** Serialises `value` like `JSON.stringify`, with pauses. */
+export function* printing(value: unknown, depth: number): Steps<string | undefined> {
+  if (depth === MAX_PRINTED_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
+  yield
+  const isArray = Array.isArray(value)
+  const parts = new Parts()
+  for (const [name, part] of partsOf(value)) {
+    const text = typeof part === 'object' ? yield* printing(part, depth + 1) : JSON.stringify(part)
+    if (!isArray && text === undefined) continue
+    if (parts.add(isArray ? (text ?? 'null') : `${JSON.stringify(name)}:${text}`)) yield
+  }
+  return isArray ? `[${parts.text}]` : `{${parts.text}}`
+}
+
+/** Joins JSON parts with commas, in chunks. Many small live strings would slow the garbage collector. */
+export class Parts {
+  #joined = ''
+  #piece: string[] = []
+  #characters = 0
+
+  get text(): string {
+    return withComma(this.#joined, this.#piece.join())
+  }
+
+  /** Adds a part, and returns true if it is time to pause. */
+  add(part: string): boolean {
+    // Append a long part without `join`, which would copy it at each level of nesting.
+    const isLong = part.length >= PIECE_CHARACTERS
+    if (!isLong) this.#piece.push(part)
+    if ((this.#characters += part.length + 1) < PIECE_CHARACTERS) return false
+    this.#joined = withComma(this.text, isLong ? part : '')
+    this.#piece = []
+    this.#characters = 0
+    return true
+  }
+}
+
+function withComma(a: string, b: string): string {
+  return a === '' || b === '' ? a + b : `${a},${b}`
+}
+
+export function isPlainContainer(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false
+  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return false
+  return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype
+}
