@@ -7,19 +7,23 @@ const MAX_PRINTED_DEPTH = 128
 export const PIECE_CHARACTERS = 8 * 1024
 
 /** Lists the members or elements of a value, as `partsIn` does for a text. */
-export function* partsOf(value: object): Iterable<[name: string, part: unknown]> {
+export function* partsOf(value: object, sorts = false): Iterable<[name: string, part: unknown]> {
   if (Array.isArray(value)) for (const element of value) yield ['', element]
-  else for (const name of Object.keys(value)) yield [name, Reflect.get(value, name)]
+  else {
+    const names = Object.keys(value)
+    for (const name of sorts ? names.sort() : names) yield [name, Reflect.get(value, name)]
+  }
 }
 
-/** Serialises `value` like `JSON.stringify`, with pauses. */
-export function* printing(value: unknown, depth: number): Steps<string | undefined> {
+/** Serialises `value` like `JSON.stringify`, with pauses. With `sorts`, members are in the order of their names. */
+export function* printing(value: unknown, depth = 0, sorts = false): Steps<string | undefined> {
   if (depth === MAX_PRINTED_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
   yield
   const isArray = Array.isArray(value)
   const parts = new Parts()
-  for (const [name, part] of partsOf(value)) {
-    const text = typeof part === 'object' ? yield* printing(part, depth + 1) : JSON.stringify(part)
+  for (const [name, part] of partsOf(value, sorts)) {
+    const text =
+      typeof part === 'object' ? yield* printing(part, depth + 1, sorts) : JSON.stringify(part)
     if (!isArray && text === undefined) continue
     if (parts.add(isArray ? (text ?? 'null') : `${JSON.stringify(name)}:${text}`)) yield
   }

@@ -73,6 +73,17 @@ test(
   },
 )
 
+test('a long text deep in an entry is not copied once for each level', PATIENCE, async () => {
+  const node = await CappedNode.start({ filters: { unique: { schema: { uniqueItems: true } } } })
+  const data = `${'[0,'.repeat(128)}"€${'x'.repeat(9_900_000)}"${']'.repeat(128)}`
+  expect((await node.send('POST', 'unique', data)).status).toBe(200)
+  await node.assertShared('uniqueItems')
+  expect((await node.send('POST', 'deep', data)).status).toBe(200)
+  const patch = JSON.stringify([{ op: 'add', path: `${'/1'.repeat(63)}/-`, value: 1 }])
+  expect((await node.send('PATCH', 'deep', patch, 'application/json-patch+json')).status).toBe(200)
+  await node.assertShared('JSON Patch')
+})
+
 test(
   'data with more members, elements or levels than stated is refused at once',
   PATIENCE,

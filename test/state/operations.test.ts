@@ -96,6 +96,18 @@ test('too many operations, too deep or long pointers, and copies of copies are r
   )
 })
 
+test('moves that nest an entry beyond the limit of levels are refused, however deep', () => {
+  const value: unknown = JSON.parse('['.repeat(63) + ']'.repeat(63))
+  const moves = Array.from({ length: 500 }, (_, n) => [
+    { op: 'add', path: `/${n + 1}`, value },
+    { op: 'move', from: `/${n}`, path: `/${n + 1}${'/0'.repeat(63)}` },
+  ])
+  expect(() => apply('{"0":0}', moves.flat())).toThrow('more than 128 levels')
+  expect(apply('{"0":0}', moves.slice(0, 2).flat())).toBe(
+    `{"2":${'['.repeat(126)}0${']'.repeat(126)}}`,
+  )
+})
+
 const prototypes = /\/(__proto__|constructor\/prototype)(\/|$)/
 
 test('a patch that a library finds between two values turns one into the other, or is refused for a prototype', () => {

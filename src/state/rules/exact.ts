@@ -33,9 +33,9 @@ type After<T> = Iterable<[name: string, part: T]>
 function* ofValue(text: string | undefined, value: unknown, depth: number): Restated {
   const isLong = text !== undefined && text.length >= STEP_CHARACTERS && isPlainContainer(value)
   if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {
-    return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value, 0))
+    return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value))
   }
-  const json = typeof value === 'object' ? yield* printing(value, 0) : JSON.stringify(value)
+  const json = typeof value === 'object' ? yield* printing(value) : JSON.stringify(value)
   return json === undefined || json === text ? json : yield* ofJson(text, json, depth)
 }
 
@@ -46,7 +46,7 @@ function* ofJson(text: string | undefined, json: string, depth: number): Steps<s
   // Compare long values part by part only, since parsing them again would take much memory.
   if (!hasParts || isShort) {
     const value = yield* parsing(text)
-    const normal = isShort ? JSON.stringify(value) : yield* printing(value, 0)
+    const normal = isShort ? JSON.stringify(value) : yield* printing(value)
     if (normal === json) return text
     if (normal === text || !hasParts) return json
   }

@@ -1,6 +1,7 @@
 import type { FuncKeywordDefinition, Options, ValidateFunction } from 'ajv'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { parsing } from '../../core/json.ts'
+import { printing } from '../../core/print.ts'
 import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
 const OPTIONS: Options = {
@@ -29,26 +30,17 @@ const UNIQUE_ITEMS: FuncKeywordDefinition = {
 
 const testAtOnce: UniqueTest = (items) => atOnce(areUnique(items))
 
-/** The number of array elements that the JSON Schema check `uniqueItems` compares before it yields. */
-const ITEMS_IN_STEP = 256
-
 /** True if no two elements are deeply equal. The order of an object's members does not matter. */
 function* areUnique(items: readonly unknown[]): Steps<boolean> {
   const seen = new Set<unknown>()
   for (const item of items) {
     const { size } = seen
-    if (seen.add(typeof item === 'number' ? item : sortedJson(item)).size === size) return false
-    if (size % ITEMS_IN_STEP === 0) yield
+    const key = typeof item === 'number' ? item : yield* printing(item, 0, true)
+    if (seen.add(key).size === size) return false
+    // Pause after each, since V8 compares a long text with all others of its length.
+    yield
   }
   return true
-}
-
-function sortedJson(value: unknown): string {
-  if (typeof value !== 'object' || value === null) return JSON.stringify(value)
-  if (Array.isArray(value)) return `[${value.map(sortedJson).join()}]`
-  const members = value as Record<string, unknown>
-  const member = (name: string) => `${JSON.stringify(name)}:${sortedJson(members[name])}`
-  return `{${Object.keys(members).sort().map(member).join()}}`
 }
 
 let validators: typeof import('./validators.ts') | undefined

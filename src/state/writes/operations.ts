@@ -11,6 +11,8 @@ import {
   valueEnd,
   valueStart,
 } from '../../core/json.ts'
+import { MAX_DEPTH } from '../../core/json-scan.ts'
+import { Parts } from '../../core/print.ts'
 import { endsStep, type Steps } from '../../core/turns.ts'
 
 // JSON Patch (RFC 6902) as clients send it. The operations change a tree that is unfolded only where they reach.
@@ -361,21 +363,22 @@ function childOf(parent: Tree, name: string): Tree | undefined {
   return (parent as Record<string, Tree>)[name]
 }
 
-function textOf(tree: Tree): string {
+function textOf(tree: Tree, depth = 0): string {
   if (typeof tree === 'string') return tree
-  if (Array.isArray(tree)) return `[${tree.map(textOf).join(',')}]`
-  const parts: string[] = []
-  const left = new Set(Object.keys(tree))
-  for (const part of tree[ORDER] ?? []) {
-    if ('text' in part) parts.push(part.text)
-    else if (left.delete(part.name)) parts.push(memberText(tree, part.name))
+  // Refuse before the stack overflows: each move can nest the tree deeper.
+  if (depth === MAX_DEPTH) throw skerryError('DATA_TOO_COMPLEX', 'levels', MAX_DEPTH)
+  const parts = new Parts()
+  if (Array.isArray(tree)) {
+    for (const element of tree) parts.add(textOf(element, depth + 1))
+    return `[${parts.text}]`
   }
-  for (const name of left) parts.push(memberText(tree, name))
-  return `{${parts.join(',')}}`
-}
-
-function memberText(tree: Members, name: string): string {
-  return `${JSON.stringify(name)}:${textOf(tree[name]!)}`
+  const left = new Set(Object.keys(tree))
+  for (const part of [...(tree[ORDER] ?? []), ...[...left].map((name) => ({ name }))]) {
+    if ('text' in part) parts.add(part.text)
+    else if (left.delete(part.name))
+      parts.add(`${JSON.stringify(part.name)}:${textOf(tree[part.name]!, depth + 1)}`)
+  }
+  return `{${parts.text}}`
 }
 
 function invalid(at: number, why: string): Error {
