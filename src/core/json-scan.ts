@@ -32,11 +32,6 @@ const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, 
  * time of `JSON.parse`, and deep nesting costs nothing extra.
  * @throws SKERRY_JSON_INVALID
  */
-export function scanJson(text: string): void {
-  new JsonScan(text, NO_BOUNDS).advance()
-}
-
-/** Checks JSON syntax like {@link scanJson}, but as a generator that can pause. */
 export function scanningJson(text: string): Steps<void> {
   return new JsonScan(text, NO_BOUNDS).steps()
 }

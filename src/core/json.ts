@@ -1,5 +1,5 @@
 import { messageOf, skerryError } from './errors.ts'
-import { BLANKS, LONG_RUN, runEnd, scanJson } from './json-scan.ts'
+import { BLANKS, LONG_RUN, runEnd, scanningJson } from './json-scan.ts'
 import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
@@ -14,7 +14,7 @@ const LONG = 4096
  * @throws SKERRY_JSON_INVALID
  */
 export function assertJson(text: string): void {
-  if (text.length >= LONG) return scanJson(text)
+  if (text.length >= LONG) return atOnce(scanningJson(text))
   try {
     JSON.parse(text)
   } catch (error) {
@@ -54,14 +54,9 @@ export function membersIn(text: string, most = Infinity): Map<string, string> {
 
 /** Counts the members of a valid JSON object. Stops as soon as the count exceeds `most`. */
 export function countMembers(text: string, most: number): number {
-  let count = 0
-  for (
-    let at = skipSpace(text, skipSpace(text, 0) + 1);
-    text[at] === '"' && count <= most;
-    count++
-  ) {
-    const start = valueStart(text, stringEnd(text, at))
-    at = nextPart(text, valueEnd(text, start))
+  let [count, at] = [0, skipSpace(text, skipSpace(text, 0) + 1)]
+  for (; text[at] === '"' && count <= most; count++) {
+    at = nextPart(text, valueEnd(text, valueStart(text, stringEnd(text, at))))
   }
   return count
 }
@@ -97,9 +92,7 @@ export function* partsIn(text: string): Generator<[name: string, value: string],
 
 /** The JSON text of an object with these members. */
 export function joinMembers(members: ReadonlyMap<string, string>): string {
-  const parts: string[] = []
-  for (const [name, value] of members) parts.push(`${JSON.stringify(name)}:${value}`)
-  return `{${parts.join(',')}}`
+  return `{${Array.from(members, ([name, value]) => `${JSON.stringify(name)}:${value}`).join()}}`
 }
 
 export type JsonKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'
@@ -324,12 +317,14 @@ export function* parsing(
 ): Steps<unknown> {
   if (text.length < STEP_CHARACTERS && scalarOf === plainScalar) return JSON.parse(text) as unknown
   const root: unknown[] = []
-  const open: Container[] = [root]
+  const open: [Container, name: string][] = [[root, '']]
   for (let at = skipSpace(text, 0), parts = 1; at < text.length; parts++) {
     if (parts % PARTS_IN_STEP === 0) yield
-    const parent = open.at(-1)!
+    const [parent] = open.at(-1)!
     if (text[at] === '}' || text[at] === ']') {
-      open.pop()
+      const [, name] = open.pop()!
+      // Copy an array, since `push` leaves room for 16 more elements. That would triple the memory of short ones.
+      setPart(open.at(-1)![0], name, Array.isArray(parent) ? parent.slice() : parent)
       at = nextPart(text, at + 1)
       continue
     }
@@ -339,10 +334,9 @@ export function* parsing(
     const end = child === undefined ? valueEnd(text, start) : start + 1
     // Yield in proportion to the value's length. The number of yields decides if a write is prepared before its commit.
     for (let step = at; step < end && endsStep(step, end); step += STEP_CHARACTERS) yield
-    const value = child ?? scalarOf(text.slice(start, end))
-    if (Array.isArray(parent)) parent.push(value)
-    else setMember(parent, nameIn(text, at, nameEnd), value)
-    if (child !== undefined) open.push(child)
+    const name = nameEnd === at ? '' : nameIn(text, at, nameEnd)
+    if (child === undefined) setPart(parent, name, scalarOf(text.slice(start, end)))
+    else open.push([child, name])
     at = nextPart(text, end)
   }
   return root[0]
@@ -357,14 +351,9 @@ function plainScalar(json: string): unknown {
   return (JSON.parse(`"${PADDING}${json.slice(1)}`) as string).slice(PADDING.length)
 }
 
-/** Sets a member as `JSON.parse` does: `__proto__` is a name like any other. */
-function setMember(object: Record<string, unknown>, name: string, value: unknown): void {
-  if (name !== '__proto__') object[name] = value
-  else
-    Object.defineProperty(object, name, {
-      value,
-      enumerable: true,
-      configurable: true,
-      writable: true,
-    })
+/** Adds an element, or sets a member as `JSON.parse` does: `__proto__` is a name like any other. */
+function setPart(parent: Container, name: string, value: unknown): void {
+  if (Array.isArray(parent)) parent.push(value)
+  else if (name !== '__proto__') parent[name] = value
+  else Object.defineProperties(parent, Object.getOwnPropertyDescriptors({ [name]: value }))
 }

@@ -1,24 +1,22 @@
+import { MAX_DEPTH } from './json-scan.ts'
 import type { Steps } from './turns.ts'
-
-/** The nesting depth to which a value is serialised in steps. `JSON.stringify` does the rest, and detects cycles. */
-const MAX_PRINTED_DEPTH = 128
 
 /** The length of the JSON that is printed between two chances to yield to the event loop. */
 export const PIECE_CHARACTERS = 8 * 1024
 
 /** Lists the members or elements of a value, as `partsIn` does for a text. */
 export function* partsOf(value: object, sorts = false): Iterable<[name: string, part: unknown]> {
-  if (Array.isArray(value)) for (const element of value) yield ['', element]
-  else {
-    const names = Object.keys(value)
-    for (const name of sorts ? names.sort() : names) yield [name, Reflect.get(value, name)]
-  }
+  const names = Array.isArray(value) ? undefined : Object.keys(value)
+  if (names === undefined) for (const element of value as unknown[]) yield ['', element]
+  else for (const name of sorts ? names.sort() : names) yield [name, Reflect.get(value, name)]
 }
 
 /** Serialises `value` like `JSON.stringify`, with pauses. With `sorts`, members are in the order of their names. */
 export function* printing(value: unknown, depth = 0, sorts = false): Steps<string | undefined> {
-  if (depth === MAX_PRINTED_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
-  yield
+  // Leave deeper values to `JSON.stringify`, which detects cycles.
+  if (depth === MAX_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
+  // Pause at few levels, since each pause passes through all levels above.
+  if (depth % 16 === 0) yield
   const isArray = Array.isArray(value)
   const parts = new Parts()
   for (const [name, part] of partsOf(value, sorts)) {

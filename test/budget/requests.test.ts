@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { CappedNode, members, PATIENCE } from './node.ts'
+import { many } from './shapes.ts'
 
 const LARGE = JSON.stringify({ text: 'x'.repeat(9_900_000) })
 
@@ -82,6 +83,45 @@ test('a long text deep in an entry is not copied once for each level', PATIENCE,
   const patch = JSON.stringify([{ op: 'add', path: `${'/1'.repeat(63)}/-`, value: 1 }])
   expect((await node.send('PATCH', 'deep', patch, 'application/json-patch+json')).status).toBe(200)
   await node.assertShared('JSON Patch')
+})
+
+test('the most conditions on the deepest members read a long entry once', PATIENCE, async () => {
+  const node = await CappedNode.start()
+  const inner = `{${many(99_000, (at) => `"name${at}":"${'\\"'.repeat(40)}"`)}}`
+  const data = `${'{"a":'.repeat(7)}${inner}${'}'.repeat(7)}`
+  expect((await node.send('POST', 'box/a', data)).status).toBe(200)
+  const where = many(16, (at) => `where=${'a.'.repeat(7)}name${at}:exists:true`)
+  const { text } = await node.send('GET', `box/*?count&${where.replaceAll(',', '&')}`)
+  expect(JSON.parse(text)).toMatchObject({ count: 1 })
+  await node.assertShared('conditions')
+})
+
+test('watches of many different members let others have their turn', PATIENCE, async () => {
+  const node = await CappedNode.start()
+  const socket = await node.socket()
+  const told = new Set<string>()
+  socket.on('message', (text: Buffer) => {
+    for (const [word] of text.toString().matchAll(/"snapshot"|box\/last/g)) told.add(word)
+  })
+  for (let id = 0; id < 100; id++) {
+    const path = `box/*\n${JSON.stringify({ where: { [`m${98_000 + id}`]: -1 } })}`
+    socket.send(JSON.stringify({ id, op: 'watch', path }))
+  }
+  await expect.poll(() => told.has('"snapshot"')).toBe(true)
+  expect((await node.send('POST', 'box/wide', members(99_000))).status).toBe(200)
+  expect((await node.send('POST', 'box/last', '{"m98099":-1}')).status).toBe(200)
+  await expect.poll(() => told.has('box/last'), PATIENCE).toBe(true)
+  await node.assertShared('watches')
+})
+
+test('filters get entries of half a million short arrays within the heap', PATIENCE, async () => {
+  const node = await CappedNode.start()
+  const data = `[${many(3900, (at) => `${'['.repeat(127)}${at}${']'.repeat(127)}`)}]`
+  const socket = await node.socket('filtered/*')
+  const answers = await Promise.all([1, 2, 3].map((n) => node.send('POST', `filtered/${n}`, data)))
+  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200])
+  expect((await node.send('GET', 'filtered/1')).status).toBe(200)
+  socket.terminate()
 })
 
 test(

@@ -4,7 +4,9 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { scanningData, scanningJson } from '../../src/core/json-scan.ts'
 import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
-import { memberJson } from '../../src/core/query/fields.ts'
+import { fieldsOf, memberJson } from '../../src/core/query/fields.ts'
+import { keyOf } from '../../src/core/query/key.ts'
+import { memberOf } from '../../src/core/query/target.ts'
 import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
 import { textOf } from '../../src/runtime/utf8.ts'
 import { comparingEntries, ListContents } from '../../src/state/live/contents.ts'
@@ -90,6 +92,23 @@ test('a member is found in long data as in short data', () => {
   const check = fc.property(fc.array(member, { maxLength: 4 }), path, (all, names) => {
     const text = `{${all.map(([one, value]) => `"${one}":${value}`).join()}}`
     expect(memberJson(text + ' '.repeat(40_000), names)).toBe(memberJson(text, names))
+  })
+  fc.assert(check, { numRuns: 1000 })
+})
+
+test('members that are read together have the values that a parser finds, also with repeated names', () => {
+  const { object } = fc.letrec<{ object: string; value: string }>((tie) => ({
+    value: fc.oneof({ maxDepth: 3 }, fc.constantFrom('1', '2', '"a"', '[{"a":3}]'), tie('object')),
+    object: fc
+      .array(fc.tuple(fc.constantFrom('a', 'b', '\\u0061', 'a.b'), tie('value')), { maxLength: 4 })
+      .map((all) => `{ ${all.map(([name, value]) => `"${name}" : ${value} `).join()}}`),
+  }))
+  const members = fc.subarray(['a', 'b', 'a.a', 'a.b', 'b.a', 'a.b.a', 'a.a.b'])
+  const check = fc.property(object, members, (data, all) => {
+    const fields = fieldsOf({ path: 'a', data })
+    expect(all.map((member) => fields(member, all))).toEqual(
+      all.map((member) => keyOf(memberOf(JSON.parse(data), member))),
+    )
   })
   fc.assert(check, { numRuns: 1000 })
 })

@@ -1,8 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
-import { scanData, scanJson, scanningEntry, scanRequest } from '../../src/core/json-scan.ts'
+import { scanData, scanningEntry, scanningJson, scanRequest } from '../../src/core/json-scan.ts'
 import { atOnce } from '../../src/core/turns.ts'
+
+const scanJson = (text: string) => atOnce(scanningJson(text))
 
 function isTaken(check: (text: string) => unknown, text: string): boolean {
   try {

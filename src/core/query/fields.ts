@@ -5,46 +5,57 @@ import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 /** The length from which searching data for a name is faster than stepping over its members. */
 const SEARCHED_FROM = 1024
 
+/** A member by its name, preceded by the names of the objects around it. Has its JSON text once that is found. */
+type Wanted = { readonly names: readonly string[]; json: string | undefined }
+
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
 export function fieldsOf(entry: Pick<Entry, 'path' | 'data'>): Fields {
   const keys = new Map<string, Key>()
-  return (member) => {
+  return (member, all = [member]) => {
     if (member === PATH) return entry.path
-    if (!keys.has(member)) keys.set(member, keyOfMember(memberJson(entry.data!, member.split('.'))))
+    if (keys.has(member)) return keys.get(member)
+    const wanted = all.map((each): Wanted => ({ names: each.split('.'), json: undefined }))
+    cutOut(entry.data!, skipSpace(entry.data!, 0), wanted, 0)
+    wanted.forEach(({ json }, at) => keys.set(all[at]!, keyOfMember(json)))
     return keys.get(member)
   }
 }
 
-/**
- * Cuts a member out of a JSON text without parsing the other members. Of two members with one name, the last counts.
- * @param names the member's name, preceded by the names of the objects around it
- */
+/** Cuts a member out of a JSON text without parsing the other members. Of two members with one name, the last counts. */
 export function memberJson(data: string, names: readonly string[]): string | undefined {
-  let from = skipSpace(data, 0)
-  let to = 0
-  try {
-    for (const name of names) {
-      if (data[from] !== '{') return undefined
-      let at = skipSpace(data, from + 1)
-      const last = data.length < SEARCHED_FROM ? Infinity : lastPlaceOf(data, name)
-      from = -1
-      while (data[at] === '"' && at <= last) {
-        const nameEnd = stringEnd(data, at)
-        const start = valueStart(data, nameEnd)
-        const end = valueEnd(data, start)
-        // Escapes only make a name longer.
-        if (nameEnd - at - 2 >= name.length && nameIn(data, at, nameEnd) === name) {
-          from = start
-          to = end
-        }
-        at = nextPart(data, end)
-      }
-    }
-  } catch {
-    // Links don't check data. A text that is no JSON must not fail each query of its glob.
-    return undefined
+  const wanted: Wanted = { names, json: undefined }
+  cutOut(data, skipSpace(data, 0), [wanted], 0)
+  return wanted.json
+}
+
+/** Finds all wanted members in one pass over the value at `start`. Below the top level, returns where the value ends. */
+function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: number): number {
+  if (data[start] !== '{') return depth === 0 ? start : valueEnd(data, start)
+  const isSearched = depth === 0 && wanted.length === 1 && data.length >= SEARCHED_FROM
+  const last = isSearched ? lastPlaceOf(data, wanted[0]!.names[0]!) : Infinity
+  let at = skipSpace(data, start + 1)
+  while (data[at] === '"' && at <= last) {
+    const nameEnd = stringEnd(data, at)
+    const name = nameOrNone(data, at, nameEnd)
+    const from = valueStart(data, nameEnd)
+    let met: Wanted[] | undefined
+    for (const each of wanted) if (each.names[depth] === name) (met ??= []).push(each)
+    if (met) for (const each of met) each.json = undefined
+    const end = met ? cutOut(data, from, met, depth + 1) : valueEnd(data, from)
+    if (met)
+      for (const each of met) if (each.names.length === depth + 1) each.json = data.slice(from, end)
+    at = nextPart(data, end)
   }
-  return from === -1 ? undefined : data.slice(from, to)
+  return at + 1
+}
+
+/** Reads a name. Links don't check data, and a text that is no JSON must not fail each query of its glob. */
+function nameOrNone(data: string, start: number, end: number): string | null {
+  try {
+    return nameIn(data, start, end)
+  } catch {
+    return null
+  }
 }
 
 /** Returns the last offset at which the name may occur. A text search is far faster than a walk over all members. */

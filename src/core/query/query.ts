@@ -74,6 +74,7 @@ export class Query {
   readonly clauses: readonly Clause[]
   readonly isDescending: boolean
   readonly limit: number
+  readonly #members: readonly string[]
 
   constructor(options: QueryOptions, refuse: Refuse) {
     assertOptions(options, refuse)
@@ -82,6 +83,7 @@ export class Query {
     this.clauses = clausesOf(where, refuse)
     this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
     this.limit = limit
+    this.#members = [...new Set(this.clauses.map(({ member }) => member).concat(orderBy ?? []))]
   }
 
   readonly compare: PlaceOrder = (a, b) => {
@@ -94,7 +96,8 @@ export class Query {
 
   placeOf({ path, created }: Place, fields: Fields): Place {
     const { orderBy } = this.options
-    return { path, created, key: orderBy === undefined ? undefined : fields(orderBy) }
+    const key = orderBy === undefined ? undefined : fields(orderBy, this.#members)
+    return { path, created, key }
   }
 
   isInPeriod({ created }: Place): boolean {
@@ -106,7 +109,8 @@ export class Query {
   accepts(entry: Place, fields: Fields): boolean {
     const { after } = this.options
     if (!this.isInPeriod(entry)) return false
-    for (const { member, holds } of this.clauses) if (!holds(fields(member))) return false
+    for (const { member, holds } of this.clauses)
+      if (!holds(fields(member, this.#members))) return false
     return after === undefined || this.compare(this.placeOf(entry, fields), after) > 0
   }
 }

@@ -57,7 +57,7 @@ export class Router {
     this.#patterns.delete(table)
   }
 
-  /** Visits the live views whose query matches the entry. Lets the caller pause after each view. */
+  /** Visits the live views whose query matches the entry. Lets the caller pause after each view and member. */
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
     for (const { member, views } of this.#patterns.matching(entry.path)) {
@@ -65,6 +65,7 @@ export class Router {
         if (this.#routes.get(view)!.query?.accepts(entry, fields) !== false) visitor(view)
         yield
       }
+      yield
     }
   }
 }

@@ -88,6 +88,7 @@ function* ofElements<T>(text: string, after: After<T>, restate: Restate<T>, dept
   for (const [, part] of after) {
     const old = before.next().value?.[1]
     if (old === undefined) return undefined
+    if (old.length > PIECE_CHARACTERS) yield
     const restated = (yield* restate(old, part, depth)) ?? 'null'
     isSame &&= restated === old
     if (parts.add(restated)) yield
