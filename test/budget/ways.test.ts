@@ -47,6 +47,70 @@ test(
 )
 
 test(
+  'long events that come again under their key are compared in slices, and one at a time',
+  { ...PATIENCE, tags: ['events'] },
+  async () => {
+    const node = await CappedNode.start({ cluster: { name: 'one' }, replicationFactor: 1 })
+    const put = (event: string, query = '') => node.send('POST', `_skerry/events${query}`, event)
+    const keyOf = async (event: string) =>
+      (JSON.parse((await put(event)).text) as { key: string }).key
+    const list = (count: number, last: string) =>
+      `[[[${'"\\"\\"\\"\\"\\"\\"",'.repeat(count)}${last}]]]`
+    const short = await keyOf(`{"a":1,"b":${list(5000, '1')}}`)
+    expect((await put(`{"b":${list(5000, '1.0')},"a":1}`, `?key=${short}`)).status).toBe(201)
+    const key = await keyOf(`{"a":1,"b":${list(499_000, '1')}}`)
+    expect((await put(`{"a":1,"b":${list(499_000, '2')}}`, `?key=${key}`)).code).toBe(
+      'EVENTS_CONFLICT',
+    )
+    const others = Array.from({ length: 4 }, () => put('{"a":1,"b":[[[]]]}', `?key=${key}`))
+    expect((await Promise.all(others)).map(({ code }) => code)).toEqual(
+      Array(4).fill('EVENTS_CONFLICT'),
+    )
+    await node.assertShared('within the limits of an entry')
+    const deep = (core: string) => '['.repeat(4_000_000) + core + ']'.repeat(4_000_000)
+    const query = `?key=${await keyOf(deep('1'))}`
+    expect((await put(deep('1'), query)).status).toBe(201)
+    expect((await put(deep('2'), query)).code).toBe('EVENTS_CONFLICT')
+    await node.assertShared('beyond those limits')
+  },
+)
+
+test(
+  'many readers of long events stay within the heap, and a scan gets them all',
+  { ...PATIENCE, tags: ['events'] },
+  async () => {
+    const cluster = { cluster: { name: 'c' }, replicationFactor: 1, eventSubject: 'name' }
+    const node = await CappedNode.start({ memory: false, data: await directory(), ...cluster })
+    const event = `{"name":7,"text":"€${'x'.repeat(7_000_000)}"}`
+    const keys: string[] = []
+    while (keys.length < 20) {
+      const { text } = await node.send('POST', '_skerry/events', event)
+      keys.push((JSON.parse(text) as { key: string }).key)
+    }
+    for (const query of ['', '?subject=7']) {
+      const { text } = await node.send('GET', `_skerry/events${query}`)
+      const lines = text.trimEnd().split('\n')
+      expect(lines.map((line) => line.slice(8, 8 + keys[0]!.length))).toEqual(keys)
+    }
+    const { text } = await node.send('GET', '_skerry/events/latest')
+    expect((JSON.parse(text) as { key: string }[]).map(({ key }) => key)).toEqual(
+      keys.slice(-10).reverse(),
+    )
+    const last = keys.at(-1)!
+    for (const way of [`/${last}`, `/replicas/${last}`, '/replicas', `?from=${last}`]) {
+      const statuses = Array.from({ length: 20 }, () => node.status('GET', `_skerry/events${way}`))
+      expect(new Set(await Promise.all(statuses)), way).toEqual(new Set([200]))
+      await node.assertShared(way)
+    }
+    const again = JSON.stringify(Array(20).fill({ key: last, event: 1 }))
+    expect((await node.send('POST', '_skerry/events/batch', again)).code).toBe(
+      'EVENTS_BATCH_FAILED',
+    )
+    await node.assertShared('a batch under the key of a long event')
+  },
+)
+
+test(
   'events and bodies of the cluster are not parsed in one go',
   { ...PATIENCE, tags: ['events'] },
   async () => {

@@ -91,6 +91,18 @@ describe('hints', () => {
     expect(coordinator.status()).toMatchObject({ hints: 0, handedOff: 65 })
   })
 
+  test('of long events are all delivered, in short pages', async () => {
+    const { coordinator, key, pass } = await trio()
+    coordinator.setAvailable('c', false)
+    for (let n = 0; n < 5; n++) await coordinator.put(key(n), 'x'.repeat(600_000))
+    await coordinator.settled()
+    coordinator.setAvailable('c', true)
+    await pass()
+    expect(coordinator.status()).toMatchObject({ hints: 3 })
+    await pass(1000, 100)
+    expect(coordinator.status()).toMatchObject({ hints: 0, handedOff: 5, repair: { copied: 0 } })
+  })
+
   test('are delivered no further once the coordinator closes', async () => {
     const { coordinator, key, pass } = await trio({ hintsPerSecond: 64 })
     coordinator.setAvailable('c', false)

@@ -1,5 +1,7 @@
 import type { CancelTimer, Env } from '../../../core/env.ts'
 import { skerryError, type SkerryError } from '../../../core/errors.ts'
+import { serial } from '../../../core/serial.ts'
+import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../../core/turns.ts'
 import type { Engine } from '../../../store/engine.ts'
 import { Emitter } from '../../cluster/emitter.ts'
 import {
@@ -9,12 +11,12 @@ import {
   type IntervalLength,
 } from './interval.ts'
 import { keyAt, keyTimeMs, wallMs } from './key.ts'
-import { Records } from './records.ts'
+import { PAGE_CHARACTERS, Records, type TextRecord } from './records.ts'
 import { LogStart } from './log-start.ts'
 import { invalidateSubjectIndex, SubjectIndex } from './subjects.ts'
 import {
+  comparingEvents,
   eventText,
-  sameEvent,
   type Answer,
   type DroppingStore,
   type EventStorage,
@@ -64,9 +66,6 @@ interface DueIntervals {
 const EVENTS = 'log/'
 const CLOSED = 'closed/upto'
 
-/** Limit on the characters of events in one page, to bound the memory of a scan. */
-const PAGE_CHARACTERS = 1 << 20
-
 /**
  * Stores a node's events in key order, partitioned by time. Only recent partitions accept new
  * events; older ones accept only replicas copied by repair.
@@ -78,6 +77,9 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   readonly #graceMs: number
   readonly #start: LogStart
   readonly #subjects: SubjectIndex | undefined
+  /** Runs one comparison of long events at a time, since each parses both. */
+  readonly #inTurn = serial()
+  readonly #turns: Turns
   #oldest: string | undefined
   /** An upper bound on the keys of stored and pending events. An event with a higher key can't be a duplicate. */
   #newest = ''
@@ -96,6 +98,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       throw skerryError('OPTION_INVALID', 'closeGraceMs', closeGraceMs, 'it is below 0')
     }
     this.#env = env
+    this.#turns = new Turns(env)
     this.#records = records
     this.#calendar = new IntervalCalendar(interval)
     this.#graceMs = closeGraceMs
@@ -150,13 +153,13 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return text === undefined ? undefined : (JSON.parse(text) as unknown)
   }
 
-  checkReplica(key: string, text: string): void {
+  checkReplica(key: string, text: string): void | Promise<void> {
     const open = this.#openInterval()
     this.#assertKey(key)
     if (key < open.from || key >= open.below) {
       throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, open.from, open.below)
     }
-    this.#assertNoConflict(key, text)
+    return this.#assertNoConflict(key, text)
   }
 
   async writeReplica(key: string, text: string): Promise<void> {
@@ -185,34 +188,57 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return key < this.start ? undefined : this.#records.get(EVENTS + key)
   }
 
+  /** Tells about how long this node's replica is, without reading it; 0 if it has none. */
+  sizeOf(key: string): number {
+    return this.#records.sizeOf(EVENTS + key)
+  }
+
   async rangeReplicas(range: ReplicaRange): Promise<ReplicaPage> {
     const { below = LAST, limit, digests = false } = range
     const { start } = this
     const from = range.from > start ? range.from : start
     const found = await this.#find({ ...range, from, below, limit: limit + 1 })
-    const rows: [string, string][] = []
-    let characters = 0
-    for (const [key, text] of found.slice(0, limit)) {
-      if (characters > PAGE_CHARACTERS) break
-      characters += text.length
-      rows.push([key.slice(EVENTS.length), digests ? this.#env.hash(text) : text])
+    const rows = found.slice(0, limit).map(([key, text]): [string, string] => {
+      return [key.slice(EVENTS.length), digests ? this.#env.hash(text) : text]
+    })
+    const more = found.length > limit || charactersOf(found) > PAGE_CHARACTERS
+    return { rows, more, log: { start, droppable: this.#droppable } }
+  }
+
+  /**
+   * The newest replicas on this node, newest first, as pairs of key and JSON text.
+   * @param characters cuts each text to this length
+   */
+  async latestReplicas(limit: number, characters = Infinity): Promise<TextRecord[]> {
+    const latest: TextRecord[] = []
+    const range = { from: EVENTS + this.start, reverse: true, isBounded: true }
+    for (let below = EVENTS + LAST; latest.length < limit;) {
+      const found = await this.#records.range({ ...range, below, limit: limit - latest.length })
+      if (found.length === 0) break
+      below = found.at(-1)![0]
+      for (const [key, text] of found) {
+        // Copy the cut text, since a slice would keep the whole in memory.
+        const cut = text.length > characters ? text.slice(0, characters).split('').join('') : text
+        latest.push([key.slice(EVENTS.length), cut])
+      }
     }
-    return { rows, more: rows.length < found.length, log: { start, droppable: this.#droppable } }
+    return latest
   }
 
-  /** The newest replicas on this node, newest first, as pairs of key and JSON text. */
-  async latestReplicas(limit: number): Promise<(readonly [key: string, text: string])[]> {
-    const range = { from: EVENTS + this.start, below: EVENTS + LAST, limit, reverse: true }
-    const found = await this.#records.range(range)
-    return found.map(([key, text]) => [key.slice(EVENTS.length), text])
-  }
-
+  /** Reads a page of events. It ends early once it has more than {@link PAGE_CHARACTERS}. */
   async #find({ subject, from, below, limit }: ReplicaRange & { readonly below: string }) {
     if (subject === undefined || !this.#subjects) {
-      return this.#records.range({ from: EVENTS + from, below: EVENTS + below, limit })
+      const range = { from: EVENTS + from, below: EVENTS + below, limit, isBounded: true }
+      return this.#records.range(range)
     }
-    const keys = await this.#subjects.keys(subject, from, below, limit)
-    return keys.map((key) => [EVENTS + key, this.#records.get(EVENTS + key) ?? ''] as const)
+    const found: TextRecord[] = []
+    let characters = 0
+    for (const key of await this.#subjects.keys(subject, from, below, limit)) {
+      const text = this.#records.get(EVENTS + key) ?? ''
+      found.push([EVENTS + key, text])
+      if ((characters += text.length) > PAGE_CHARACTERS) break
+    }
+    return found
   }
 
   get start(): string {
@@ -260,7 +286,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
 
   async #put(key: string, event: unknown): Promise<void> {
     const text = eventText(event)
-    this.checkReplica(key, text)
+    const checking = this.checkReplica(key, text)
+    if (checking) await checking
     await this.writeReplica(key, text)
   }
 
@@ -278,8 +305,15 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #write({ key, text }: StoredReplica, below: string): Promise<void> | undefined {
     this.#assertKey(key)
     if (key >= below) throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, keyAt(0), below)
-    if (this.#assertNoConflict(key, text) && this.#records.get(EVENTS + key) !== undefined)
-      return undefined
+    const comparing = this.#assertNoConflict(key, text)
+    return comparing ? comparing.then(() => this.#append(key, text)) : this.#append(key, text)
+  }
+
+  #append(key: string, text: string): Promise<void> | undefined {
+    // Check the key here too, since it may have expired during a comparison.
+    if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
+    // Read the record, since a damaged one has a size too.
+    if (key <= this.#newest && this.#records.get(EVENTS + key) !== undefined) return undefined
     if (this.#oldest === undefined || key < this.#oldest) this.#oldest = key
     if (key > this.#newest) this.#newest = key
     const indexChanges = this.#subjects?.changes(key, text) ?? []
@@ -287,14 +321,20 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Throws SKERRY_EVENTS_CONFLICT if a different event is stored or being written under the key.
-   * @returns true if the same event is already stored or being written
+   * Throws SKERRY_EVENTS_CONFLICT if a different event is stored or being written under the key. Long events are read
+   * and compared later, in slices; the returned promise then rejects instead.
    */
-  #assertNoConflict(key: string, text: string): boolean {
-    if (key > this.#newest) return false
-    const held = this.#records.latest(EVENTS + key)
-    if (held !== undefined && !sameEvent(held, text)) throw skerryError('EVENTS_CONFLICT', key)
-    return held !== undefined
+  #assertNoConflict(key: string, text: string): Promise<void> | undefined {
+    const size = key > this.#newest ? 0 : this.#records.latestSizeOf(EVENTS + key)
+    if (size === 0) return undefined
+    if (size + text.length < STEP_CHARACTERS) return void atOnce(this.#comparing(key, text))
+    return this.#inTurn(() => this.#turns.run(this.#comparing(key, text)))
+  }
+
+  *#comparing(key: string, text: string): Steps<void> {
+    const held = this.#records.latest(EVENTS + key) ?? text
+    yield
+    if (!(yield* comparingEvents(held, text))) throw skerryError('EVENTS_CONFLICT', key)
   }
 
   /**
@@ -359,3 +399,7 @@ const LAST = '~'
 
 /** Maximum time between two checks for time partitions to close, since the wall clock may jump during a wait. */
 const MAX_WAIT_MS = 60_000
+
+function charactersOf(records: readonly TextRecord[]): number {
+  return records.reduce((sum, [, text]) => sum + text.length, 0)
+}

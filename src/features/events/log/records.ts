@@ -1,5 +1,6 @@
 import { pack, readText, unpack } from '../../../core/codec.ts'
 import type { Engine, EngineOp } from '../../../store/engine.ts'
+import type { StoreEngine } from '../../../store/store-engine.ts'
 
 export interface RecordChange {
   readonly key: string
@@ -15,6 +16,8 @@ export interface KeyRange {
 interface RecordRange extends KeyRange {
   readonly limit: number
   readonly reverse?: boolean
+  /** True ends the page early, once it has more than {@link PAGE_CHARACTERS}. */
+  readonly isBounded?: boolean
 }
 
 export type TextRecord = readonly [key: string, value: string]
@@ -30,12 +33,15 @@ interface Group {
 const MAX_GROUP = 1_000
 const PAGE = 1_000
 
+/** Limit on the characters of values in one page, to bound the memory of a scan. The last value may exceed it. */
+export const PAGE_CHARACTERS = 1 << 20
+
 /**
  * Stores text values by key in a storage engine, and batches concurrent writes into one commit. Keys must be printable
  * ASCII.
  */
 export class Records {
-  readonly #engine: Engine
+  readonly #engine: Engine & Pick<StoreEngine, 'sizeOf'>
   readonly #prefix: string
   /** The latest uncommitted change of each record. */
   readonly #staged = new Map<string, RecordChange>()
@@ -60,19 +66,30 @@ export class Records {
     return staged ? staged.value : this.get(key)
   }
 
+  /** Tells about how long a record's committed value is, without decoding it; 0 if there is none. */
+  sizeOf(key: string): number {
+    const stored = this.#prefix + key
+    return this.#engine.sizeOf?.(stored) ?? this.#engine.get(stored)?.length ?? 0
+  }
+
+  /** Does the same for the value that {@link Records.latest} reads. */
+  latestSizeOf(key: string): number {
+    const staged = this.#staged.get(key)
+    return staged ? (staged.value?.length ?? 0) : this.sizeOf(key)
+  }
+
   /** Reads committed records in key order. */
-  async range({
-    from,
-    below,
-    limit,
-    reverse = false,
-  }: RecordRange): Promise<readonly TextRecord[]> {
+  async range(range: RecordRange): Promise<readonly TextRecord[]> {
+    const { from, below, limit, reverse = false, isBounded = false } = range
     const prefix = this.#prefix
     const found: TextRecord[] = []
-    const range = { from: prefix + from, to: prefix + below, limit, reverse }
-    for await (const items of this.#engine.scan(range)) {
+    let characters = 0
+    const keys = { from: prefix + from, to: prefix + below, limit, reverse }
+    for await (const items of this.#engine.scan(keys)) {
       for (const [key, value] of items) {
-        found.push([key.slice(prefix.length), readText(unpack(value), 'record')])
+        const text = readText(unpack(value), 'record')
+        found.push([key.slice(prefix.length), text])
+        if (isBounded && (characters += text.length) > PAGE_CHARACTERS) return found
       }
     }
     return found
@@ -81,7 +98,7 @@ export class Records {
   /** Yields all committed records of a range, in pages. The caller may delete the records of each page. */
   async *pages({ from, below }: KeyRange): AsyncGenerator<readonly TextRecord[], void> {
     for (;;) {
-      const page = await this.range({ from, below, limit: PAGE })
+      const page = await this.range({ from, below, limit: PAGE, isBounded: true })
       const last = page.at(-1)
       if (last === undefined) return
       yield page

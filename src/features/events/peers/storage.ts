@@ -1,5 +1,7 @@
-import { skerryError } from '../../../core/errors.ts'
-import { equalJson } from '../../../core/json.ts'
+import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { comparing, equalJson } from '../../../core/json.ts'
+import { scanningData } from '../../../core/json-scan.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 
 /** A completion callback, called with an error on failure and with no argument on success. */
 export type Answer = (error?: unknown) => void
@@ -159,11 +161,23 @@ export function eventText(event: unknown): string {
   return text
 }
 
-/** Compares two JSON texts by value, without rounding numbers. Invalid JSON equals only the identical text. */
+/** Does the work of {@link comparingEvents} without a pause. */
 export function sameEvent(a: string, b: string): boolean {
+  return atOnce(comparingEvents(a, b))
+}
+
+/**
+ * Compares two JSON texts by value, without rounding numbers. Invalid JSON equals only the identical text. So does long
+ * JSON beyond the limits of an entry, since parsing it could exhaust the heap.
+ */
+export function* comparingEvents(a: string, b: string): Steps<boolean> {
   try {
-    return equalJson(a, b)
-  } catch {
-    return false
+    if (a === b || a.length + b.length < STEP_CHARACTERS) return equalJson(a, b)
+    yield* scanningData(a)
+    yield* scanningData(b)
+  } catch (error) {
+    if (error instanceof SkerryError) return false
+    throw error
   }
+  return yield* comparing(a, b)
 }

@@ -170,7 +170,9 @@ export class Puts implements WriteHost {
   #planInBatch(request: PutRequest, size: number): Plan | undefined {
     if (!this.#host.sender.canBatch) return undefined
     try {
-      if (this.#check(request, size)) return undefined
+      const checking = this.#check(request, size)
+      // Ignore its failure: the single put checks again, and is refused then.
+      if (checking) return void checking.catch(() => undefined)
     } catch {
       return undefined // put singly, it fails again and is refused for that
     }

@@ -69,7 +69,7 @@ export class Handoff {
         await hints.remove(target, keys)
         await this.#host.delivered(target, keys)
       }
-      if (failed || page.length < PAGE) break
+      if (failed || (page.length < PAGE && hints.countFor(target) === 0)) break
       after = last.key
       await sleep(env, (page.length * 1_000) / hintsPerSecond)
     }

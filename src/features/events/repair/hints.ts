@@ -97,12 +97,12 @@ export class Hints {
     }
   }
 
-  /** Reads a page of the hints for a peer, starting after the key `after`. */
+  /** Reads a page of the hints for a peer, starting after the key `after`. Long events make it shorter. */
   async page(target: string, after: string | undefined, limit: number): Promise<readonly Hint[]> {
     const prefix = prefixOf(target)
     const { below } = under(prefix)
     const from = after === undefined ? prefix : `${recordKey(target, after)}\0`
-    const records = await this.#records.range({ from, below, limit })
+    const records = await this.#records.range({ from, below, limit, isBounded: true })
     return records.map(([key, value]) => {
       const cut = value.indexOf(' ')
       const sinceMs = Number(value.slice(0, cut))

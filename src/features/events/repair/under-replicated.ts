@@ -68,7 +68,7 @@ export class UnderReplicatedEvents {
   async page(after: string | undefined, limit: number): Promise<readonly UnderReplicated[]> {
     const { below } = under(PREFIX)
     const from = after === undefined ? PREFIX : `${PREFIX}${segment(after)}\0`
-    const records = await this.#records.range({ from, below, limit })
+    const records = await this.#records.range({ from, below, limit, isBounded: true })
     return records.map(([key, value]) => parse(unsegment(key.slice(PREFIX.length)), value))
   }
 

@@ -13,7 +13,7 @@ import { single } from '../../../server/rest/query.ts'
 import { sendAll } from '../../../server/http/ending.ts'
 import { batchRoute } from './batch.ts'
 import { readingEvent, readInTurns } from './bodies.ts'
-import type { ReplicaPage } from '../peers/storage.ts'
+import { makeRoom, paged, surveyed } from './shares.ts'
 
 export interface EventRoutesOptions {
   readonly coordinator: Coordinator
@@ -67,7 +67,7 @@ export async function refuseRepeats(request: FastifyRequest): Promise<void> {
 type Query = Readonly<Record<string, string | undefined>>
 
 function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
-  const { coordinator, generateKey } = options
+  const { coordinator, log, generateKey } = options
   app.post<{ Querystring: Query; Body: string }>('/', async (request, reply) => {
     const { level, key = generateKey() } = request.query
     if (level !== undefined && !isCommitLevel(level))
@@ -79,6 +79,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   batchRoute(app, options)
   app.get<{ Params: { key: string } }>('/:key', async (request, reply) => {
     const { key } = request.params
+    await makeRoom(reply, log.sizeOf(key))
     const text = await coordinator.getText(key)
     if (text === undefined) throw skerryError('NOT_FOUND', key)
     return reply.type('application/json').send(text)
@@ -86,7 +87,8 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   app.get<{ Querystring: Query }>('/', async (request, reply) => {
     const { from, to, subject } = request.query
     const maxUnreachable = unreachableOf(request.query['maxUnreachable'])
-    return ndjson(request, reply, scanLines(coordinator, { from, to, subject, maxUnreachable }))
+    const lines = scanLines(coordinator, { from, to, subject, maxUnreachable })
+    return surveyed(reply, () => ndjson(request, reply, lines))
   })
 }
 
@@ -96,22 +98,23 @@ function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesO
     for await (const interval of log.intervals()) intervals.push(interval)
     return intervals
   })
-  app.get('/latest', async () => {
-    const latest = await log.latestReplicas(LATEST_EVENTS)
-    return latest.map(([key, text]) => ({
-      key,
-      atMs: keyTimeMs(key),
-      text: text.slice(0, LATEST_CHARACTERS),
-    }))
-  })
+  app.get('/latest', (_request, reply) =>
+    surveyed(reply, async () => {
+      const latest = await log.latestReplicas(LATEST_EVENTS, LATEST_CHARACTERS)
+      return latest.map(([key, text]) => ({ key, atMs: keyTimeMs(key), text }))
+    }),
+  )
   app.get('/status', async () => coordinator.status())
   app.get('/under-replicated', async (request, reply) =>
     ndjson(request, reply, underReplicatedLines(coordinator)),
   )
   app.post<{ Querystring: Query }>('/repair', async (request, reply) => {
     const { from, to, progress } = request.query
-    if (progress !== '1') return coordinator.repair({ from, to })
-    return ndjson(request, reply, repairLines(coordinator, { from, to }))
+    return surveyed(reply, () =>
+      progress === '1'
+        ? ndjson(request, reply, repairLines(coordinator, { from, to }))
+        : coordinator.repair({ from, to }),
+    )
   })
 }
 
@@ -125,15 +128,18 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
     return answers
   })
   app.get<{ Params: { key: string } }>('/replicas/:key', async (request, reply) => {
-    const text = await log.readReplica(request.params.key)
-    if (text === undefined) throw skerryError('NOT_FOUND', request.params.key)
+    const { key } = request.params
+    await makeRoom(reply, log.sizeOf(key))
+    const text = await log.readReplica(key)
+    if (text === undefined) throw skerryError('NOT_FOUND', key)
     return reply.type('application/json').send(text)
   })
-  app.get<{ Querystring: Query }>('/replicas', async (request): Promise<ReplicaPage> => {
+  app.get<{ Querystring: Query }>('/replicas', async (request, reply) => {
     const { from = '', below, digests, subject } = request.query
     const asked = Math.floor(Number(request.query['limit']))
     const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
-    return log.rangeReplicas({ from, below, limit, digests: digests === '1', subject })
+    const range = { from, below, limit, digests: digests === '1', subject }
+    return paged(reply, () => log.rangeReplicas(range))
   })
 }
 

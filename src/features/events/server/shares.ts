@@ -1,0 +1,45 @@
+/** Keeps reads of long events within a caller's share of the node. An application's own Fastify has no such shares. */
+import type { FastifyReply } from 'fastify'
+import { type Capacity, SMALL_BYTES } from '../../../server/access/capacity.ts'
+import { clientOf } from '../../../server/access/client.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
+import type { ReplicaPage } from '../peers/storage.ts'
+
+/** Waits until a long event may be read and sent: for the caller's share of memory, and for a time slice. */
+export async function makeRoom(reply: FastifyReply, size: number): Promise<void> {
+  if (size < SMALL_BYTES) return
+  await capacityOf(reply)?.hold(reply, size)
+  await machineEnv.nextSlice?.(false)
+}
+
+/** Answers a request that reads many events, once its caller has a place for that. */
+export function surveyed(reply: FastifyReply, answer: () => unknown): unknown {
+  return capacityOf(reply)?.survey(reply, answer) ?? answer()
+}
+
+/** Reads a page for a peer. Takes a place among the lists: scans hold the other places while they wait for peers. */
+export async function paged(
+  reply: FastifyReply,
+  read: () => Promise<ReplicaPage>,
+): Promise<ReplicaPage> {
+  const capacity = capacityOf(reply)
+  if (capacity === undefined) return read()
+  const release = await capacity.lists.take(callerOf(reply), 1)
+  try {
+    await machineEnv.nextSlice?.(false)
+    const page = await read()
+    const characters = page.rows.reduce((sum, [, text]) => sum + text.length, 0)
+    await capacity.hold(reply, characters)
+    return page
+  } finally {
+    release()
+  }
+}
+
+function capacityOf({ server }: FastifyReply): Capacity | undefined {
+  return server.hasDecorator('capacity') ? server.capacity : undefined
+}
+
+function callerOf({ request }: FastifyReply): string {
+  return clientOf(request.principal, request.ip)
+}
