@@ -5,6 +5,7 @@ import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
+import { HurriedEnv } from '../budget/hurried.ts'
 import { scratchDir } from '../cli/command.ts'
 import { connected, untilOnline } from '../client/connected.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
@@ -42,6 +43,27 @@ test('a batch that leaves its commit for a long filter holds no value meanwhile'
   const long = { op: 'push', path: 'long/*', data: `[${'0,'.repeat(50_000)}0]` } as const
   await expect(state.batch([claim('a'), long])).rejects.toMatchObject(TAKEN)
   await expect(other).resolves.toMatchObject({ result: { entry: { path: 'users/b' } } })
+})
+
+test('the deletes of a long glob get their guards in slices, and a few writes at once', async () => {
+  const env = new HurriedEnv()
+  const store = await LocalStore.open(new MemoryEngine(), new VirtualEnv())
+  const indexes = new Indexes({ store, env, unique })
+  const state = new State({ store, env, indexes })
+  await state.set('users/first', '{}')
+  let pauses = 0
+  vi.spyOn(store, 'write').mockImplementation(async () => ((pauses = env.pauses - pauses), []))
+  const pausesBefore = async (count: number) => {
+    const writes = Array.from({ length: count }, (_, at) => ({
+      path: `users/${at}`,
+      decide: () => null,
+    }))
+    pauses = env.pauses
+    await indexes.uniqueness!.write(writes)
+    return pauses
+  }
+  expect(await pausesBefore(4096)).toBe(0)
+  expect(await pausesBefore(10 * 4096)).toBeGreaterThanOrEqual(10)
 })
 
 test.for(['memory', 'SQLite', ...ifFeature('redis', ['Redis'])])(
