@@ -68,7 +68,7 @@ const CONSTANT = [
 const ALIKE = [
   /^applied$|^(GET|DELETE) \/_skerry\/rollout/,
   /^(GET|DELETE) \/_pivot\/(?!pivot\/\{path\}$)|^DELETE \/_pivot|\/_skerry\/pivot\//,
-  /\/_skerry\/events\/(?!batch|repair)/,
+  /\/_skerry\/events\/(?!batch|repair|\{key\})/,
   /\/_skerry\/cluster(?!\/distribute|\/release)/,
 ]
 

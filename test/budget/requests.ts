@@ -22,6 +22,10 @@ const GLOBS = ['box/*', 'filtered/*', 'ranked/*', 'unique/*', 'many/*', 'many/*'
 const QUERIES = [
   ...['', '?limit=2', '?where=name99999:exists:true&orderBy=name7', '?orderBy=name7&limit=10000'],
   ...['?count', '?groupBy=name7&sum=name8', '?where=name7:gt:5&where=name8:lt:99999&count'],
+  ...['', 'a.'.repeat(7)].map((within) => {
+    const where = many(16, (at) => `where=${within}name${at}:exists:false`).replaceAll(',', '&')
+    return `?${where}&groupBy=${within}b&sum=${within}name8`
+  }),
 ]
 
 const OPTIONS = [
@@ -63,6 +67,7 @@ export class Requests {
   peer = ''
   readonly #random: Random
   readonly #deck: (() => Ask)[] = []
+  readonly #second = new Date().toISOString().replace(/[-:]|\..*/g, '')
   #stamp = 0n
 
   /** The ways in, each named by its route or socket operation and, after a comma, its variant. */
@@ -119,6 +124,12 @@ export class Requests {
       `_pivot/pivot/${this.#pick(['box/*', 'many/*', 'foreign/*'])}`,
     ],
     'POST /_skerry/events': () => ['POST', '_skerry/events', this.#unbounded()],
+    'POST /_skerry/events, again': () => [
+      'POST',
+      `_skerry/events?key=${this.#key()}`,
+      this.#unbounded(),
+    ],
+    'GET /_skerry/events/{key}': () => ['GET', `_skerry/events/${this.#key()}`],
     'POST /_skerry/events/batch': () => {
       const text = 'x'.repeat(this.#upTo(780))
       const events = many(
@@ -245,6 +256,11 @@ export class Requests {
     return this.#pick(PATHS)
   }
 
+  /** One of four keys of events. */
+  #key(): string {
+    return `${this.#second}${'0'.repeat(11)}${this.#random.below(4)}`
+  }
+
   #level(): string {
     return this.#pick(['', '?commit=ONE', '?commit=ALL'])
   }
@@ -288,8 +304,10 @@ export class Requests {
     }
     const count = 1 + this.#upTo(999)
     const escaped = `{"op":"add","path":"/${'~0~1'.repeat(Math.min(8000, 249_000 / count))}","value":1}`
+    const deep = this.#pick(['/a', '/1']).repeat(this.#upTo(63))
     return this.#pick([
       () => JSON.stringify(Array.from({ length: count }, one)),
+      () => `[${many(count, (at) => `{"op":"add","path":"${deep}/${at}","value":1}`)}]`,
       () => `[${many(count, () => escaped)}]`,
       () => `[{"op":"add","path":"/text","value":${this.#data()}}]`,
     ])()

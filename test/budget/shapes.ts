@@ -37,6 +37,17 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
       upTo(63),
     ),
   (upTo) => `"${'z'.repeat(upTo(9_900_000))}"`,
+  // Cross depth with each other size, since work that repeats at each level shows only then.
+  (upTo) => nested('[0,', `"€${'x'.repeat(upTo(9_900_000))}"`, ']', upTo(128)),
+  (upTo) => nested('{"b":0,"a":', `"${'x'.repeat(upTo(9_900_000))}"`, '}', upTo(64)),
+  (upTo) => nested('[0,', `{${many(upTo(99_990), (at) => `"name${at}":${at}`)}}`, ']', upTo(127)),
+  (upTo) =>
+    nested(`{${many(1 + upTo(1500), (at) => `"name${at}":${at}`)},"a":`, '1', '}', upTo(64)),
+  (upTo) =>
+    nested('[0,', `[${many(upTo(499_000), (at) => `"${at}\\"\\"\\"\\""`)}]`, ']', upTo(127)),
+  (upTo) => `[${many(upTo(3900), (at) => nested('[', `${at}`, ']', 127))}]`,
+  // V8 hashes texts of this length by their length alone.
+  (upTo) => `[${many(upTo(590), (at) => `"${'x'.repeat(16_400)}${1000 + at}"`)}]`,
 ]
 
 /** Makes the Base64 of so many bytes that can't be compressed. */
