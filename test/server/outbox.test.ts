@@ -72,7 +72,7 @@ test.each([
   const { outbox, socket } = scene()
   const fragments: Buffer[] = []
   socket.send = (data) => void fragments.push(Buffer.from(data))
-  const text = `1\nx${'😀'.repeat(600_000)}`
+  const text = `1\nx${'😀'.repeat(150_000)}`
   send(outbox, text)
   expect(fragments).toHaveLength(1)
   await expect.poll(() => outbox.bufferedBytes).toBe(0)

@@ -2,13 +2,14 @@ import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import type { Frame } from '../../state/live/subscription.ts'
 import { Joining } from '../../core/joined.ts'
+import { nextSlice } from '../../runtime/event-loop.ts'
 import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 
 /** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
 
 /** The longest fragment of a message, in characters. Compressing one takes up to 20 ms. */
-const MAX_FRAGMENT = 512 * 1024
+const MAX_FRAGMENT = 128 * 1024
 
 /** Caches the bytes and fragments of each frame, since many sockets send the same one. */
 const encoded = new WeakMap<Frame, Buffer>()
@@ -99,9 +100,9 @@ export class Outbox {
     this.#queuedCharacters -= part!.text.length
     this.#putFragment(part!, { ...fragment, isLast: rest.length === 0 }, this.#deflates)
     if (rest.length > 0) {
-      // Always yield: a fast client drains at once, and would otherwise block other work.
-      const next = (): unknown =>
-        setImmediate(() => this.#putParts(rest, { ...fragment, prefix: '', isFirst: false }))
+      // Wait for a slice: fast clients drain at once, and many of them would block other work.
+      const later = { ...fragment, prefix: '', isFirst: false }
+      const next = (): void => void nextSlice().then(() => this.#putParts(rest, later))
       if (this.#stream.writableNeedDrain) this.#stream.once('drain', next)
       else next()
       return
@@ -159,9 +160,8 @@ function fragmentsOf({ text }: Frame): Frame[] {
 }
 
 function bytesOf(frame: Frame): Buffer {
-  let bytes = encoded.get(frame)
-  if (bytes === undefined) encoded.set(frame, (bytes = Buffer.from(frame.text)))
-  return bytes
+  if (!encoded.has(frame)) encoded.set(frame, Buffer.from(frame.text))
+  return encoded.get(frame)!
 }
 
 function lengthOf(frame: Frame | undefined): number {
