@@ -23,6 +23,18 @@ async function documents(options: ServerOptions = {}): Promise<Server> {
   return node
 }
 
+test('a page of long versions comes in pieces, and is whole', async () => {
+  const node = await documents()
+  const texts = ['é', 'b'].map((letter) => letter.repeat(2_200_000))
+  for (const text of texts) await node.state.set('docs/a', text)
+  const answer = await fetch(historyUrl(node, 'docs/a'), {
+    headers: { 'accept-encoding': 'identity' },
+  })
+  expect(answer.headers.get('transfer-encoding')).toBe('chunked')
+  const page = (await answer.json()) as { versions: { data: unknown }[] }
+  expect(page.versions.slice(0, 2).map(({ data }) => texts.indexOf(data as string))).toEqual([1, 0])
+})
+
 test('history is told newest first, what the path holds before what it held, exact to the digit', async () => {
   const node = await documents()
   await node.state.text.set('docs/a', '9223372036854775807')

@@ -19,13 +19,16 @@ import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
 import { bodyText, JSON_TYPE, readBodiesAsJson } from '../../../server/rest/body.ts'
 import { commitAskedBy, commitShortfall } from '../../../server/rest/commit.ts'
-import { sendText } from '../../../server/rest/compression.ts'
+import { sendPieces, sendText } from '../../../server/rest/compression.ts'
 import { conditionOf, etagOf } from '../../../server/rest/conditions.ts'
 import { single } from '../../../server/rest/query.ts'
 
 const HISTORY_PATH = '_skerry/history/'
 
 const WHOLE = /^\d{1,15}$/
+
+/** The length from which a page is sent version by version. Joining and encoding it at once would hold up others. */
+const LONG_PAGE = 4 * 1024 * 1024
 
 /**
  * The routes of history:
@@ -39,16 +42,18 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
   app.get('/_skerry/history/*', { config: { access: onPath('read') } }, async (request, reply) => {
     const path = pathOf(request)
     const range = rangeOf(targetQuery(request.raw.url!))
-    const page = async (): Promise<string> => {
+    const page = async (): Promise<string[]> => {
       await machineEnv.nextSlice?.(false)
-      const json = reply.raw.destroyed ? '' : pageJson(path, await state.history(path, range))
-      await app.capacity.hold(reply, json.length)
-      return json
+      const pieces = reply.raw.destroyed ? [] : pagePieces(path, await state.history(path, range))
+      await app.capacity.hold(reply, lengthOf(pieces))
+      return pieces
     }
     // Take a place among the lists, since the size of a page is unknown until it is built.
     const release = await app.capacity.lists.take(clientOf(request.principal, request.ip), 1)
-    const json = await page().finally(release)
-    return sendText(reply.header('content-type', JSON_TYPE), json)
+    const pieces = await page().finally(release)
+    void reply.header('content-type', JSON_TYPE)
+    if (lengthOf(pieces) < LONG_PAGE) return sendText(reply, pieces.join(''))
+    return sendPieces(reply, inSlices(pieces))
   })
   // Restoring shows a version and writes it, so it takes both rights.
   const restoring = { config: { access: onPath('write', 'read') } }
@@ -121,9 +126,21 @@ function whole(query: URLSearchParams, name: string): number | undefined {
 }
 
 /** Serialises a page of a path's versions. The data is not parsed, since that would round large numbers. */
-function pageJson(path: string, { versions, next }: PathVersions): string {
+function pagePieces(path: string, { versions, next }: PathVersions): string[] {
   const more = next === undefined ? '' : `,"next":${next}`
-  return `{"path":${pathJson(path)},"versions":[${versions.map(versionJson).join(',')}]${more}}`
+  const texts = versions.map((version, at) => (at === 0 ? '' : ',') + versionJson(version))
+  return [`{"path":${pathJson(path)},"versions":[`, ...texts, `]${more}}`]
+}
+
+function lengthOf(pieces: readonly string[]): number {
+  return pieces.reduce((sum, piece) => sum + piece.length, 0)
+}
+
+async function* inSlices(pieces: readonly string[]): AsyncGenerator<string> {
+  for (const piece of pieces) {
+    await machineEnv.nextSlice?.(false)
+    yield piece
+  }
 }
 
 function versionJson(version: PathVersion): string {
