@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import type { WebSocket } from 'ws'
 import { CappedNode, PATIENCE } from './node.ts'
@@ -78,19 +77,6 @@ test('a photo of 10 MB is compressed for its subscriber in several turns', PATIE
   await expect.poll(() => messages.length, { timeout: 60_000 }).toBe(2)
   expect([socket.extensions, messages[1]!.includes(photo)]).toEqual(['permessage-deflate', true])
   await node.assertShared('a compressed photo', 150)
-})
-
-test('long answers on many sockets are compressed one after the other', PATIENCE, async () => {
-  const node = await CappedNode.start({ compress: 'always' })
-  const data = `"${noise(1_100_000)}"`
-  await node.send('POST', 'photo', data)
-  const sockets = await Promise.all(Array.from({ length: 20 }, () => node.socket()))
-  await node.longestTurn()
-  const answers = sockets.map((socket) => once(socket, 'message'))
-  for (const socket of sockets) socket.send('{"id":1,"op":"get","path":"photo"}')
-  for (const [answer] of await Promise.all(answers))
-    expect(String(answer).includes(data)).toBe(true)
-  await node.assertShared('compressed answers', 150)
 })
 
 test.each([

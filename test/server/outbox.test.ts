@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { WebSocket } from 'ws'
+import { TURN_MS } from '../../src/core/turns.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 import { acceptsDeflate, isWorthDeflating } from '../../src/server/sockets/deflate.ts'
 import { Outbox } from '../../src/server/sockets/outbox.ts'
@@ -72,11 +73,31 @@ test.each([
   const { outbox, socket } = scene()
   const fragments: Buffer[] = []
   socket.send = (data) => void fragments.push(Buffer.from(data))
-  const text = `1\nx${'😀'.repeat(150_000)}`
+  const text = `1\nx${'😀'.repeat(600_000)}`
   send(outbox, text)
   expect(fragments).toHaveLength(1)
   await expect.poll(() => outbox.bufferedBytes).toBe(0)
-  expect([fragments.length, Buffer.concat(fragments).toString() === text]).toEqual([3, true])
+  expect([fragments.length, Buffer.concat(fragments).toString() === text]).toEqual([10, true])
+})
+
+test('the fragments of several sockets share one slice in each turn', async () => {
+  let nowMs = performance.now()
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const scenes = [scene(), scene(), scene()]
+  let sent = 0
+  for (const { outbox, socket } of scenes) {
+    // Let each fragment take a whole slice.
+    socket.send = () => void ((nowMs += TURN_MS), sent++)
+    outbox.send(inParts('a', 'b', 'c'))
+  }
+  const sentInTurns: number[] = []
+  while (scenes.some(({ outbox }) => outbox.bufferedBytes > 0)) {
+    sent = 0
+    await turnEnd()
+    sentInTurns.push(sent)
+  }
+  expect(sentInTurns.filter((count) => count > 0)).toEqual([1, 1, 1, 1, 1, 1])
 })
 
 test('joined answers that wait behind a long message count as buffered', () => {

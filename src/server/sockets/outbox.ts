@@ -8,8 +8,8 @@ import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 /** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
 
-/** The longest fragment of a message, in characters. Compressing one takes up to 20 ms. */
-const MAX_FRAGMENT = 128 * 1024
+/** The most characters of a message that is sent whole, and of each fragment of a longer one. */
+const [MAX_WHOLE, MAX_FRAGMENT] = [512 * 1024, 128 * 1024]
 
 /** Caches the bytes and fragments of each frame, since many sockets send the same one. */
 const encoded = new WeakMap<Frame, Buffer>()
@@ -72,14 +72,14 @@ export class Outbox {
 
   #putAnswer(text: string): void {
     const frame = { text }
-    const isPlain = !this.#deflates && text.length <= MAX_FRAGMENT
+    const isPlain = !this.#deflates && text.length <= MAX_WHOLE
     this.#write(() => (isPlain ? this.#socket.send(text) : this.#put(frame, false)), frame)
   }
 
   /** Sends a WebSocket message. A long message is sent in fragments, at the pace at which the client reads. */
   #put(frame: Frame, binary: boolean, prefix = ''): void {
     const whole = { prefix, binary, isFirst: true, isLast: true }
-    if (frame.parts === undefined && frame.text.length <= MAX_FRAGMENT) {
+    if (frame.parts === undefined && frame.text.length <= MAX_WHOLE) {
       return this.#putFragment(frame, whole, this.#deflates && isWorthDeflating(frame))
     }
     this.#queued = []
