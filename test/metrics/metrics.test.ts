@@ -179,7 +179,8 @@ test('metrics tell of sockets, subscribers, bytes and slow ones', async () => {
   }
   const after = await metrics(server.url)
   expect(after.get('skerry_subscriber_collapses_total')).toBe(1)
-  expect(after.get('skerry_sent_bytes_total')).toBeGreaterThan(1024 * 1024)
+  const sent = async () => (await metrics(server.url)).get('skerry_sent_bytes_total')
+  await expect.poll(sent).toBeGreaterThan(1024 * 1024)
 })
 
 test('metrics tell of links, and how far a peer is behind', async () => {
