@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import Fastify from 'fastify'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
 import { AlldataPeerClient, AlldataServer, eventRoutes, HttpTransport } from '../../src/events.ts'
 import { trio } from './trio.ts'
 
@@ -115,6 +116,17 @@ describe('the routes of events', () => {
       '{"seen":7,"key":"k"}',
       '{"code":"broken","message":"broken"}',
     ])
+  })
+
+  test('read an event from peers while the own disk fails', async () => {
+    const { get, post, key, logs } = await routed()
+    await post('?level=ALL', '7')
+    const failure = skerryError('STORE_UNREADABLE', 'broken')
+    vi.spyOn(logs.a, 'readReplica').mockRejectedValue(failure)
+    vi.spyOn(logs.a, 'sizeOf').mockImplementation(() => {
+      throw failure
+    })
+    expect((await get(`/${key()}`)).body).toBe('7')
   })
 
   test('answer an unexpected failure with 500', async () => {

@@ -79,7 +79,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   batchRoute(app, options)
   app.get<{ Params: { key: string } }>('/:key', async (request, reply) => {
     const { key } = request.params
-    await makeRoom(reply, log.sizeOf(key))
+    await makeRoom(reply, log, key)
     const text = await coordinator.getText(key)
     if (text === undefined) throw skerryError('NOT_FOUND', key)
     return reply.type('application/json').send(text)
@@ -129,7 +129,7 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
   })
   app.get<{ Params: { key: string } }>('/replicas/:key', async (request, reply) => {
     const { key } = request.params
-    await makeRoom(reply, log.sizeOf(key))
+    await makeRoom(reply, log, key)
     const text = await log.readReplica(key)
     if (text === undefined) throw skerryError('NOT_FOUND', key)
     return reply.type('application/json').send(text)

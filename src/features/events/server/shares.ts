@@ -1,12 +1,15 @@
 /** Keeps reads of long events within a caller's share of the node. An application's own Fastify has no such shares. */
 import type { FastifyReply } from 'fastify'
+import { SkerryError } from '../../../core/errors.ts'
 import { type Capacity, SMALL_BYTES } from '../../../server/access/capacity.ts'
 import { clientOf } from '../../../server/access/client.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
+import type { EventLog } from '../log/log.ts'
 import type { ReplicaPage } from '../peers/storage.ts'
 
 /** Waits until a long event may be read and sent: for the caller's share of memory, and for a time slice. */
-export async function makeRoom(reply: FastifyReply, size: number): Promise<void> {
+export async function makeRoom(reply: FastifyReply, log: EventLog, key: string): Promise<void> {
+  const size = sizeIfReadable(log, key)
   if (size < SMALL_BYTES) return
   await capacityOf(reply)?.hold(reply, size)
   await machineEnv.nextSlice?.(false)
@@ -33,6 +36,16 @@ export async function paged(
     return page
   } finally {
     release()
+  }
+}
+
+function sizeIfReadable(log: EventLog, key: string): number {
+  try {
+    return log.sizeOf(key)
+  } catch (error) {
+    // Leave a failing disk to the read, which asks the peers too.
+    if (error instanceof SkerryError) return 0
+    throw error
   }
 }
 
