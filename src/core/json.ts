@@ -159,24 +159,6 @@ const BRACE = 32
 const OPEN = 91 | BRACE
 const CLOSE = 93 | BRACE
 
-/** True if objects in the valid JSON `text` nest more than `most` levels deep. Arrays are not searched. */
-export function nestsDeeper(text: string, most: number): boolean {
-  let depth = 0
-  for (let at = 0; at < text.length;) {
-    const char = text[at]
-    if (char === '"') {
-      at = stringEnd(text, at)
-    } else if (char === '[') {
-      at = valueEnd(text, at)
-    } else {
-      if (char === '{' && ++depth > most) return true
-      if (char === '}') depth--
-      at++
-    }
-  }
-  return false
-}
-
 const NO_BRACKET_OR_QUOTE = /[^"[\]{}]*/y
 
 /** The end offset of the value that starts at `at` in valid JSON. */

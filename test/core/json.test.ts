@@ -8,7 +8,6 @@ import {
   jsonElements,
   jsonMembers,
   membersIn,
-  nestsDeeper,
   parseInt64,
 } from '../../src/core/json.ts'
 
@@ -230,11 +229,6 @@ test('members are counted and split only up to a bound', () => {
   const text = ' { "a":[1], "b":{"c":2}, "d":3 }'
   expect([1, 2, 3].map((most) => countMembers(text, most))).toEqual([2, 3, 3])
   expect([...membersIn(text, 2).keys()]).toEqual(['a', 'b'])
-})
-
-test('the depth of objects counts neither neighbours nor strings', () => {
-  const text = '{"a":{},"b":{"c":"{"},"d":[{"e":{}}]}'
-  expect([nestsDeeper(text, 1), nestsDeeper(text, 2)]).toEqual([true, false])
 })
 
 test('equality is judged only of valid JSON, and by every nested part', () => {

@@ -2,7 +2,6 @@ import { skerryError } from '../../core/errors.ts'
 import {
   jsonKind,
   nameIn,
-  nestsDeeper,
   nextPart,
   skipSpace,
   stringEnd,
@@ -16,12 +15,16 @@ import { endsStep, type Steps } from '../../core/turns.ts'
 /** The deepest nesting of a patch. */
 const MAX_MERGE_DEPTH = 64
 
+/** The most times that a part of a patch is applied, unless it is short. Data may repeat a name, and so multiply it. */
+const [MAX_USES, SHORT_PART] = [4, 32]
+
 /** A parsed value inside a merge patch. */
 interface Patch {
   /** The JSON text of this part of the merge patch. */
   readonly text: string
   /** The members of an object; undefined for other values, and for objects nested beyond the depth limit. */
   readonly members: ReadonlyMap<string, Patch> | undefined
+  uses: number
 }
 
 /** The result of patching one JSON value: its new `text`, if any, and the offset `end` where the old value ends. */
@@ -71,8 +74,6 @@ function* mergeValue(data: string, at: number, patch: Patch, pointer: string): S
  */
 export function* applyMergePatch(data: string, patch: string): Steps<string> {
   if (jsonKind(patch) !== 'object') return patch
-  if (nestsDeeper(patch, MAX_MERGE_DEPTH)) throw tooDeep()
-  yield
   return (yield* replaceValue(data, skipSpace(data, 0), yield* readPatch(patch), '')).text!
 }
 
@@ -136,6 +137,9 @@ function* mergeMembers(
       end = valueEnd(data, valueAt)
       members.keep(at, end)
     } else {
+      if (++change.uses > MAX_USES && change.text.length > SHORT_PART) {
+        throw invalid(`the data has '${pointer}/${name}' more than ${MAX_USES} times`)
+      }
       const value = yield* merge(data, valueAt, change, `${pointer}/${name}`)
       ;({ end } = value)
       merged.add(name)
@@ -238,7 +242,7 @@ function* patchAt(
 ): Steps<{ patch: Patch; end: number }> {
   if (text[start] !== '{' || depth === MAX_MERGE_DEPTH) {
     const end = valueEnd(text, start)
-    return { patch: { text: text.slice(start, end), members: undefined }, end }
+    return { patch: { text: text.slice(start, end), members: undefined, uses: 0 }, end }
   }
   const members = new Map<string, Patch>()
   let at = skipSpace(text, start + 1)
@@ -251,16 +255,12 @@ function* patchAt(
     at = nextPart(text, end)
     if (endsStep(from, at)) yield
   }
-  return { patch: { text: text.slice(start, at + 1), members }, end: at + 1 }
+  return { patch: { text: text.slice(start, at + 1), members, uses: 0 }, end: at + 1 }
 }
 
 function membersOf({ members }: Patch): ReadonlyMap<string, Patch> {
-  if (members === undefined) throw tooDeep()
+  if (members === undefined) throw invalid(`it reaches deeper than ${MAX_MERGE_DEPTH} levels`)
   return members
-}
-
-function tooDeep(): Error {
-  return invalid(`it reaches deeper than ${MAX_MERGE_DEPTH} levels`)
 }
 
 function invalid(why: string): Error {

@@ -134,7 +134,6 @@ class Patching {
 
   /** Applies an `add`, `replace` or `remove` operation. */
   *#change({ at, op, pointer }: PatchOperation, value?: Tree): Steps<void> {
-    // An entry must have a value.
     if (op === 'remove' && pointer === '') {
       throw invalid(at, 'the whole can not be removed; delete the entry instead')
     }
@@ -183,10 +182,8 @@ class Patching {
       if (depth === names.length - 1) break
       const child = childOf(parent, name)
       if (child === undefined) throw invalid(at, `nothing is at '${pointer}'`)
-      parent = (parent as Record<string, Tree>)[name] = yield* this.#opened(
-        child,
-        names.slice(depth + 1),
-      )
+      const opened = yield* this.#opened(child, names.slice(depth + 1))
+      parent = (parent as Record<string, Tree>)[name] = opened
     }
     return parent
   }
