@@ -26,6 +26,7 @@ export function stateOn(
     ...parts,
     maxDataCharacters: bodyLimitBytes,
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
+    maxWatchBytes: getHeapStatistics().heap_size_limit / 4,
     filters,
     merge: options.merge,
     static: options.static,

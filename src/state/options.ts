@@ -28,6 +28,8 @@ export interface StateOptions {
   readonly maxDataCharacters?: number
   /** The memory limit for all subscribed data together, in characters of JSON. Default: no limit. */
   readonly maxWatchedCharacters?: number
+  /** The memory limit for watches without their data, in bytes. Default: no limit. */
+  readonly maxWatchBytes?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
   /** Paths and globs whose entries merge field by field, so concurrent patches all survive. Default none. */

@@ -124,6 +124,49 @@ test('filters get entries of half a million short arrays within the heap', PATIE
   socket.terminate()
 })
 
+test('a long patch of a name that an entry repeats very often is refused', PATIENCE, async () => {
+  const node = await CappedNode.start()
+  expect((await node.send('POST', 'a', `{${many(50_000, () => '"a":{}')}}`)).status).toBe(200)
+  for (const type of ['application/json', 'application/merge-patch+json']) {
+    for (const value of [members(50_000), `{"b":"${'x'.repeat(1_000_000)}"}`]) {
+      expect((await node.send('PATCH', 'a', `{"a":${value}}`, type)).code).toBe('PATCH_INVALID')
+    }
+    expect((await node.send('PATCH', 'a', '{"a":{"b":1}}', type)).status).toBe(200)
+    await node.assertShared(type)
+  }
+})
+
+test.each([
+  [
+    'long lists of values',
+    2,
+    (at: number) => `a/*\n{"where":{"n":{"in":[${many(1000, (n) => `${1000 * at + n}`)}]}}}`,
+  ],
+  ['plain paths', 150, (at: number) => `a/${at}`],
+  ['one path', 150, () => 'a/1'],
+])(
+  'watches of %s are refused before they exhaust the heap',
+  PATIENCE,
+  async (_, sockets, pathOf) => {
+    const node = await CappedNode.start()
+    let [answered, refused] = [0, 0]
+    for (let opened = 0; opened < sockets && refused === 0;) {
+      const socket = await node.socket()
+      socket.on('message', (data: Buffer) => {
+        const text = data.toString()
+        if (text.includes('"snapshot"')) answered++
+        if (text.includes('WATCH_TOO_LARGE')) refused++
+      })
+      for (let id = 0; id < 1000; id++) {
+        socket.send(JSON.stringify({ id, op: 'watch', path: pathOf(1000 * opened + id) }))
+      }
+      await expect.poll(() => answered + refused, PATIENCE).toBe(1000 * ++opened)
+    }
+    expect([answered > 100, refused > 0]).toEqual([true, true])
+    expect((await node.send('POST', 'a/1', '{"n":1}')).status).toBe(200)
+  },
+)
+
 test(
   'data with more members, elements or levels than stated is refused at once',
   PATIENCE,

@@ -4,6 +4,24 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { ManualEnv } from './manual-env.ts'
 
+test('a watch that ends makes room for another, and so does its view once it is dropped', async () => {
+  const env = new ManualEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const state = new State({ store, env, maxWatchBytes: 10_000 })
+  const fill = (path: string) => {
+    const subscriptions: { close(): void }[] = []
+    const subscriber = { bufferedBytes: 0, frame() {}, ended() {} }
+    expect(() => {
+      while (subscriptions.length < 100) subscriptions.push(state.watch(path, subscriber))
+    }).toThrow(expect.objectContaining({ code: 'SKERRY_WATCH_TOO_LARGE' }))
+    for (const subscription of subscriptions) subscription.close()
+    return subscriptions.length
+  }
+  expect([fill('a'), fill('a'), fill('b')]).toEqual([8, 8, 6])
+  env.advance(30_000)
+  expect(fill('c')).toBe(8)
+})
+
 test('what would take more memory than there is for watching is refused, whoever asks, and when it grows', async () => {
   const env = new ManualEnv()
   const store = await LocalStore.open(new MemoryEngine(), env)

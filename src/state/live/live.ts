@@ -30,6 +30,8 @@ const MAX_LINGERING = 64
 /** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
 const RESERVE = 32
 
+const SUBSCRIPTION_BYTES = 1000
+
 /** The highest `limit` allowed for a live query, since sorting its results blocks the event loop. */
 const MAX_LIMIT = 10_000
 
@@ -68,10 +70,14 @@ export class Live {
   readonly #versionSuffix: string
   /** True if live queries have fallen too far behind the commits. They then ignore commits and reload later. */
   #isOverrun = false
+  /** The memory that is left for further views and subscriptions, without their contents. */
+  #freeBytes: number
   #lastVersion = 0n
 
-  constructor({ store, env, maxWatchedCharacters }: StateOptions, rules: Rules, search: Search) {
-    this.#maxCharacters = maxWatchedCharacters ?? Infinity
+  constructor(options: StateOptions, rules: Rules, search: Search) {
+    const { store, env } = options
+    this.#maxCharacters = options.maxWatchedCharacters ?? Infinity
+    this.#freeBytes = options.maxWatchBytes ?? Infinity
     this.#backlog = new Backlog(env)
     this.#heavy = new Backlog(env)
     this.#search = search
@@ -95,13 +101,16 @@ export class Live {
     const name = listName(pattern, query)
     if (name !== pattern) assertWatchable(pattern, query)
     const subject = { pattern, name, query: name === pattern ? undefined : query }
+    if (this.#freeBytes <= 0) tooLarge(subject)
     const view = this.#mapOf(subject).get(name) ?? this.#open(subject)
+    this.#freeBytes -= SUBSCRIPTION_BYTES
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     const subscription: Subscription = new Subscription(subscriber, this.#env, {
       needsSnapshot: () => view.sendSnapshot(subscription),
       collapsed: () => this.collapses++,
       closed: () => {
+        this.#freeBytes += SUBSCRIPTION_BYTES
         view.leave(subscription)
         if (view.subscriptions.size === 0) this.#linger(view)
         this.#rules.presence('onUnsubscribe', pattern)
@@ -131,6 +140,7 @@ export class Live {
   #open(subject: Pick<View, 'pattern' | 'name' | 'query'>): View {
     const { pattern, name, query } = subject
     const view = new View(subject, this.#env, () => this.#nextVersion())
+    this.#freeBytes -= bytesOf(view)
     this.#mapOf(subject).set(name, view)
     // The router tests stored values, but a read filter may show other values.
     const isFiltered = this.#rules.reader(pattern) !== undefined
@@ -252,7 +262,9 @@ export class Live {
     this.#lingering.delete(view)
     this.#router.delete(view)
     this.#direct.delete(view)
-    if (this.#isOpen(view)) this.#mapOf(view).delete(view.name)
+    if (!this.#isOpen(view)) return
+    this.#mapOf(view).delete(view.name)
+    this.#freeBytes += bytesOf(view)
   }
 
   readonly #commit: CommitListener = (commit, delay) => {
@@ -389,6 +401,12 @@ async function contentsOf(
   return new Window(query, await Timeline.inTurns(matching, turns, query.compare))
 }
 
-function tooLarge({ pattern }: View): never {
+/** Estimates the memory of a view without its contents. The router keeps a set for each value of a condition. */
+function bytesOf({ name, query }: View): number {
+  const values = (query?.clauses ?? []).reduce((sum, { operands }) => sum + operands.length, 0)
+  return 2000 + 4 * name.length + 300 * values
+}
+
+function tooLarge({ pattern }: Pick<View, 'pattern'>): never {
   throw skerryError('WATCH_TOO_LARGE', pattern)
 }
