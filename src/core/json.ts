@@ -305,7 +305,7 @@ export function* parsing(
     const [parent] = open.at(-1)!
     if (text[at] === '}' || text[at] === ']') {
       const [, name] = open.pop()!
-      // Copy an array, since `push` leaves room for 16 more elements. That would triple the memory of short ones.
+      // Copy a finished array to drop its spare capacity, which would triple the memory of a short one.
       setPart(open.at(-1)![0], name, Array.isArray(parent) ? parent.slice() : parent)
       at = nextPart(text, at + 1)
       continue
@@ -333,7 +333,7 @@ function plainScalar(json: string): unknown {
   return (JSON.parse(`"${PADDING}${json.slice(1)}`) as string).slice(PADDING.length)
 }
 
-/** Adds an element, or sets a member as `JSON.parse` does: `__proto__` is a name like any other. */
+/** Appends to an array, or sets a member of an object. Treats `__proto__` as an ordinary name, like `JSON.parse`. */
 function setPart(parent: Container, name: string, value: unknown): void {
   if (Array.isArray(parent)) parent.push(value)
   else if (name !== '__proto__') parent[name] = value

@@ -15,7 +15,7 @@ export function* partsOf(value: object, sorts = false): Iterable<[name: string, 
 export function* printing(value: unknown, depth = 0, sorts = false): Steps<string | undefined> {
   // Leave deeper values to `JSON.stringify`, which detects cycles.
   if (depth === MAX_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
-  // Pause at few levels, since each pause passes through all levels above.
+  // Pause only at every 16th level, since a `yield` passes through all enclosing generators.
   if (depth % 16 === 0) yield
   const isArray = Array.isArray(value)
   const parts = new Parts()
@@ -28,7 +28,7 @@ export function* printing(value: unknown, depth = 0, sorts = false): Steps<strin
   return isArray ? `[${parts.text}]` : `{${parts.text}}`
 }
 
-/** Joins JSON parts with commas, in chunks. Many small live strings would slow the garbage collector. */
+/** Builds a comma-separated list. Joins short items in chunks, since many small strings slow garbage collection. */
 export class Parts {
   #joined = ''
   #piece: string[] = []

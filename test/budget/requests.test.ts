@@ -107,7 +107,7 @@ test('watches of many different members let others have their turn', PATIENCE, a
     const path = `box/*\n${JSON.stringify({ where: { [`m${98_000 + id}`]: -1 } })}`
     socket.send(JSON.stringify({ id, op: 'watch', path }))
   }
-  await expect.poll(() => told.has('"snapshot"')).toBe(true)
+  await expect.poll(() => told.has('"snapshot"'), PATIENCE).toBe(true)
   expect((await node.send('POST', 'box/wide', members(99_000))).status).toBe(200)
   expect((await node.send('POST', 'box/last', '{"m98099":-1}')).status).toBe(200)
   await expect.poll(() => told.has('box/last'), PATIENCE).toBe(true)

@@ -37,7 +37,7 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
       upTo(63),
     ),
   (upTo) => `"${'z'.repeat(upTo(9_900_000))}"`,
-  // Cross depth with each other size, since work that repeats at each level shows only then.
+  // Nest large values deeply. That exposes code that rereads or copies a value at each level.
   (upTo) => nested('[0,', `"€${'x'.repeat(upTo(9_900_000))}"`, ']', upTo(128)),
   (upTo) => nested('{"b":0,"a":', `"${'x'.repeat(upTo(9_900_000))}"`, '}', upTo(64)),
   (upTo) => nested('[0,', `{${many(upTo(99_990), (at) => `"name${at}":${at}`)}}`, ']', upTo(127)),
@@ -46,7 +46,7 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
   (upTo) =>
     nested('[0,', `[${many(upTo(499_000), (at) => `"${at}\\"\\"\\"\\""`)}]`, ']', upTo(127)),
   (upTo) => `[${many(upTo(3900), (at) => nested('[', `${at}`, ']', 127))}]`,
-  // V8 hashes texts of this length by their length alone.
+  // Provoke hash collisions: V8 hashes strings this long by length only.
   (upTo) => `[${many(upTo(590), (at) => `"${'x'.repeat(16_400)}${1000 + at}"`)}]`,
 ]
 

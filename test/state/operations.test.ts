@@ -130,11 +130,11 @@ test('each add, replace and remove gives the result of a library, or is refused 
   const data = { a: { b: [1, { 0: [] }] }, b: [[], { a: 2 }], 1: 0 }
   const names = ['a', 'b', '0', '1', '2', '3', '-']
   const below = (paths: string[]) => paths.flatMap((path) => names.map((name) => `${path}/${name}`))
-  const outcome = (patch: () => unknown): unknown => {
+  const outcome = (patch: () => unknown, refusal: object = {}): unknown => {
     try {
       return patch()
     } catch (error) {
-      if (error instanceof SkerryError) expect(error.code).toBe(invalid)
+      expect(error).toMatchObject(refusal)
       return 'refused'
     }
   }
@@ -142,7 +142,7 @@ test('each add, replace and remove gives the result of a library, or is refused 
     for (const op of ['add', 'replace', 'remove'] as const) {
       const operation = { op, path, value: 'new' }
       expect(
-        outcome(() => JSON.parse(apply(JSON.stringify(data), [operation]))),
+        outcome(() => JSON.parse(apply(JSON.stringify(data), [operation])), { code: invalid }),
         `${op} ${path}`,
       ).toEqual(outcome(() => jsonPatch.applyOperation(data, operation, true, false).newDocument))
     }

@@ -5,7 +5,7 @@ import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 /** The length from which searching data for a name is faster than stepping over its members. */
 const SEARCHED_FROM = 1024
 
-/** A member by its name, preceded by the names of the objects around it. Has its JSON text once that is found. */
+/** A member to look up. `names` leads to it, as in `['address', 'city']`; the lookup fills in `json`. */
 type Wanted = { readonly names: readonly string[]; json: string | undefined }
 
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
@@ -49,7 +49,7 @@ function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: n
   return at + 1
 }
 
-/** Reads a name. Links don't check data, and a text that is no JSON must not fail each query of its glob. */
+/** Reads a member's name; null if it is malformed. Invalid JSON from a peer must not fail a whole query. */
 function nameOrNone(data: string, start: number, end: number): string | null {
   try {
     return nameIn(data, start, end)

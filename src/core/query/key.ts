@@ -16,7 +16,7 @@ export const PATH = '$path'
 /** Matches a JSON field name in a query: up to eight dot-separated parts, without any of `:<>=!`. */
 export const MEMBER = /^[^.:<>=!]{1,128}(\.[^.:<>=!]{1,128}){0,7}$/
 
-/** Returns the value of a member of one entry, by a name such as `address.city`. One pass reads it and `all` others. */
+/** Returns a member of one entry, such as `address.city`. `all` lists it and the others to read in the same pass. */
 export type Fields = (member: string, all?: readonly string[]) => Key
 
 /** Converts valid JSON text to a comparable value. Integers beyond 2^53 become bigints, so equal values are `===`. */

@@ -8,7 +8,7 @@ import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 /** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
 
-/** The most characters of a message that is sent whole, and of each fragment of a longer one. */
+/** A message of over `MAX_WHOLE` characters is split into fragments of `MAX_FRAGMENT` characters. */
 const [MAX_WHOLE, MAX_FRAGMENT] = [512 * 1024, 128 * 1024]
 
 /** Caches the bytes and fragments of each frame, since many sockets send the same one. */

@@ -70,7 +70,7 @@ export class Live {
   readonly #versionSuffix: string
   /** True if live queries have fallen too far behind the commits. They then ignore commits and reload later. */
   #isOverrun = false
-  /** The memory that is left for further views and subscriptions, without their contents. */
+  /** The memory budget left for new views and subscriptions. Their entries have a separate budget. */
   #freeBytes: number
   #lastVersion = 0n
 

@@ -57,7 +57,7 @@ export class Router {
     this.#patterns.delete(table)
   }
 
-  /** Visits the live views whose query matches the entry. Lets the caller pause after each view and member. */
+  /** Visits the live views whose query matches the entry. Lets the caller pause after each view and each table. */
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
     for (const { member, views } of this.#patterns.matching(entry.path)) {

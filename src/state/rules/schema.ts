@@ -37,7 +37,7 @@ function* areUnique(items: readonly unknown[]): Steps<boolean> {
     const { size } = seen
     const key = typeof item === 'number' ? item : yield* printing(item, 0, true)
     if (seen.add(key).size === size) return false
-    // Pause after each, since V8 compares a long text with all others of its length.
+    // Pause after each element. V8 hashes long strings by length only, so one lookup can be slow.
     yield
   }
   return true

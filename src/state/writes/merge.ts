@@ -15,7 +15,7 @@ import { endsStep, type Steps } from '../../core/turns.ts'
 /** The deepest nesting of a patch. */
 const MAX_MERGE_DEPTH = 64
 
-/** The most times that a part of a patch is applied, unless it is short. Data may repeat a name, and so multiply it. */
+/** Limits how often a long patch value is applied. It is applied once for each duplicate of its name in the data. */
 const [MAX_USES, SHORT_PART] = [4, 32]
 
 /** A parsed value inside a merge patch. */

@@ -77,7 +77,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   readonly #graceMs: number
   readonly #start: LogStart
   readonly #subjects: SubjectIndex | undefined
-  /** Runs one comparison of long events at a time, since each parses both. */
+  /** Runs one comparison of long events at a time, since each holds two parsed events in memory. */
   readonly #inTurn = serial()
   readonly #turns: Turns
   #oldest: string | undefined
@@ -188,7 +188,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return key < this.start ? undefined : this.#records.get(EVENTS + key)
   }
 
-  /** Tells about how long this node's replica is, without reading it; 0 if it has none. */
+  /** Returns the stored size of this node's replica in bytes, without reading it; 0 if it has none. */
   sizeOf(key: string): number {
     return this.#records.sizeOf(EVENTS + key)
   }
@@ -217,7 +217,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       if (found.length === 0) break
       below = found.at(-1)![0]
       for (const [key, text] of found) {
-        // Copy the cut text, since a slice would keep the whole in memory.
+        // Copy the prefix: V8 would keep the whole event in memory for a substring of it.
         const cut = text.length > characters ? text.slice(0, characters).split('').join('') : text
         latest.push([key.slice(EVENTS.length), cut])
       }
@@ -312,7 +312,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #append(key: string, text: string): Promise<void> | undefined {
     // Check the key here too, since it may have expired during a comparison.
     if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
-    // Read the record, since a damaged one has a size too.
+    // Read the record instead of its size, so that a damaged one counts as missing and is replaced.
     if (key <= this.#newest && this.#records.get(EVENTS + key) !== undefined) return undefined
     if (this.#oldest === undefined || key < this.#oldest) this.#oldest = key
     if (key > this.#newest) this.#newest = key

@@ -33,7 +33,7 @@ interface Group {
 const MAX_GROUP = 1_000
 const PAGE = 1_000
 
-/** Limit on the characters of values in one page, to bound the memory of a scan. The last value may exceed it. */
+/** A page ends with the value that takes it over this many characters. That bounds the memory of a scan. */
 export const PAGE_CHARACTERS = 1 << 20
 
 /**
@@ -66,13 +66,13 @@ export class Records {
     return staged ? staged.value : this.get(key)
   }
 
-  /** Tells about how long a record's committed value is, without decoding it; 0 if there is none. */
+  /** Returns the stored size of a committed record in bytes, without decoding it; 0 if there is none. */
   sizeOf(key: string): number {
     const stored = this.#prefix + key
     return this.#engine.sizeOf?.(stored) ?? this.#engine.get(stored)?.length ?? 0
   }
 
-  /** Does the same for the value that {@link Records.latest} reads. */
+  /** Estimates the size of a record, including uncommitted writes; 0 if there is none. */
   latestSizeOf(key: string): number {
     const staged = this.#staged.get(key)
     return staged ? (staged.value?.length ?? 0) : this.sizeOf(key)

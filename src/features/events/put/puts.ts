@@ -171,7 +171,7 @@ export class Puts implements WriteHost {
     if (!this.#host.sender.canBatch) return undefined
     try {
       const checking = this.#check(request, size)
-      // Ignore its failure: the single put checks again, and is refused then.
+      // Put the event outside the batch. That repeats the check and reports its error.
       if (checking) return void checking.catch(() => undefined)
     } catch {
       return undefined // put singly, it fails again and is refused for that

@@ -15,12 +15,12 @@ export async function makeRoom(reply: FastifyReply, log: EventLog, key: string):
   await machineEnv.nextSlice?.(false)
 }
 
-/** Answers a request that reads many events, once its caller has a place for that. */
+/** Runs a request that reads many events, within its caller's limit on concurrent scans. */
 export function surveyed(reply: FastifyReply, answer: () => unknown): unknown {
   return capacityOf(reply)?.survey(reply, answer) ?? answer()
 }
 
-/** Reads a page for a peer. Takes a place among the lists: scans hold the other places while they wait for peers. */
+/** Reads a page for a peer, within the limit on lists. Sharing the limit on scans could deadlock two scanning nodes. */
 export async function paged(
   reply: FastifyReply,
   read: () => Promise<ReplicaPage>,
@@ -43,7 +43,7 @@ function sizeIfReadable(log: EventLog, key: string): number {
   try {
     return log.sizeOf(key)
   } catch (error) {
-    // Leave a failing disk to the read, which asks the peers too.
+    // Go on despite a disk error. The read meets it again, and may still get the event from a peer.
     if (error instanceof SkerryError) return 0
     throw error
   }
