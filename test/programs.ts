@@ -1,4 +1,6 @@
 import { build, type Plugin } from 'esbuild'
+import { randomUUID } from 'node:crypto'
+import { rename } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -34,10 +36,13 @@ export function bundledProgram(path: string): Promise<string> {
 
 async function bundled(path: string): Promise<string> {
   const outfile = join(folder, `${basename(path, '.ts')}.mjs`)
+  // Replace the file in one step, since other workers may be starting it.
+  const draft = `${outfile}.${randomUUID()}`
   await build({
-    ...{ absWorkingDir: root, entryPoints: [path], outfile, bundle: true, format: 'esm' },
+    ...{ absWorkingDir: root, entryPoints: [path], outfile: draft, bundle: true, format: 'esm' },
     ...{ platform: 'node', external: ['skerry', 'msgpackr-extract'], plugins: [machineCode] },
     ...{ banner: { js: REQUIRE }, logLevel: 'warning' },
   })
+  await rename(draft, outfile)
   return outfile
 }

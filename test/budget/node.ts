@@ -72,11 +72,18 @@ export class CappedNode {
     const program = await bundledProgram('test/budget/processes/capped.ts')
     const child = fork(program, [JSON.stringify(options)], {
       execArgv: ['--max-old-space-size=256'],
+      stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))
-    const [url] = (await Promise.race([once(child, 'message'), once(child, 'exit')])) as [unknown]
-    if (typeof url !== 'string') throw new Error('the node did not start')
-    return new CappedNode(child, url)
+    let said = ''
+    child.stderr!.on('data', (chunk: Buffer) => {
+      said += chunk.toString()
+      process.stderr.write(chunk)
+    })
+    const [url] = (await Promise.race([once(child, 'message'), once(child, 'close')])) as [unknown]
+    if (typeof url === 'string') return new CappedNode(child, url)
+    const end = child.signalCode ?? child.exitCode
+    throw new Error(`the node ended at its start with ${end}: ${said}`)
   }
 
   get pid(): number {
