@@ -70,7 +70,7 @@ const table = {
   WATCH_TOO_LARGE: {
     status: 413,
     message: (pattern: string) =>
-      `'${excerpt(pattern)}' has more entries than fit into the memory of this node for a watch; watch less, or read pages with 'limit'`,
+      `'${excerpt(pattern)}' does not fit into this node's memory for watches; watch fewer entries or queries, or read pages with 'limit'`,
   },
   FILTER_REFUSED: {
     status: 400,

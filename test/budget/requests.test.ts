@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest'
+import { once } from 'node:events'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
 import { CappedNode, members, PATIENCE } from './node.ts'
 import { many } from './shapes.ts'
 
@@ -163,6 +165,14 @@ test.each([
       await expect.poll(() => answered + refused, PATIENCE).toBe(1000 * ++opened)
     }
     expect([answered > 100, refused > 0]).toEqual([true, true])
+    const subscriber = new WebSocket(`${node.url.replace('http', 'ws')}/a/1`)
+    expect((await once(subscriber, 'close'))[0]).toBe(1009)
+    // Another address is another caller.
+    const other = new WebSocket(`${node.url.replace('http', 'ws')}/a/1`, {
+      localAddress: '127.0.0.2',
+    })
+    onTestFinished(() => other.terminate())
+    expect(String((await once(other, 'message'))[0])).toContain('"snapshot"')
     expect((await node.send('POST', 'a/1', '{"n":1}')).status).toBe(200)
   },
 )

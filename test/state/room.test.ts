@@ -22,6 +22,25 @@ test('a watch that ends makes room for another, and so does its view once it is 
   expect(fill('c')).toBe(8)
 })
 
+test('one caller gets half of the memory for watches, and its views count until they are dropped', async () => {
+  const env = new ManualEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const state = new State({ store, env, maxWatchBytes: 20_000 })
+  const open: { close(): void }[] = []
+  const fill = (caller: string, path: string) => {
+    const [before, subscriber] = [open.length, { caller, bufferedBytes: 0, frame() {}, ended() {} }]
+    expect(() => {
+      while (open.length < 100) open.push(state.watch(path, subscriber))
+    }).toThrow(expect.objectContaining({ code: 'SKERRY_WATCH_TOO_LARGE' }))
+    return open.length - before
+  }
+  expect([fill('one', 'a'), fill('two', 'a'), fill('three', 'a')]).toEqual([8, 10, 0])
+  for (const subscription of open.splice(0)) subscription.close()
+  expect(fill('one', 'b')).toBe(6)
+  env.advance(30_000)
+  expect(fill('one', 'b')).toBe(2)
+})
+
 test('what would take more memory than there is for watching is refused, whoever asks, and when it grows', async () => {
   const env = new ManualEnv()
   const store = await LocalStore.open(new MemoryEngine(), env)

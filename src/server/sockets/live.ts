@@ -337,6 +337,7 @@ class LiveSocket {
   #subscriber(id: number, path: string): Subscriber {
     const outbox = this.#outbox
     return {
+      caller: this.#connection.caller,
       frame: (frame) => outbox.sendAs(id, frame),
       get bufferedBytes() {
         return outbox.bufferedBytes

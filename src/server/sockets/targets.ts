@@ -1,8 +1,9 @@
 import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import type { Env } from '../../core/env.ts'
+import { SkerryError } from '../../core/errors.ts'
 import { EVERYTHING, sharedKeys, STATUS_PATH } from '../../core/path.ts'
-import type { EndReason, Subscriber } from '../../state/live/subscription.ts'
+import type { EndReason, Subscriber, Subscription } from '../../state/live/subscription.ts'
 import type { Range } from '../../state/reads/range.ts'
 import type { State } from '../../state/state.ts'
 import type { TokenHolder } from '../../sync/link/link.ts'
@@ -40,6 +41,7 @@ interface TargetParts {
 interface SubscriptionRequest {
   readonly pattern: string
   readonly range: Range
+  readonly caller: string
   /** The version that the subscriber already has. */
   readonly version: string | undefined
 }
@@ -61,10 +63,12 @@ export class SocketTargets {
   }
 
   subscribe(socket: WebSocket, stream: Duplex, request: SubscriptionRequest): void {
-    const { pattern, version, range } = request
+    const { pattern, version, range, caller } = request
     this.#heartbeat.follow(socket)
+    let subscription: Subscription
     const outbox = new Outbox(socket, stream, () => subscription.drained())
     const subscriber: Subscriber = {
+      caller,
       frame: (frame) => outbox.send(frame),
       ended: (reason) => socket.close(...CLOSINGS[reason]),
       get bufferedBytes() {
@@ -72,7 +76,12 @@ export class SocketTargets {
       },
     }
     const state = pattern === STATUS_PATH ? this.#parts.board : this.state
-    const subscription = state.watch(pattern, subscriber, version, range)
+    try {
+      subscription = state.watch(pattern, subscriber, version, range)
+    } catch (error) {
+      if (!(error instanceof SkerryError) || error.code !== 'SKERRY_WATCH_TOO_LARGE') throw error
+      return subscriber.ended('large')
+    }
     socket.once('close', () => subscription.close())
   }
 

@@ -45,6 +45,7 @@ interface Upgrade {
 /** A WebSocket upgrade request, with its authenticated caller. */
 interface Admitted extends Upgrade {
   readonly principal: Principal
+  readonly client: string
 }
 
 /** Accepts or refuses WebSocket upgrades, and closes all sockets at shutdown. */
@@ -114,7 +115,7 @@ export class Upgrades {
       throw skerryError('CLIENT_SOCKETS_FULL', this.#bounds.maxSocketsPerClient)
     }
     upgrade.stream.once('close', () => this.#perClient.release(client))
-    this.#route({ ...upgrade, principal }, pattern)
+    this.#route({ ...upgrade, principal, client }, pattern)
   }
 
   #assertServing(): void {
@@ -122,7 +123,7 @@ export class Upgrades {
   }
 
   #route(upgrade: Admitted, pattern: string): void {
-    const { principal } = upgrade
+    const { principal, client: caller } = upgrade
     if (pattern === LIVE_PATH) {
       this.#accept(this.#live, upgrade, (socket) =>
         this.#targets.live.add(socket, upgrade.stream, principal),
@@ -146,7 +147,7 @@ export class Upgrades {
       const range = isGlob(pattern) ? rangeOf(pattern, query) : {}
       if (isGlob(pattern)) assertWatchable(pattern, queryOf(range))
       this.#accept(this.#clients, upgrade, (socket) =>
-        this.#targets.subscribe(socket, upgrade.stream, { pattern, version, range }),
+        this.#targets.subscribe(socket, upgrade.stream, { pattern, version, range, caller }),
       )
     }
   }

@@ -13,12 +13,13 @@ import { Selection } from '../reads/selection.ts'
 import { Timeline } from '../reads/timeline.ts'
 import type { Rules } from '../rules/rules.ts'
 import { Backlog, CHANGE_WEIGHT, HEAVY, stepOf, weightOf } from './backlog.ts'
+import { bytesOf, SUBSCRIPTION_BYTES, WatchBudget } from './budget.ts'
 import { type Contents, EntryContents, lengthOf, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
 import { Patterns } from './patterns.ts'
 import { Router } from './router.ts'
 import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
-import { View } from './view.ts'
+import { type Subject, View } from './view.ts'
 import { admitted, Window } from './window.ts'
 
 /** The time for which a live view without subscribers is kept, in case a subscriber reconnects. */
@@ -29,8 +30,6 @@ const MAX_LINGERING = 64
 
 /** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
 const RESERVE = 32
-
-const SUBSCRIPTION_BYTES = 1000
 
 /** The highest `limit` allowed for a live query, since sorting its results blocks the event loop. */
 const MAX_LIMIT = 10_000
@@ -50,6 +49,7 @@ export class Live {
   readonly #rules: Rules
   readonly #search: Search
   readonly #maxCharacters: number
+  readonly #budget: WatchBudget
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
   /** The live views that may lag behind a commit: those with a query or a read filter, and globs beyond the limit. */
@@ -70,14 +70,12 @@ export class Live {
   readonly #versionSuffix: string
   /** True if live queries have fallen too far behind the commits. They then ignore commits and reload later. */
   #isOverrun = false
-  /** The memory budget left for new views and subscriptions. Their entries have a separate budget. */
-  #freeBytes: number
   #lastVersion = 0n
 
   constructor(options: StateOptions, rules: Rules, search: Search) {
     const { store, env } = options
     this.#maxCharacters = options.maxWatchedCharacters ?? Infinity
-    this.#freeBytes = options.maxWatchBytes ?? Infinity
+    this.#budget = new WatchBudget(options.maxWatchBytes)
     this.#backlog = new Backlog(env)
     this.#heavy = new Backlog(env)
     this.#search = search
@@ -100,17 +98,18 @@ export class Live {
   watch(pattern: string, query: Query, subscriber: Subscriber, version?: string): Subscription {
     const name = listName(pattern, query)
     if (name !== pattern) assertWatchable(pattern, query)
-    const subject = { pattern, name, query: name === pattern ? undefined : query }
-    if (this.#freeBytes <= 0) tooLarge(subject)
+    const { caller } = subscriber
+    const subject = { pattern, name, query: name === pattern ? undefined : query, caller }
+    if (this.#budget.isUsedUp(caller)) tooLarge(subject)
     const view = this.#mapOf(subject).get(name) ?? this.#open(subject)
-    this.#freeBytes -= SUBSCRIPTION_BYTES
+    this.#budget.add(caller, SUBSCRIPTION_BYTES)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     const subscription: Subscription = new Subscription(subscriber, this.#env, {
       needsSnapshot: () => view.sendSnapshot(subscription),
       collapsed: () => this.collapses++,
       closed: () => {
-        this.#freeBytes += SUBSCRIPTION_BYTES
+        this.#budget.add(caller, -SUBSCRIPTION_BYTES)
         view.leave(subscription)
         if (view.subscriptions.size === 0) this.#linger(view)
         this.#rules.presence('onUnsubscribe', pattern)
@@ -137,10 +136,10 @@ export class Live {
     return this.#mapOf(view).get(view.name) === view
   }
 
-  #open(subject: Pick<View, 'pattern' | 'name' | 'query'>): View {
+  #open(subject: Subject): View {
     const { pattern, name, query } = subject
     const view = new View(subject, this.#env, () => this.#nextVersion())
-    this.#freeBytes -= bytesOf(view)
+    this.#budget.add(view.caller, bytesOf(view))
     this.#mapOf(subject).set(name, view)
     // The router tests stored values, but a read filter may show other values.
     const isFiltered = this.#rules.reader(pattern) !== undefined
@@ -264,7 +263,7 @@ export class Live {
     this.#direct.delete(view)
     if (!this.#isOpen(view)) return
     this.#mapOf(view).delete(view.name)
-    this.#freeBytes += bytesOf(view)
+    this.#budget.add(view.caller, -bytesOf(view))
   }
 
   readonly #commit: CommitListener = (commit, delay) => {
@@ -399,12 +398,6 @@ async function contentsOf(
   if (!query) return new ListContents(await Timeline.inTurns(entries, turns), characters)
   const matching = entries.flatMap((entry) => admitted(query, entry) ?? [])
   return new Window(query, await Timeline.inTurns(matching, turns, query.compare))
-}
-
-/** Estimates the memory of a view without its contents. The router keeps a set for each value of a condition. */
-function bytesOf({ name, query }: View): number {
-  const values = (query?.clauses ?? []).reduce((sum, { operands }) => sum + operands.length, 0)
-  return 2000 + 4 * name.length + 300 * values
 }
 
 function tooLarge({ pattern }: Pick<View, 'pattern'>): never {

@@ -18,6 +18,8 @@ export interface Frame {
 export type EndReason = 'stuck' | 'stopped' | 'failed' | 'large'
 
 export interface Subscriber {
+  /** The caller whose share of the memory for watches this one uses. Default: the node itself, which has no share. */
+  readonly caller?: string
   /** Sends or buffers a message. If this throws, the subscription ends as `failed`. */
   frame(frame: Frame): void
   /** Bytes accepted but not yet transmitted. */

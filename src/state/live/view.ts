@@ -17,6 +17,8 @@ const SNAPSHOT_CHARACTERS = 62
 /** The largest snapshot, in characters, built without yielding to the event loop: a few milliseconds of work. */
 const MAX_AT_ONCE = 1024 * 1024
 
+export type Subject = Pick<View, 'pattern' | 'name' | 'query' | 'caller'>
+
 /**
  * The current entries of a watched path or glob, shared by all its subscribers. A view is loaded from the store once,
  * then updated by each commit. Each change is encoded as one message for all subscribers. Plain reads don't use views.
@@ -27,6 +29,8 @@ export class View {
   readonly name: string
   /** The query that selects the view's entries; undefined if the view has all entries matching `pattern`. */
   readonly query: Query | undefined
+  /** The caller that opened the view, and whose share of memory it uses. */
+  readonly caller?: string | undefined
   readonly subscriptions = new Set<Subscription>()
   readonly #env: Env
   readonly #nextVersion: () => string
@@ -48,11 +52,8 @@ export class View {
   #pending: { patches: Frame[]; characters: number } | undefined
 
   /** @param nextVersion generates version ids. The ids must increase across all live views, not only this one. */
-  constructor(
-    subject: Pick<View, 'pattern' | 'name' | 'query'>,
-    env: Env,
-    nextVersion: () => string,
-  ) {
+  constructor(subject: Subject, env: Env, nextVersion: () => string) {
+    this.caller = subject.caller
     this.name = subject.name
     this.query = subject.query
     this.pattern = subject.pattern
