@@ -1,4 +1,4 @@
-import { type SkerryError, skerryError } from './errors.ts'
+import { SkerryError, skerryError } from './errors.ts'
 import { STEP_CHARACTERS, type Steps } from './turns.ts'
 
 /** The most members of all objects in the data of one entry. */
@@ -73,6 +73,17 @@ export function scanData(text: string): void {
 /** Checks that entry data is valid JSON within the complexity limits. Yields regularly, to allow pauses. */
 export function scanningData(text: string): Steps<void> {
   return new JsonScan(text, DATA_BOUNDS).steps()
+}
+
+/** Tells if a text is valid JSON within the limits of entry data. */
+export function* isWithinLimits(text: string): Steps<boolean> {
+  try {
+    yield* scanningData(text)
+    return true
+  } catch (error) {
+    if (error instanceof SkerryError) return false
+    throw error
+  }
 }
 
 /** The length of a run of characters from which a regular expression skips it faster than a loop. */

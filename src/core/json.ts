@@ -1,5 +1,5 @@
 import { messageOf, skerryError } from './errors.ts'
-import { BLANKS, LONG_RUN, runEnd, scanningJson } from './json-scan.ts'
+import { BLANKS, isWithinLimits, LONG_RUN, runEnd, scanningJson } from './json-scan.ts'
 import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
@@ -152,6 +152,7 @@ export function skipSpace(text: string, at: number): number {
 const SPACE = 32
 const QUOTE = 34
 const COMMA = 44
+const COLON = 58
 const BACKSLASH = 92
 
 /** The bit that turns the character code of `[` into that of `{`, and of `]` into that of `}`. */
@@ -216,48 +217,55 @@ function scalarEnd(text: string, at: number): number {
   return runEnd(/[^\0- ,\]}]*/y, text, at)
 }
 
-/**
- * True if two texts are the same JSON value. Whitespace, escapes, the order of members and the notation of numbers
- * don't count. Integers of any size are compared exactly.
- * @throws SKERRY_JSON_INVALID if one of them is not JSON
- */
-export function equalJson(a: string, b: string): boolean {
-  if (a === b) return true
-  assertJson(a)
-  assertJson(b)
-  return isSameJson(a, b)
-}
-
-/** Compares valid JSON as {@link equalJson} does. Long values mostly differ early, so it goes part by part. */
-export function isSameJson(a: string, b: string, levels = 3): boolean {
-  if (a === b) return true
-  const kind = jsonKind(a)
-  if (kind !== jsonKind(b)) return false
-  if (kind !== 'object' && kind !== 'array') return comparable(a.trim()) === comparable(b.trim())
-  if (levels === 0) return atOnce(comparing(a, b))
-  const [shorter, longer] = a.length < b.length ? [a, b] : [b, a]
-  const isSame = (one: string, other?: string) =>
-    other !== undefined && isSameJson(one, other, levels - 1)
-  if (kind === 'array') {
-    const others = partsIn(longer)
-    for (const [, one] of partsIn(shorter)) if (!isSame(one, others.next().value?.[1])) return false
-    return others.next().done === true
-  }
-  const members = membersIn(shorter)
-  const others = membersIn(longer, members.size + 1)
-  return (
-    members.size === others.size &&
-    [...members].every(([name, one]) => isSame(one, others.get(name)))
-  )
-}
-
 /** The number of JSON members and elements that are parsed or compared before yielding to other work. */
 const PARTS_IN_STEP = 128
 
 type Container = unknown[] | Record<string, unknown>
 
-/** Tests two valid JSON texts for deep equality, yielding regularly. Avoids recursion, to handle any depth. */
+/**
+ * Tests two valid JSON texts for the same value with members in the same order. Whitespace, escapes and the notation of
+ * numbers don't count. Integers of any size are compared exactly. Takes no memory, and stops at the first difference.
+ */
+export function* comparingInOrder(a: string, b: string): Steps<boolean> {
+  const at: [number, number] = [0, 0]
+  while (at[0] < a.length) {
+    if (!matchTokens(a, b, at)) return false
+    yield
+  }
+  return true
+}
+
+/** Compares the tokens of one step from two offsets on, and advances the offsets. */
+function matchTokens(a: string, b: string, offsets: [number, number]): boolean {
+  let [at, otherAt] = [skipSpace(a, offsets[0]), skipSpace(b, offsets[1])]
+  for (const to = Math.min(a.length, at + STEP_CHARACTERS); at < to;) {
+    const end = tokenEnd(a, at)
+    const otherEnd = tokenEnd(b, otherAt)
+    const one = a.slice(at, end)
+    const other = b.slice(otherAt, otherEnd)
+    if (one !== other && comparable(one) !== comparable(other)) return false
+    at = skipSpace(a, end)
+    otherAt = skipSpace(b, otherEnd)
+  }
+  offsets.splice(0, 2, at, otherAt)
+  return true
+}
+
+function tokenEnd(text: string, at: number): number {
+  const char = text.charCodeAt(at)
+  if (char === QUOTE) return stringEnd(text, at)
+  const isMark =
+    char === COMMA || char === COLON || (char | BRACE) === OPEN || (char | BRACE) === CLOSE
+  return isMark ? at + 1 : scalarEnd(text, at)
+}
+
+/**
+ * Compares like {@link comparingInOrder}, but the order of members does not count either. It still counts beyond the
+ * limits of an entry, since parsing such texts could exhaust the heap.
+ */
 export function* comparing(left: string, right: string): Steps<boolean> {
+  if (left === right || (yield* comparingInOrder(left, right))) return true
+  if (!(yield* isWithinLimits(left)) || !(yield* isWithinLimits(right))) return false
   const pending = [yield* parsing(left, comparable), yield* parsing(right, comparable)]
   while (pending.length > 0) {
     const [a, b] = pending.splice(-2) as [Container | string, Container | string]
@@ -280,11 +288,10 @@ export function* comparing(left: string, right: string): Steps<boolean> {
   return true
 }
 
-/** Normalises the JSON text of a scalar, so that equal values have equal texts. Long integers keep their digits. */
+/** Normalises a token of JSON, so that equal values have equal texts. Long integers keep their digits. */
 function comparable(json: string): string {
-  const kind = jsonKind(json)
-  if (kind === 'string') return `"${nameIn(json, 0, json.length)}`
-  if (kind !== 'number') return json
+  if (json[0] === '"') return `"${nameIn(json, 0, json.length)}`
+  if (!/^[-\d]/.test(json)) return json
   const value = Number(json)
   return !Number.isSafeInteger(value) && /^-?\d+$/.test(json) ? json : String(value)
 }

@@ -69,9 +69,8 @@ export class Streams {
         return !raw.writableEnded && !raw.destroyed
       },
       send(line) {
-        if (!stream.open) return
-        raw.write(`${line}\n`)
         if (raw.writableLength > WAITING_BYTES_MAX) raw.destroy()
+        if (stream.open) raw.write(`${line}\n`)
       },
       async drained() {
         if (!stream.open || !raw.writableNeedDrain) return
@@ -82,7 +81,7 @@ export class Streams {
       end: () => raw.end(),
     }
     const pulse = (): void => {
-      stream.send('')
+      if (!raw.writableNeedDrain) stream.send('')
       cancel = this.#env.setTimer(PULSE_MS, pulse)
     }
     const ended = (): void => {

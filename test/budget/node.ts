@@ -1,5 +1,6 @@
 import { type ChildProcess, fork, type Serializable } from 'node:child_process'
 import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { text as readAll } from 'node:stream/consumers'
 import { expect, onTestFinished } from 'vitest'
@@ -122,6 +123,14 @@ export class CappedNode {
   /** Writes so many small entries below `parent`. */
   async fill(parent: string, count: number): Promise<void> {
     await this.#ask([parent, count])
+  }
+
+  /** Opens an endless answer, which stays unread until the test reads it. */
+  async stream(path: string): Promise<IncomingMessage> {
+    const request = get(`${this.url}/${path}`)
+    onTestFinished(() => void request.destroy())
+    const [response] = (await once(request, 'response')) as [IncomingMessage]
+    return response.on('error', () => undefined)
   }
 
   /** Opens the socket of a client or a subscriber, and waits for the first message. */

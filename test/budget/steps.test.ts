@@ -41,6 +41,7 @@ test.each<[string, () => Steps<unknown>]>([
   ['a scan', () => scanningData(WIDE)],
   ['parsing', () => parsing(LONG)],
   ['a comparison', () => comparing(WIDE, ` ${WIDE}`)],
+  ['a comparison in another order', () => comparing(`{"a":${WIDE},"b":1}`, `{"b":1,"a":${WIDE}}`)],
   ['a difference', () => differing(WIDE, WIDE.replace(/1\}$/, '2}'))],
   ['a filter’s result', () => restating(WIDE, { m0: 2 })],
   ['parsing one string', () => parsing(`"${'x'.repeat(200_000)}"`)],

@@ -3,13 +3,17 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   assertJson,
+  comparing,
+  comparingInOrder,
   countMembers,
-  equalJson,
   jsonElements,
   jsonMembers,
   membersIn,
   parseInt64,
 } from '../../src/core/json.ts'
+import { atOnce } from '../../src/core/turns.ts'
+
+const equalJson = (a: string, b: string) => atOnce(comparing(a, b))
 
 const invalid = expect.objectContaining({ code: 'SKERRY_JSON_INVALID', status: 400 }) as Error
 
@@ -170,7 +174,7 @@ describe('int64', () => {
   })
 })
 
-describe('equalJson', () => {
+describe('comparing', () => {
   test.each([
     ['{"a":1,"b":[true,null]}', ' {"b" : [ true , null ], "a":1 }'],
     ['"<\\u003e\\/"', '"\\u003c>/"'],
@@ -231,9 +235,33 @@ test('members are counted and split only up to a bound', () => {
   expect([...membersIn(text, 2).keys()]).toEqual(['a', 'b'])
 })
 
-test('equality is judged only of valid JSON, and by every nested part', () => {
-  expect(() => equalJson('{', '1')).toThrow(invalid)
-  expect(() => equalJson('1', '{')).toThrow(invalid)
+test('a comparison in order ignores spelling, but not the order of members', () => {
+  const inOrder = (a: string, b: string) => atOnce(comparingInOrder(a, b))
+  expect(
+    inOrder('{"a":[1,"<",{}],"b":-0.5}', ' { "\\u0061": [1e0, "\\u003c", { }], "b": -5e-1 } '),
+  ).toBe(true)
+  for (const other of [
+    '{"b":2,"a":1}',
+    '{"a":1}',
+    '{"a":1,"b":2,"c":3}',
+    '{"a":1,"b":"2"}',
+    '["a",1,"b",2]',
+  ]) {
+    expect([inOrder('{"a":1,"b":2}', other), inOrder(other, '{"a":1,"b":2}')], other).toEqual([
+      false,
+      false,
+    ])
+  }
+})
+
+test('the order of members counts only beyond the limits of an entry', () => {
+  const nested = (levels: number, core: string) => '['.repeat(levels) + core + ']'.repeat(levels)
+  const reordered = (levels: number) =>
+    equalJson(nested(levels, '{"a":1,"b":2}'), nested(levels, '{"b":2,"a":1}'))
+  expect([reordered(127), reordered(128)]).toEqual([true, false])
+})
+
+test('equality is judged by every nested part', () => {
   for (const [a, b] of [
     ['[[1],[2]]', '[[3],[2]]'],
     ['[{}]', '[1]'],

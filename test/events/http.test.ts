@@ -22,11 +22,12 @@ interface Node {
   readonly coordinator: Coordinator
 }
 
-async function startNode(id: string): Promise<Node> {
+async function startNode(id: string, prepare?: (app: FastifyInstance) => unknown): Promise<Node> {
   const log = await openEventLog(new MemoryEngine())
   const transport = new HttpTransport()
   const coordinator = createCoordinator(log, { id, replicationFactor: 3, transport })
   const app = Fastify()
+  prepare?.(app)
   eventRoutes(app, { coordinator, log, generateKey })
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
   onTestFinished(async () => {
@@ -55,6 +56,25 @@ async function post(url: string, body: string): Promise<{ status: number; json: 
   const response = await fetch(url, { method: 'POST', body, headers })
   return { status: response.status, json: await response.json() }
 }
+
+test.each([
+  ['only its size at first', false, ['?most=65536', '']],
+  ['all of it if that peer is of an earlier release', true, ['?most=65536']],
+])('a read of a long event at a peer gets %s', async (_, ignoresMost, queries) => {
+  const asked: string[] = []
+  const holder = await startNode('holder', (app) =>
+    app.addHook('preHandler', async (request) => {
+      if (request.method === 'GET') asked.push(new URL(request.url, 'http://a').search)
+      if (ignoresMost) request.query = {}
+    }),
+  )
+  const [key, text] = [generateKey(), JSON.stringify('x'.repeat(65_535))]
+  await holder.log.writeReplica(key, text)
+  const node = await startNode('reader')
+  node.coordinator.addPeer({ id: 'holder', url: holder.url })
+  expect(await (await fetch(`${node.url}/_skerry/events/${key}`)).text()).toBe(text)
+  expect(asked).toEqual(queries)
+})
 
 test('many events go in by one request, as an array or as NDJSON', async () => {
   const [node, peer] = await cluster(3)

@@ -66,6 +66,24 @@ test.each<[string, Act, Act, string | undefined, unknown[]]>([
   expect(losses.map(({ members }) => members ?? 'all')).toEqual(lost)
 })
 
+test.each([
+  ['short', 'spelled', '{"a": 1.0,"b":2}', []],
+  ['short', 'ordered', '{"b":2,"a":1}', []],
+  ['long', 'spelled', '{"a": 1.0,"b":2}', []],
+  ['long', 'ordered', '{"b":2,"a":1}', [['size']]],
+])(
+  'in a %s entry, both nodes assign one value that is %s differently',
+  async (length, _, other, lost) => {
+    const { a, b, env } = await twoShops(
+      lamp({ text: 'x'.repeat(length === 'long' ? 256 * 1024 : 1) }),
+    )
+    await a.patch('{"size":{"a":1,"b":2}}')
+    env.advance(1000)
+    const { contests } = await a.take(await b.patch(`{"size":${other}}`))
+    expect(contests.map(({ members }) => members)).toEqual(lost)
+  },
+)
+
 test('a value that the later writer knew is no conflict', async () => {
   const { a, b } = await twoShops(LAMP)
   await b.take(await a.patch('{"price":25}'))

@@ -64,19 +64,31 @@ test.each(['finish', 'close'])(
     await capacity.hold(reply(true), MIB)
     for (const size of [64 * KIB, MIB]) await capacity.hold(large, size)
     expect(capacity.answers.held).toBe(64 * KIB)
-    const [[stuckMs, stuck]] = large.raw.setTimeout.mock.calls as [[number, () => void]]
-    // Only the second timeout finds data that the client has not read.
-    stuck()
-    Object.assign(large.raw, { writableLength: 1 })
-    stuck()
     large.raw.emit(event)
-    expect([stuckMs, large.raw.destroy.mock.calls, capacity.answers.held]).toEqual([
-      60_000,
-      [[]],
-      0,
-    ])
+    expect(capacity.answers.held).toBe(0)
   },
 )
+
+test.each<[string, (capacity: Capacity, asked: FastifyReply) => unknown]>([
+  ['a large response', (capacity, asked) => capacity.hold(asked, 1024 * MIB)],
+  ['a part of a stream', (capacity, asked) => capacity.reserve(asked, 1024 * MIB)],
+  ['a scan', (capacity, asked) => capacity.survey(asked, () => new Promise(() => undefined))],
+])('the caller of %s is cut off if it reads nothing while others wait', async (_, take) => {
+  const [capacity, asked] = [new Capacity(1024 * MIB), reply()]
+  void take(capacity, asked)
+  await turnEnd()
+  const [[stuckMs, timeOut]] = asked.raw.setTimeout.mock.calls as [[number, () => void]]
+  const cutsAfterTimeout = (writableLength: number) => {
+    Object.assign(asked.raw, { writableLength })
+    timeOut()
+    return asked.raw.destroy.mock.calls.length
+  }
+  const alone = cutsAfterTimeout(1)
+  for (const other of [reply(), reply()]) void take(capacity, other)
+  expect([stuckMs, alone, cutsAfterTimeout(0), cutsAfterTimeout(1)]).toEqual([60_000, 0, 0, 1])
+  // Each timeout that spares the caller sets the next one.
+  expect(asked.raw.setTimeout).toHaveBeenCalledTimes(3)
+})
 
 test('a caller has two surveys of a route at a time, and one whose caller has gone is left out', async () => {
   const [capacity, { started, work, end }] = [new Capacity(), gates()]

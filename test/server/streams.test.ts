@@ -90,12 +90,14 @@ test('a writer waits for a slow reader until that reads or goes', async () => {
   await stream.drained()
 })
 
-test('a reader that leaves more than 4 MiB unread is cut off', () => {
-  const { streams, over } = scene()
+test('a reader that leaves more than 4 MiB unread is cut off by the next line, but not by a pulse', () => {
+  const { env, streams, over } = scene()
   const stream = streams.begin(response().reply, over)
   stream.send('x'.repeat(4 * 1024 * 1024 - 1000))
-  expect(stream.open).toBe(true)
   stream.send('x'.repeat(2000))
+  env.advance(5000)
+  expect(stream.open).toBe(true)
+  stream.send('x')
   expect(stream.open).toBe(false)
 })
 

@@ -1,6 +1,6 @@
 import { compare } from '../entry.ts'
-import { isSameJson } from '../json.ts'
-import type { Steps } from '../turns.ts'
+import { comparing, comparingInOrder } from '../json.ts'
+import { atOnce, type Steps } from '../turns.ts'
 import { plus } from './amount.ts'
 import {
   type Signature,
@@ -51,6 +51,8 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
+const MAX_PARSED_CHARACTERS = 256 * 1024
+
 /** Lists the fields that a write changes: those that `edit` names, and any others that differ in `after`. */
 export function* changesOf(before: string, after: string, edit: Edit): Steps<Changes> {
   const old = valuesOf(before)
@@ -64,14 +66,16 @@ export function* changesOf(before: string, after: string, edit: Edit): Steps<Cha
     else if (isSame(plus(old.get(name), amount), value)) changes.set(name, amount)
   }
   for (const [name, value] of values) {
-    if (!changes.has(name) && !isSame(old.get(name), value)) changes.set(name, value)
+    if (!changes.has(name) && !isSame(old.get(name), value, after)) changes.set(name, value)
   }
   for (const name of old.keys()) if (!values.has(name)) changes.set(name, undefined)
   return changes
 }
 
-export function isSame(a: string | undefined, b: string | undefined): boolean {
-  return a === b || (a !== undefined && b !== undefined && isSameJson(a, b))
+/** Compares two values of a member of `data`. In long data their order counts, since parsing would hold up a commit. */
+export function isSame(a: string | undefined, b: string | undefined, data = ''): boolean {
+  if (a === b || a === undefined || b === undefined) return a === b
+  return atOnce(data.length > MAX_PARSED_CHARACTERS ? comparingInOrder(a, b) : comparing(a, b))
 }
 
 /**

@@ -29,7 +29,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
     if (won !== undefined && (won.author.origin === lost.author.origin || won.knew >= lost.stamp))
       continue
     const text = won === undefined ? wholeValues(after.whole).get(name) : won.text
-    if (!isSame(text, lost.text)) members.push(name)
+    if (!isSame(text, lost.text, entry.data ?? '')) members.push(name)
   }
   return members.length > 0 ? { members } : undefined
 }
@@ -80,7 +80,7 @@ function carriedOver(before: Version, after: Version): Map<string, string> {
   const { text } = after.whole
   if (text === null || compareWholes(before.whole, after.whole) === 0) return new Map()
   const [old, values] = [wholeValues(before.whole), wholeValues(after.whole)]
-  const isKept = (name: string): boolean => isSame(old.get(name), values.get(name))
+  const isKept = (name: string): boolean => isSame(old.get(name), values.get(name), text)
   const isAlike = isObject(before.whole.text) && isObject(text) && old.size === values.size
   if (isAlike && [...old.keys()].every(isKept)) return new Map()
   const carried = [...before.members.keys()].filter(isKept)

@@ -14,7 +14,7 @@ export interface Reach {
 export interface Exchange {
   readonly url: URL
   readonly method: string
-  readonly body?: string | undefined
+  readonly body?: string | Buffer | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
   /** Connection pools; default Node's global agents. */
   readonly agents?: Agents | undefined

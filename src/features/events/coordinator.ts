@@ -18,7 +18,13 @@ import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from '.
 import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
 import { assertBatch } from './put/batch.ts'
 import { Puts, type PutCounts } from './put/puts.ts'
-import { Reader, type ScanOptions, type StoredEvent, type StoredText } from './reading/reader.ts'
+import {
+  type Caller,
+  Reader,
+  type ScanOptions,
+  type StoredEvent,
+  type StoredText,
+} from './reading/reader.ts'
 import type { RepairReport } from './placement/census.ts'
 import { ReplicaPlaces } from './placement/replica-places.ts'
 import { Retention } from './retention/retention.ts'
@@ -263,12 +269,12 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /** Like {@link get}, but returns the event's JSON text. */
-  async getText(key: string): Promise<string | undefined> {
+  async getText(key: string, caller?: Caller): Promise<string | undefined> {
     await this.#opening
     const reader = this.#readerFor('get')
     if (this.#isDropped(key)) return undefined
     return new Promise((resolve, reject) => {
-      this.#antiEntropy.runInBackground(() => reader.get(key, resolve).catch(reject))
+      this.#antiEntropy.runInBackground(() => reader.get(key, resolve, caller).catch(reject))
     })
   }
 

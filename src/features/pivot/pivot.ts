@@ -116,7 +116,7 @@ export class Pivot {
     )
     const bumpLastEntry = (key: PivotKey, above?: bigint): void =>
       this.#activities.get(key)!.bump(above)
-    this.#receiver = new Receiver(peers, (key) => {
+    this.#receiver = new Receiver(env, peers, (key) => {
       bumpLastEntry(key)
       this.#leader.notifyAll(key)
     })
@@ -259,6 +259,12 @@ export class Pivot {
     return rest
   }
 
+  /** Estimates the length of the entry that a peer's write would replace, without reading it. */
+  async lengthOf(path: string): Promise<number> {
+    const { store } = this.#keyCovering(path)
+    return store.lengthOf?.(path) ?? (await store.lengthsOf?.([path]))?.get(path) ?? 0
+  }
+
   /**
    * Serves a peer's write, `POST /pivot/{path}`.
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_JSON_INVALID, SKERRY_PATH_INVALID, and errors of `admit`
@@ -269,10 +275,12 @@ export class Pivot {
     { caller = LOCAL_CALLER, originator, admit, by }: PostRequest,
   ): Promise<PostResult> {
     const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
-    const entry = await new Turns(this.#options.env).run(parsingPosted(body, path))
+    const { env } = this.#options
+    const entry = await new Turns(env).run(parsingPosted(body, path))
     const data = admit?.(path, entry.data!) ?? entry.data
     const stored = await target.key.store.newest(path)
-    const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))
+    const isKnown =
+      caller.isSkerry || (stored !== undefined && (await isSameWrite(stored, entry, env)))
     if (data === entry.data && isKnown) return this.#receiver.post(target, entry)
     // Stamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest stamp,
     // and would otherwise miss recent writes of others.

@@ -49,7 +49,7 @@ const COPIES = 3
 /** The heap for each response of unknown size that is built at once. A long list takes up to a third of that. */
 const HEAP_PER_LIST = 96 * 1024 * 1024
 
-/** The idle timeout for a client that stops reading a large response. */
+/** The time for which a client may read nothing of a response whose share others wait for. */
 const STUCK_MS = 60_000
 
 type Found = Entry | undefined | Promise<Entry | undefined>
@@ -109,13 +109,15 @@ export class Capacity {
   }
 
   /** Reserves memory for a large HTTP response until it has been sent. `characters` is the response's length. */
-  async hold({ request, raw }: FastifyReply, characters: number): Promise<void> {
-    if (characters < SMALL_BYTES || this.#holding.has(raw)) return
-    this.#holding.add(raw)
-    const release = await this.answers.take(clientOf(request.principal, request.ip), characters)
-    whenOver(raw, release)
-    // Disconnect a client that has stopped reading. An empty send buffer means that the client waits for the node.
-    raw.setTimeout(STUCK_MS, () => raw.writableLength > 0 && raw.destroy())
+  async hold(reply: FastifyReply, characters: number): Promise<void> {
+    if (characters < SMALL_BYTES || this.#holding.has(reply.raw)) return
+    this.#holding.add(reply.raw)
+    whenOver(reply.raw, await this.reserve(reply, characters))
+  }
+
+  /** Reserves memory for a part of a response. Resolves to a function that releases it. */
+  async reserve({ request, raw }: FastifyReply, characters: number): Promise<() => void> {
+    return takeFor(raw, this.answers, clientOf(request.principal, request.ip), characters)
   }
 
   /** Reads an entry. For a large one, waits for free memory, and pauses the later reads of its {@link readQueue}. */
@@ -140,12 +142,15 @@ export class Capacity {
    * Limits a client's concurrent requests to a route that reads many entries. If `answer` returns the reply, the request
    * keeps its place until that is sent.
    */
-  async survey(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
-    const { ip, routeOptions } = reply.request
-    const release = await this.#surveys.take(`${routeOptions.url} ${clientOf(principal, ip)}`, 1)
-    return nextSlice()
-      .then(() => (reply.raw.destroyed ? reply.send() : answer()))
-      .finally(release)
+  survey(reply: FastifyReply, answer: () => unknown, principal = reply.request.principal) {
+    return this.inPlace(reply, () => (reply.raw.destroyed ? reply.send() : answer()), principal)
+  }
+
+  /** Runs `read` in one of the places that a client has for scans of this route. */
+  async inPlace<T>({ request, raw }: FastifyReply, read: () => T, principal = request.principal) {
+    const name = `${request.routeOptions.url} ${clientOf(principal, request.ip)}`
+    const release = await takeFor(raw, this.#surveys, name, 1)
+    return await nextSlice().then(read).finally(release)
   }
 
   /** True if the write is small enough to run at once, without reserving memory or yielding. */
@@ -213,6 +218,23 @@ async function ownTurns(): Promise<Turns> {
 
 function costOf({ weight, patched }: Load): number {
   return patched === undefined ? weight : PATCH_COST * weight
+}
+
+/** Takes a share for a response. Disconnects its client if that has stopped reading while others wait for a share. */
+async function takeFor(response: ServerResponse, shares: Shares, name: string, amount: number) {
+  const release = await shares.take(name, amount)
+  const check = (): void => {
+    // Spare a client with an empty send buffer, since it waits for the node.
+    if (response.writableLength > 0 && shares.waiting > 0) response.destroy()
+    else response.setTimeout(STUCK_MS)
+  }
+  response.setTimeout(STUCK_MS, check)
+  return (): void => {
+    // End the timeout with its last listener, or Node would close the connection.
+    if (response.off('timeout', check).listenerCount('timeout') === 0)
+      response.socket?.setTimeout(0)
+    release()
+  }
 }
 
 /** Calls back when a response is finished or aborted. */

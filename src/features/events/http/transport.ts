@@ -1,4 +1,5 @@
 import type { SecureContextOptions } from 'node:tls'
+import { getHeapStatistics } from 'node:v8'
 import { addressAt } from '../../../core/address.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { Peer } from '../peers/peers.ts'
@@ -29,6 +30,8 @@ const MAX_BATCH_CHARACTERS = 1 << 20
 /** Maximum concurrent HTTP requests per peer. At the limit, events queue up and are sent later as one batch. */
 const MAX_REQUESTS = 2
 const MAX_QUEUED = 20_000
+/** The most characters of replicas that wait for one peer. A hanging peer would otherwise let them fill the heap. */
+const MAX_PENDING_CHARACTERS = getHeapStatistics().heap_size_limit / 8
 const MAX_REPLY_BYTES = 64 * 1024 * 1024
 
 const PATH = '/_skerry/events/replicas'
@@ -46,6 +49,8 @@ export class HttpTransport implements PeerTransport {
   readonly #reach: Reach | undefined
   readonly #agents = new Agents()
   readonly #queues = new Map<string, { waiting: Waiting[]; requests: number }>()
+  /** The characters of the replicas that are queued or on their way, by the address of their peer. */
+  readonly #pending = new Map<string, number>()
 
   constructor(options: HttpTransportOptions = {}) {
     this.#tls = options.tls
@@ -58,10 +63,10 @@ export class HttpTransport implements PeerTransport {
 
   put(peer: Peer, replica: Replica): Promise<void> {
     const base = baseOf(peer)
+    this.#admit(base, replica.text.length)
     let queue = this.#queues.get(base)
     if (!queue) this.#queues.set(base, (queue = { waiting: [], requests: 0 }))
     const { waiting } = queue
-    if (waiting.length >= MAX_QUEUED) throw skerryError('EVENTS_OVERLOADED', waiting.length, 0)
     return new Promise((resolve, reject) => {
       waiting.push({ replica, resolve, reject })
       // Wait a microtask, to batch the replicas queued in the same turn.
@@ -70,18 +75,20 @@ export class HttpTransport implements PeerTransport {
   }
 
   async putMany(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]> {
+    this.#admit(baseOf(peer), charactersOf(replicas))
     const answers = await this.#post(baseOf(peer), replicas)
     return answers.map((code, index) => refusalOf(replicas[index]!.key, code))
   }
 
   async get(peer: Peer, key: string): Promise<string | undefined> {
-    const { status, body } = await this.#ask(
-      baseOf(peer),
-      'GET',
-      `${PATH}/${encodeURIComponent(key)}`,
-    )
-    if (status === 404) return undefined
-    return bodyOf(status, body)
+    return textIn(await this.#ask(baseOf(peer), 'GET', pathOf(key)))
+  }
+
+  async peek(peer: Peer, key: string, most: number): Promise<string | number | undefined> {
+    // Expect the whole event too, since earlier releases ignore `most`.
+    const reply = await this.#ask(baseOf(peer), 'GET', `${pathOf(key)}?most=${most}`)
+    const bytes = reply.status === 413 ? /"bytes":(\d+)/.exec(reply.body)?.[1] : undefined
+    return bytes === undefined ? textIn(reply) : Number(bytes)
   }
 
   async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
@@ -96,6 +103,22 @@ export class HttpTransport implements PeerTransport {
 
   close(): void {
     this.#agents.destroy()
+  }
+
+  /** Counts replicas as pending, or refuses them if too many wait for their peer. */
+  #admit(base: string, characters: number): void {
+    const queued = this.#queues.get(base)?.waiting.length ?? 0
+    const pending = this.#pending.get(base) ?? 0
+    if (queued >= MAX_QUEUED || pending >= MAX_PENDING_CHARACTERS) {
+      throw skerryError('EVENTS_OVERLOADED', queued, 0)
+    }
+    this.#pending.set(base, pending + characters)
+  }
+
+  #release(base: string, characters: number): void {
+    const left = (this.#pending.get(base) ?? 0) - characters
+    if (left > 0) this.#pending.set(base, left)
+    else this.#pending.delete(base)
   }
 
   #flush(base: string): void {
@@ -137,7 +160,8 @@ export class HttpTransport implements PeerTransport {
     const rows = replicas.map(({ key, text, onBehalfOf }) =>
       onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
     )
-    const { status, body } = await this.#ask(base, 'POST', PATH, JSON.stringify(rows))
+    const asked = this.#ask(base, 'POST', PATH, JSON.stringify(rows))
+    const { status, body } = await asked.finally(() => this.#release(base, charactersOf(replicas)))
     const answers: unknown = JSON.parse(bodyOf(status, body))
     if (Array.isArray(answers) && answers.length === replicas.length) {
       return answers as readonly unknown[]
@@ -145,17 +169,22 @@ export class HttpTransport implements PeerTransport {
     throw skerryError('JSON_INVALID', 'one answer for each replica is expected')
   }
 
-  #ask(base: string, method: string, path: string, body = ''): Promise<Reply> {
+  async #ask(base: string, method: string, path: string, body = ''): Promise<Reply> {
     const { timeoutMs, headers } = this.#options
     return exchange({
       ...{ url: new URL(addressAt(base, path)), method, timeoutMs, agents: this.#agents },
       headers: headers({ url: base, method, path, body }),
       tls: this.#tls?.(),
       reach: this.#reach,
-      body: method === 'GET' ? undefined : body,
+      // Pass bytes, which wait for a slow peer outside the heap.
+      body: method === 'GET' ? undefined : Buffer.from(body),
       maxBytes: MAX_REPLY_BYTES,
     })
   }
+}
+
+function charactersOf(replicas: readonly Replica[]): number {
+  return replicas.reduce((sum, { text }) => sum + text.length, 0)
 }
 
 function refusalOf(key: string, code: unknown): Error | undefined {
@@ -169,6 +198,14 @@ function baseOf(peer: Peer): string {
   const url = peer['url']
   if (typeof url === 'string') return url
   throw skerryError('EVENTS_PEER_INVALID', `'${peer.id}' has no url`)
+}
+
+function pathOf(key: string): string {
+  return `${PATH}/${encodeURIComponent(key)}`
+}
+
+function textIn({ status, body }: Reply): string | undefined {
+  return status === 404 ? undefined : bodyOf(status, body)
 }
 
 function bodyOf(status: number, body: string): string {

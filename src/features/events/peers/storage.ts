@@ -1,7 +1,7 @@
 import { SkerryError, skerryError } from '../../../core/errors.ts'
-import { comparing, equalJson } from '../../../core/json.ts'
-import { scanningData } from '../../../core/json-scan.ts'
-import { atOnce, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
+import { comparing } from '../../../core/json.ts'
+import { scanningJson } from '../../../core/json-scan.ts'
+import type { Steps } from '../../../core/turns.ts'
 
 /** A completion callback, called with an error on failure and with no argument on success. */
 export type Answer = (error?: unknown) => void
@@ -81,6 +81,8 @@ export interface ReplicaStore {
    */
   writeReplicas?(replicas: readonly StoredReplica[]): Promise<readonly unknown[]>
   readReplica(key: string): Promise<string | undefined>
+  /** The size of a replica in bytes, found without reading it; 0 if there is none. */
+  sizeOf?(key: string): number
   rangeReplicas(range: ReplicaRange): Promise<ReplicaPage>
 }
 
@@ -161,20 +163,12 @@ export function eventText(event: unknown): string {
   return text
 }
 
-/** Does the work of {@link comparingEvents} without a pause. */
-export function sameEvent(a: string, b: string): boolean {
-  return atOnce(comparingEvents(a, b))
-}
-
-/**
- * Compares two JSON texts by value, without rounding numbers. Invalid JSON equals only the identical text. So does long
- * JSON beyond the limits of an entry, since parsing it could exhaust the heap.
- */
+/** Compares two JSON texts by value, without rounding numbers. Invalid JSON equals only the identical text. */
 export function* comparingEvents(a: string, b: string): Steps<boolean> {
+  if (a === b) return true
   try {
-    if (a === b || a.length + b.length < STEP_CHARACTERS) return equalJson(a, b)
-    yield* scanningData(a)
-    yield* scanningData(b)
+    yield* scanningJson(a)
+    yield* scanningJson(b)
   } catch (error) {
     if (error instanceof SkerryError) return false
     throw error

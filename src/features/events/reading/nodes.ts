@@ -1,7 +1,15 @@
 import { skerryError } from '../../../core/errors.ts'
+import { serial } from '../../../core/serial.ts'
+import { Shares } from '../../../core/shares.ts'
+import { STEP_CHARACTERS, Turns } from '../../../core/turns.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
-import type { ReplicaPage, ReplicaRange, ReplicaStore } from '../peers/storage.ts'
+import {
+  comparingEvents,
+  type ReplicaPage,
+  type ReplicaRange,
+  type ReplicaStore,
+} from '../peers/storage.ts'
 import type { PeerTransport, Replica } from '../peers/transport.ts'
 import type { WalkSource } from './walk.ts'
 
@@ -10,12 +18,26 @@ export interface ReachableNodes {
   readonly down: readonly string[]
 }
 
+/** Reads one event's JSON text from the node `id`; undefined if that node lacks the event. */
+export type ReadReplica = (id: string) => Promise<string | undefined>
+
+/** The size of a long event, in bytes. Its reader waits for a share of {@link READING}. */
+const LONG_EVENT = 64 * 1024
+
+/** The memory for long events that are being read, in bytes: for all readers, and for each. */
+const READING = { total: 64 * 1024 * 1024, each: 32 * 1024 * 1024 }
+
+/** The memory that a read takes for each byte of the event. It has the bytes, and a text that may be twice as large. */
+const COPIES = 3
+
 /** Uniform read and write access to the replicas on this node and its peers, with a timeout for peers. */
 export class Nodes {
   readonly #options: ResolvedOptions
   readonly #store: ReplicaStore
   readonly #transport: PeerTransport
   readonly #peers: PeerBook
+  readonly #memory = new Shares(READING)
+  readonly #inTurn = serial()
 
   constructor(
     options: ResolvedOptions,
@@ -67,9 +89,48 @@ export class Nodes {
     else await this.#withTimeout(this.#transport.put(this.#peer(id).peer, replica))
   }
 
-  async get(id: string, key: string): Promise<string | undefined> {
+  /** Runs a task that reads one event. A long event is read within the memory of `reader`, held until the task ends. */
+  async reading<T>(
+    key: string,
+    reader: string,
+    task: (read: ReadReplica) => Promise<T>,
+  ): Promise<T> {
+    let reserved: Promise<() => void> | undefined
+    let first: string | undefined
+    const readLong = async (id: string, bytes: number) => {
+      await (reserved ??= this.#memory.take(reader, COPIES * bytes))
+      await this.#options.env.nextSlice?.(false)
+      const text = await this.#get(id, key)
+      // Keep one copy of equal replicas.
+      return text === (first ??= text) ? first : text
+    }
+    const read: ReadReplica = async (id) => {
+      const bytes = id === this.localId ? (this.#store.sizeOf?.(key) ?? 0) : 0
+      if (reserved || bytes > LONG_EVENT) return readLong(id, bytes)
+      const found = await (id === this.localId ? this.#get(id, key) : this.#peek(id, key))
+      return typeof found === 'number' ? readLong(id, found) : found
+    }
+    return task(read).finally(async () => (await reserved)?.())
+  }
+
+  /** Tells if replicas are equal as JSON. Long ones are compared in slices, and one pair at a time. */
+  async agree([first = '', ...others]: readonly string[]): Promise<boolean> {
+    for (const other of others.filter((text) => text !== first)) {
+      const compare = () => new Turns(this.#options.env).run(comparingEvents(first, other))
+      const isShort = first.length + other.length < STEP_CHARACTERS
+      if (!(await (isShort ? compare() : this.#inTurn(compare)))) return false
+    }
+    return true
+  }
+
+  async #get(id: string, key: string): Promise<string | undefined> {
     if (id === this.localId) return this.#store.readReplica(key)
     return this.#withTimeout(this.#transport.get(this.#peer(id).peer, key))
+  }
+
+  #peek(id: string, key: string): Promise<string | number | undefined> {
+    const peeking = this.#transport.peek?.(this.#peer(id).peer, key, LONG_EVENT)
+    return peeking ? this.#withTimeout(peeking) : this.#get(id, key)
   }
 
   #sourceOf(placed: PlacedPeer): WalkSource {

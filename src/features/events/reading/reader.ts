@@ -1,11 +1,10 @@
 import { skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { isExpired } from '../peers/attempt.ts'
-import type { Nodes } from './nodes.ts'
+import type { Nodes, ReadReplica } from './nodes.ts'
 import { subjectOf } from '../log/subjects.ts'
 import { planRepair } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
-import { sameEvent } from '../peers/storage.ts'
-import { walk, type Held, type WalkedRow } from './walk.ts'
+import { walk, type WalkedRow } from './walk.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'
 import { quorum } from '../placement/commit.ts'
@@ -49,8 +48,16 @@ interface Census {
   readonly conflict: boolean
 }
 
+/** The caller for whom a server reads an event. */
+export interface Caller {
+  /** The name under which long events count against the caller's share of memory. */
+  readonly name: string
+  /** Takes over an event of this length. The event keeps the memory of its read until this resolves. */
+  hold(characters: number): Promise<void>
+}
+
 interface Lookup {
-  readonly key: string
+  readonly read: ReadReplica
   readonly replicationFactor: number
   /** The ids of all nodes. The nodes that should hold a replica of the event come first. */
   readonly ids: readonly string[]
@@ -66,9 +73,9 @@ async function takeCensus(nodes: Nodes, lookup: Lookup): Promise<Census> {
   const { ids, replicationFactor } = lookup
   const down = new Set(nodes.all().down)
   const up = ids.filter((id) => !down.has(id))
-  const answers = await ask(nodes, up.slice(0, replicationFactor), lookup)
+  const answers = await ask(up.slice(0, replicationFactor), lookup)
   if (answers.some(({ text }) => text === undefined)) {
-    answers.push(...(await ask(nodes, up.slice(replicationFactor), lookup)))
+    answers.push(...(await ask(up.slice(replicationFactor), lookup)))
   }
   const held = answers.filter((answer): answer is { id: string; text: string } => {
     return typeof answer.text === 'string'
@@ -79,17 +86,17 @@ async function takeCensus(nodes: Nodes, lookup: Lookup): Promise<Census> {
     holders: held.map(({ id }) => id),
     lacking: answers.filter((answer) => answer.text === undefined).map(({ id }) => id),
     unknown: [...answers.filter((answer) => answer.text === null).map(({ id }) => id), ...down],
-    conflict: held.some((other) => !sameEvent(text as string, other.text)),
+    conflict: !(await nodes.agree(held.map((answer) => answer.text))),
   }
 }
 
 /** A node's reply to a read. `text` is undefined if the node lacks the event, and null if the node did not answer. */
 type ReadReply = { readonly id: string; readonly text: string | undefined | null }
 
-function ask(nodes: Nodes, ids: readonly string[], lookup: Lookup): Promise<ReadReply[]> {
+function ask(ids: readonly string[], lookup: Lookup): Promise<ReadReply[]> {
   return Promise.all(
     ids.map((id) =>
-      nodes.get(id, lookup.key).then(
+      lookup.read(id).then(
         (text) => {
           if (text !== undefined) lookup.found(text)
           return { id, text }
@@ -122,12 +129,27 @@ export class Reader {
    * @param found receives the event's text before the repair starts, or undefined if the event does not exist
    * @throws SKERRY_EVENTS_INCOMPLETE
    */
-  async get(key: string, found: (text: string | undefined) => void): Promise<void> {
+  get(key: string, found: (text: string | undefined) => void, caller?: Caller): Promise<void> {
+    return this.#host.nodes.reading(key, caller?.name ?? '', async (read) => {
+      let held: Promise<void> | undefined
+      const hand = (text: string | undefined): void => {
+        held ??= text === undefined ? undefined : caller?.hold(text.length).then(() => found(text))
+        if (held === undefined) found(text)
+      }
+      await this.#get(key, read, hand).finally(() => held)
+    })
+  }
+
+  async #get(
+    key: string,
+    read: ReadReplica,
+    found: (text: string | undefined) => void,
+  ): Promise<void> {
     const { options, nodes, peers, places } = this.#host
     const { replicationFactor, replicationStrategy } = options
     const { replicas, spares } = place(key, peers.list, replicationFactor - 1, replicationStrategy)
     const ids = [nodes.localId, ...[...replicas, ...spares].map(({ id }) => id)]
-    const asked = await takeCensus(nodes, { key, replicationFactor, ids, found })
+    const asked = await takeCensus(nodes, { read, replicationFactor, ids, found })
     const { text, holders, unknown } = asked
     if (text === undefined) {
       nodes.assertKnown()
@@ -150,7 +172,7 @@ export class Reader {
    * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` nodes are unreachable
    */
   async *scan(options: ScanOptions): AsyncGenerator<readonly StoredText[], void> {
-    const { nodes, conflict } = this.#host
+    const { nodes } = this.#host
     const { from = '', to, subject, maxUnreachable = minReplicas(this.#host.options) - 1 } = options
     const isWanted = this.#filterBy(subject)
     if (options.maxUnreachable === undefined) nodes.assertKnown()
@@ -164,8 +186,15 @@ export class Reader {
     for (const id of down) unreachable(id)
     const range = { from, below: to, limit: this.#host.options.pageRows, subject }
     for await (const batch of walk(sources, { ...range, unreachable })) {
-      yield batch.map((row) => ({ key: row.key, text: agreedText(row, conflict) })).filter(isWanted)
+      for (const row of batch.filter(hasTwoTexts)) await this.#reportConflict(row)
+      yield batch.map((row) => ({ key: row.key, text: leastText(row) })).filter(isWanted)
     }
+  }
+
+  async #reportConflict({ key, holders }: WalkedRow): Promise<void> {
+    const { nodes, conflict } = this.#host
+    const ids = holders.map(({ id }) => id)
+    if (!(await nodes.agree(holders.map(({ value }) => value)))) conflict(key, ids)
   }
 
   /**
@@ -196,17 +225,11 @@ function isFailure(made: PromiseSettledResult<void> | undefined): boolean {
   return made?.status === 'rejected' && !isExpired(made.reason)
 }
 
-/** The event's JSON text. If replicas conflict, reports the conflict and picks a text deterministically. */
-function agreedText({ key, holders }: WalkedRow, conflict: ReportConflict): string {
-  const [first, ...others] = holders as readonly [Held, ...Held[]]
-  if (others.every(({ value }) => value === first.value)) return first.value
-  const texts = holders.map(({ value }) => value).sort()
-  const [text] = texts as [string, ...string[]]
-  if (!texts.every((other) => sameEvent(text, other))) {
-    conflict(
-      key,
-      holders.map(({ id }) => id),
-    )
-  }
-  return text
+function hasTwoTexts({ holders }: WalkedRow): boolean {
+  return holders.some(({ value }) => value !== holders[0]!.value)
+}
+
+/** Picks the text of an event, so that all nodes give the same one even if its replicas differ. */
+function leastText({ holders }: WalkedRow): string {
+  return holders.reduce((least, held) => (held.value < least.value ? held : least)).value
 }

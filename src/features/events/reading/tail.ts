@@ -42,21 +42,19 @@ export class Tail {
   }
 
   /** Yields new events in batches until {@link close} is called. */
-  async *batches(): AsyncGenerator<readonly StoredText[], void> {
+  async *batches(): AsyncGenerator<StoredText[], void> {
     const { env, pollMs = 1_000, overlapMs = 10_000, maxUnreachable, failed } = this.#options
     const { signal } = this.#closing
+    // Touch single events only in other methods. A waiting generator keeps the last one that it touched in memory.
     while (!signal.aborted) {
       const windowStart = keyAt(wallMs(env) - overlapMs)
       try {
         const range = { from: this.#from, maxUnreachable }
         for await (const batch of this.#source.scanTexts(range)) {
-          const fresh = batch.filter(({ key }) => !this.#seen.has(key))
-          for (const { key } of fresh) this.#seen.add(key)
+          const fresh = this.#unseen(batch)
           if (fresh.length > 0) yield fresh
           if (signal.aborted) return
-          // Moving on after each old batch keeps a long backlog out of memory.
-          const last = batch.at(-1)?.key
-          if (last !== undefined && last < windowStart) this.#advance(`${last}\0`)
+          this.#passIfOld(batch, windowStart)
         }
         this.#advance(windowStart)
       } catch (error) {
@@ -70,6 +68,19 @@ export class Tail {
   /** Stops following events, interrupting any wait between polls. */
   close(): void {
     this.#closing.abort()
+  }
+
+  /** Picks the events that are new, and notes them as seen. */
+  #unseen(batch: readonly StoredText[]): StoredText[] {
+    const fresh = batch.filter(({ key }) => !this.#seen.has(key))
+    for (const { key } of fresh) this.#seen.add(key)
+    return fresh
+  }
+
+  /** Moves on after a batch that lies before the window, which keeps a long backlog out of memory. */
+  #passIfOld(batch: readonly StoredText[], windowStart: string): void {
+    const last = batch.at(-1)?.key
+    if (last !== undefined && last < windowStart) this.#advance(`${last}\0`)
   }
 
   #advance(from: string): void {

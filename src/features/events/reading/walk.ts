@@ -1,3 +1,4 @@
+import { PAGE_CHARACTERS } from '../log/records.ts'
 import type { ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
 
 export interface WalkSource {
@@ -101,7 +102,7 @@ class Cursor {
     return value
   }
 
-  /** Loads the next page if the current one is used up, and prefetches the one after it. */
+  /** Loads the next page if the current one is used up, and prefetches the one after it unless this one is long. */
   async fill(): Promise<void> {
     if (!this.mustFill) return
     const page = await (this.#next ?? this.#fetch())
@@ -111,7 +112,8 @@ class Cursor {
     this.start = page?.log?.start ?? this.start
     const last = this.#rows.at(-1)
     if (last) this.#from = `${last[0]}\0`
-    this.#next = this.#more ? this.#fetch() : undefined
+    const isLong = (last?.[1].length ?? 0) > PAGE_CHARACTERS
+    this.#next = this.#more && !isLong ? this.#fetch() : undefined
     this.#next?.catch(() => undefined) // it is awaited by the next fill, if there is one
   }
 

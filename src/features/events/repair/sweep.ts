@@ -1,11 +1,10 @@
 import { messageOf } from '../../../core/errors.ts'
 import { isExpired } from '../peers/attempt.ts'
-import type { Nodes } from '../reading/nodes.ts'
+import type { Nodes, ReadReplica } from '../reading/nodes.ts'
 import { avalanche } from '../../cluster/ring/hash.ts'
 import { hashOf } from '../peers/peers.ts'
 import { planRepair, type RepairPlan, type RepairReport } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
-import { sameEvent } from '../peers/storage.ts'
 import type { UnderReplicatedEvents } from './under-replicated.ts'
 import { walk, type WalkedRow } from '../reading/walk.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -30,6 +29,9 @@ export interface SweepHost {
 }
 
 const PARALLEL_COPIES = 32
+
+/** The name under which repairs read long events. It gives them a share of memory beside those of callers. */
+const REPAIR = 'repair'
 
 const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirmed: 0 }
 
@@ -89,7 +91,7 @@ export class Sweep {
     }
     if (shared && repairerOf(key, holders) !== nodes.localId) return
     const reasons: string[] = []
-    const plan = await this.#copy(key, holders, reasons)
+    const plan = await nodes.reading(key, REPAIR, (read) => this.#copy(key, read, holders, reasons))
     if (plan.unconfirmed > 0) this.#counts.unconfirmed++
     if (plan.missing > 0) this.#counts.missing++
     else if (!underReplicated.has(key)) return
@@ -100,7 +102,12 @@ export class Sweep {
    * Creates an event's missing replicas. If a node fails, tries the next best one. The result says how many replicas
    * are still missing.
    */
-  async #copy(key: string, holders: string[], reasons: string[]): Promise<RepairPlan> {
+  async #copy(
+    key: string,
+    read: ReadReplica,
+    holders: string[],
+    reasons: string[],
+  ): Promise<RepairPlan> {
     const { places } = this.#host
     const { replicationFactor } = this.#host.options
     const rule = places.ruleFor(key, holders)
@@ -114,7 +121,7 @@ export class Sweep {
       if (target === undefined) return plan
       lacking = lacking.filter((id) => id !== target)
       try {
-        text ??= await this.#fetch(key, holders)
+        text ??= await readFromAny(read, holders)
         await this.#host.nodes.put(target, { key, text })
         holders.push(target)
         this.#counts.copied++
@@ -131,27 +138,31 @@ export class Sweep {
     return `no answer from ${[...this.#unreachable.keys()].join(', ')}`
   }
 
-  async #fetch(key: string, holders: readonly string[]): Promise<string> {
-    let failure: unknown = new Error('nobody has it any more')
-    for (const id of holders) {
-      try {
-        const text = await this.#host.nodes.get(id, key)
-        if (text !== undefined) return text
-      } catch (error) {
-        failure = error
-      }
-    }
-    throw failure
-  }
-
   /**
    * True if the nodes' copies of an event are equal as JSON. Unlike their digests, this ignores the order of fields.
    */
-  async #replicasAgree(key: string, holders: readonly string[]): Promise<boolean> {
-    const asked = await Promise.allSettled(holders.map((id) => this.#fetch(key, [id])))
-    const texts = asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
-    return texts.every((text) => sameEvent(texts[0] as string, text))
+  #replicasAgree(key: string, holders: readonly string[]): Promise<boolean> {
+    const { nodes } = this.#host
+    return nodes.reading(key, REPAIR, async (read) => {
+      const asked = await Promise.allSettled(holders.map((id) => readFromAny(read, [id])))
+      return nodes.agree(
+        asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),
+      )
+    })
   }
+}
+
+async function readFromAny(read: ReadReplica, holders: readonly string[]): Promise<string> {
+  let failure: unknown = new Error('nobody has it any more')
+  for (const id of holders) {
+    try {
+      const text = await read(id)
+      if (text !== undefined) return text
+    } catch (error) {
+      failure = error
+    }
+  }
+  throw failure
 }
 
 /** Picks the node that repairs an event, by rendezvous hashing over the nodes that have the event. */

@@ -20,6 +20,7 @@ import { MemoryEngine } from '../../../store/memory.ts'
 import type { BackupPart } from '../../../server/feature.ts'
 import { logConversion, logDamage } from '../../../server/disk-log.ts'
 import { EventDamage } from './damage.ts'
+import { inRounds } from './shares.ts'
 import { KnownMembers } from './known-members.ts'
 import { eventRoutes, refuseRepeats, unreachableOf } from './routes.ts'
 import type { Logger } from '../../../server/log.ts'
@@ -118,7 +119,12 @@ export class EventNode {
       const { env, logger } = this.#parts
       const maxUnreachable = unreachableOf(request.query.maxUnreachable)
       const failed = (error: unknown) => logger.warn({ err: error }, 'tail of events')
-      const tail = new Tail(coordinator, { env, from: request.query.from, maxUnreachable, failed })
+      const tail = new Tail(inRounds(reply, coordinator), {
+        env,
+        from: request.query.from,
+        maxUnreachable,
+        failed,
+      })
       const stream = streams.begin(reply, () => tail.close())
       sendTail(tail, stream).catch(failed)
     })
@@ -155,7 +161,8 @@ interface TailQuery {
 
 async function sendTail(tail: Tail, stream: LiveStream): Promise<void> {
   for await (const batch of tail.batches()) {
-    stream.send(batch.map(eventLine).join('').trimEnd())
+    // Empty the batch, or it would stay in memory until the next one comes.
+    stream.send(batch.splice(0).map(eventLine).join('').trimEnd())
     await stream.drained()
   }
   stream.end()

@@ -49,5 +49,8 @@ export const operations: Record<string, Operation> = {
     'digests',
     'subject',
   ),
-  'GET /_skerry/events/replicas/:key': look('One replica.'),
+  'GET /_skerry/events/replicas/:key': look(
+    'One replica; only its size if it has over `most` bytes.',
+    'most',
+  ),
 }

@@ -13,7 +13,7 @@ import { single } from '../../../server/rest/query.ts'
 import { sendAll } from '../../../server/http/ending.ts'
 import { batchRoute } from './batch.ts'
 import { readingEvent, readInTurns } from './bodies.ts'
-import { makeRoom, paged, surveyed } from './shares.ts'
+import { callerOf, makeRoom, paged, surveyed } from './shares.ts'
 
 export interface EventRoutesOptions {
   readonly coordinator: Coordinator
@@ -67,7 +67,7 @@ export async function refuseRepeats(request: FastifyRequest): Promise<void> {
 type Query = Readonly<Record<string, string | undefined>>
 
 function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
-  const { coordinator, log, generateKey } = options
+  const { coordinator, generateKey } = options
   app.post<{ Querystring: Query; Body: string }>('/', async (request, reply) => {
     const { level, key = generateKey() } = request.query
     if (level !== undefined && !isCommitLevel(level))
@@ -79,8 +79,7 @@ function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   batchRoute(app, options)
   app.get<{ Params: { key: string } }>('/:key', async (request, reply) => {
     const { key } = request.params
-    await makeRoom(reply, log, key)
-    const text = await coordinator.getText(key)
+    const text = await coordinator.getText(key, callerOf(reply))
     if (text === undefined) throw skerryError('NOT_FOUND', key)
     return reply.type('application/json').send(text)
   })
@@ -127,13 +126,21 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
     }
     return answers
   })
-  app.get<{ Params: { key: string } }>('/replicas/:key', async (request, reply) => {
-    const { key } = request.params
-    await makeRoom(reply, log, key)
-    const text = await log.readReplica(key)
-    if (text === undefined) throw skerryError('NOT_FOUND', key)
-    return reply.type('application/json').send(text)
-  })
+  app.get<{ Params: { key: string }; Querystring: Query }>(
+    '/replicas/:key',
+    async (request, reply) => {
+      const { key } = request.params
+      const [bytes, most] = [log.sizeOf(key), Number(request.query['most'])]
+      if (bytes > most) {
+        const { status, code, message } = skerryError('BODY_TOO_LARGE', most)
+        return reply.code(status).send({ code, message, bytes })
+      }
+      await makeRoom(reply, bytes)
+      const text = await log.readReplica(key)
+      if (text === undefined) throw skerryError('NOT_FOUND', key)
+      return reply.type('application/json').send(text)
+    },
+  )
   app.get<{ Querystring: Query }>('/replicas', async (request, reply) => {
     const { from = '', below, digests, subject } = request.query
     const asked = Math.floor(Number(request.query['limit']))

@@ -1,15 +1,15 @@
 /** Keeps reads of long events within a caller's share of the node. An application's own Fastify has no such shares. */
 import type { FastifyReply } from 'fastify'
-import { SkerryError } from '../../../core/errors.ts'
 import { type Capacity, SMALL_BYTES } from '../../../server/access/capacity.ts'
 import { clientOf } from '../../../server/access/client.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
-import type { EventLog } from '../log/log.ts'
 import type { ReplicaPage } from '../peers/storage.ts'
+import type { Caller, ScanOptions, StoredText } from '../reading/reader.ts'
+import type { TailSource } from '../reading/tail.ts'
+import { PAGE_CHARACTERS } from '../log/records.ts'
 
 /** Waits until a long event may be read and sent: for the caller's share of memory, and for a time slice. */
-export async function makeRoom(reply: FastifyReply, log: EventLog, key: string): Promise<void> {
-  const size = sizeIfReadable(log, key)
+export async function makeRoom(reply: FastifyReply, size: number): Promise<void> {
   if (size < SMALL_BYTES) return
   await capacityOf(reply)?.hold(reply, size)
   await machineEnv.nextSlice?.(false)
@@ -27,7 +27,7 @@ export async function paged(
 ): Promise<ReplicaPage> {
   const capacity = capacityOf(reply)
   if (capacity === undefined) return read()
-  const release = await capacity.lists.take(callerOf(reply), 1)
+  const release = await capacity.lists.take(callerOf(reply).name, 1)
   try {
     await machineEnv.nextSlice?.(false)
     const page = await read()
@@ -39,20 +39,63 @@ export async function paged(
   }
 }
 
-function sizeIfReadable(log: EventLog, key: string): number {
-  try {
-    return log.sizeOf(key)
-  } catch (error) {
-    // Go on despite a disk error. The read meets it again, and may still get the event from a peer.
-    if (error instanceof SkerryError) return 0
-    throw error
+/**
+ * Makes the source of a tail. It scans in rounds, and each takes one of the caller's places for scans. A slow reader
+ * keeps no place, only the memory of the round that it is being sent.
+ */
+export function inRounds(reply: FastifyReply, source: TailSource): TailSource {
+  const { capacity } = reply.server
+  const round = async (options: ScanOptions) => {
+    const { events, characters } = await firstPage(
+      reply.raw.destroyed ? [] : source.scanTexts(options),
+    )
+    const next = characters < PAGE_CHARACTERS ? undefined : `${events.at(-1)!.key}\0`
+    const release = characters < SMALL_BYTES ? undefined : await capacity.reserve(reply, characters)
+    return { events, next, release }
   }
+  return {
+    async *scanTexts(options) {
+      for (let { from } = options; ;) {
+        const { events, next, release } = await capacity.inPlace(reply, () =>
+          round({ ...options, from }),
+        )
+        try {
+          yield events
+        } finally {
+          // Empty the list, since waiting generators keep their variables.
+          events.length = 0
+          release?.()
+        }
+        if (next === undefined) return
+        from = next
+      }
+    },
+  }
+}
+
+/** Reads batches until they make up a page, or the scan ends. */
+async function firstPage(batches: AsyncIterable<readonly StoredText[]> | []) {
+  const events: StoredText[] = []
+  let characters = 0
+  for await (const batch of batches) {
+    for (const event of batch) {
+      characters += event.key.length + event.text.length
+      events.push(event)
+    }
+    if (characters >= PAGE_CHARACTERS) break
+  }
+  return { events, characters }
 }
 
 function capacityOf({ server }: FastifyReply): Capacity | undefined {
   return server.hasDecorator('capacity') ? server.capacity : undefined
 }
 
-function callerOf({ request }: FastifyReply): string {
-  return clientOf(request.principal, request.ip)
+export function callerOf(reply: FastifyReply): Caller {
+  const { principal, ip } = reply.request
+  const capacity = capacityOf(reply)
+  return {
+    name: capacity ? clientOf(principal, ip) : '',
+    hold: async (characters) => capacity?.hold(reply, characters),
+  }
 }

@@ -147,9 +147,9 @@ export class Puller {
 
   /** Merges the leader's changes since the last pull. A delta lists its deletes explicitly. */
   async #mergeDelta(delta: Delta, { lastEntry, cursor, incarnation }: PullStart): Promise<void> {
-    const { key, leader } = this.#options
+    const { key, leader, env } = this.#options
     const { entries, deleted } = delta
-    const lost = await mergeEntries(key, [...entries.values()], leader)
+    const lost = await mergeEntries(key, [...entries.values()], leader, env)
     this.#resend(await this.#findLostWrites(lost, cursor))
     const tombstones = [...deleted].map(([path, time]) => tombstone(path, time, ''))
     if (tombstones.length > 0) await key.store.merge(tombstones, { peer: leader })
@@ -161,11 +161,11 @@ export class Puller {
    * deleted them or lost them.
    */
   async #mergeFullList(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
-    const { key, remote, leader, removed } = this.#options
+    const { key, remote, leader, removed, env } = this.#options
     const { lastEntry, cursor } = start
     // Check before merging: a newly merged entry proves nothing about the last pull.
     const hasUnchangedEntry = await this.#hasUnchangedEntry(listed)
-    const lost = await mergeEntries(key, [...listed.values()], leader)
+    const lost = await mergeEntries(key, [...listed.values()], leader, env)
     const overruled = await this.#findLostWrites(lost, cursor)
     const missing = await this.#findUnlisted(listed, cursor)
     // Identify the leader again: another process may have served the list.
@@ -227,12 +227,12 @@ export class Puller {
   async #hasUnchangedEntry(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
     const record = this.#record
     if (record === undefined) return false
-    const { key, outbox } = this.#options
+    const { key, outbox, env } = this.#options
     for (const listed of entries.values()) {
       const stored = await key.store.placed(listed.path)
       if (stored === undefined || stored.seq > record.seq) continue
-      if (isSameWrite(stored.entry, listed) && outbox.isAcknowledged(stored, record.cursor))
-        return true
+      const isAcknowledged = outbox.isAcknowledged(stored, record.cursor)
+      if (isAcknowledged && (await isSameWrite(stored.entry, listed, env))) return true
     }
     return false
   }

@@ -169,7 +169,7 @@ export class Leader {
     const { http, bumpLastEntry } = this.#options
     const release = this.#holds.begin(key)
     try {
-      const isLacking = await collectFrom(http, address, key)
+      const isLacking = await collectFrom(this.#options, address, key)
       // Raise lastEntry above the node's own, or it would not pull the older changes.
       if (isLacking && !isFetching) bumpLastEntry(key, await activityOf(http, address, key))
     } finally {

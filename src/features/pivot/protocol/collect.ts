@@ -1,4 +1,5 @@
 import { type Entry, stampOf } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
 import { peerName } from './address.ts'
 import {
   REQUEST_TIMEOUT_MS,
@@ -18,7 +19,7 @@ const BATCH = 500
  * @returns true if the follower lacks one of the leader's writes or deletes
  */
 export async function collectFrom(
-  http: HttpClient,
+  { http, env }: { readonly http: HttpClient; readonly env: Env },
   address: string,
   key: PivotKey,
 ): Promise<boolean> {
@@ -31,7 +32,7 @@ export async function collectFrom(
   // A Go node answers 500 for a single entry that does not exist.
   const text = status !== 200 ? '[]' : key.isGlob ? body : `[${body}]`
   const { entries } = parseList(text, key)
-  const outdated = await mergeEntries(key, [...entries.values()], peerName(address))
+  const outdated = await mergeEntries(key, [...entries.values()], peerName(address), env)
   for (const lost of outdated) {
     // A Go node accepts only later stamps, so the winner of a tie is written again.
     const tied = (shown?: Entry) =>
@@ -70,6 +71,7 @@ export async function mergeEntries(
   { store }: PivotKey,
   entries: readonly Entry[],
   from: string,
+  env: Env,
 ): Promise<Entry[]> {
   const lost: Entry[] = []
   for (let at = 0; at < entries.length; at += BATCH) {
@@ -77,7 +79,7 @@ export async function mergeEntries(
     const ties: Entry[] = []
     for (const entry of entries.slice(at, at + BATCH)) {
       const stored = await store.newest(entry.path)
-      if (stored !== undefined && isSameWrite(stored, entry)) continue
+      if (stored !== undefined && (await isSameWrite(stored, entry, env))) continue
       if (stored !== undefined && stampOf(stored) > stampOf(entry)) {
         lost.push(entry)
         continue
@@ -89,7 +91,7 @@ export async function mergeEntries(
       await store.merge(newer, { peer: from, repair: true, doubted: pathsOf(newer) })
     for (const entry of ties) {
       const stored = await store.newest(entry.path)
-      if (stored === undefined || !isSameWrite(stored, entry)) lost.push(entry)
+      if (stored === undefined || !(await isSameWrite(stored, entry, env))) lost.push(entry)
     }
   }
   return lost

@@ -1,4 +1,5 @@
 import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
 import type { Writer } from '../../../store/store.ts'
 import type { PivotKey } from './keys.ts'
 import type { PivotPeers } from './peers.ts'
@@ -30,10 +31,12 @@ export interface PostResult {
  * slightly, so that the peer notices a change and pulls it.
  */
 export class Receiver {
+  readonly #env: Env
   readonly #peers: PivotPeers
   readonly #notifyAll: (key: PivotKey) => void
 
-  constructor(peers: PivotPeers, notifyAll: (key: PivotKey) => void) {
+  constructor(env: Env, peers: PivotPeers, notifyAll: (key: PivotKey) => void) {
+    this.#env = env
     this.#peers = peers
     this.#notifyAll = notifyAll
   }
@@ -47,7 +50,9 @@ export class Receiver {
     // No version was stored, so the posted one is withheld.
     if (stored === undefined) return { hidden: true }
     if (stored.data === null) return { deleted: stampOf(stored) }
-    const isHidden = isSameWrite(stored, entry) && isDeferred(stored, await store.read(target.path))
+    const isHidden =
+      isDeferred(stored, await store.read(target.path)) &&
+      (await isSameWrite(stored, entry, this.#env))
     return isHidden ? { hidden: true } : {}
   }
 
@@ -55,7 +60,7 @@ export class Receiver {
     const { store } = target.key
     const stored = await store.newest(target.path)
     if (stored === undefined) return this.#merge(target, entry)
-    if (isSameWrite(stored, entry)) return
+    if (await isSameWrite(stored, entry, this.#env)) return
     const stamp = stampOf(entry)
     const shown = await store.read(target.path)
     if (isDeferred(stored, shown)) {
@@ -97,7 +102,7 @@ export class Receiver {
     await store.merge([entry], { peer, by, doubted: new Set([path]) })
     if (entry.data === null) return
     const stored = await store.newest(target.path)
-    const isOverruled = stored !== undefined && !isSameWrite(stored, entry)
+    const isOverruled = stored !== undefined && !(await isSameWrite(stored, entry, this.#env))
     if (isOverruled) await this.#restampWinner(target)
   }
 

@@ -1,9 +1,10 @@
 import { headFault } from '../../../core/codec.ts'
 import { type Entry, entryJson, entryOf, stampOf } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
 import { SkerryError } from '../../../core/errors.ts'
 import { isNarrow } from '../../../core/path.ts'
 import {
-  equalJson,
+  comparing,
   jsonElements,
   jsonMembers,
   parseInt64,
@@ -11,7 +12,7 @@ import {
   stringEnd,
 } from '../../../core/json.ts'
 import { scanningEntry } from '../../../core/json-scan.ts'
-import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
+import { atOnce, endsStep, STEP_CHARACTERS, type Steps, Turns } from '../../../core/turns.ts'
 import type { PivotKey } from './keys.ts'
 
 /** The version of the pivot protocol. Go servers require this exact string. */
@@ -185,8 +186,8 @@ export function parseVersion(text: string): PeerVersion {
  * True if two versions have the same timestamp and JSON value. Other fields are ignored, since Go servers change or
  * drop them.
  */
-export function isSameWrite(a: Entry, b: Entry): boolean {
+export async function isSameWrite(a: Entry, b: Entry, env: Env): Promise<boolean> {
   if (stampOf(a) !== stampOf(b)) return false
   if (a.data === null || b.data === null) return a.data === b.data
-  return equalJson(a.data, b.data)
+  return new Turns(env).run(comparing(a.data, b.data))
 }

@@ -1,0 +1,116 @@
+// @module-tag events
+import type { IncomingMessage } from 'node:http'
+import { expect, test } from 'vitest'
+import { directory } from '../server/directory.ts'
+import { type CappedOptions, CappedNode, PATIENCE } from './node.ts'
+
+/** A long event. Its wide character doubles its memory, so that 20 of them exceed the heap. */
+const LONG = `{"name":7,"text":"€${'x'.repeat(7_000_000)}"}`
+
+/** Starts a node that keeps events on a disk. Its leases are long, so that a busy member is not taken for dead. */
+async function member(replicationFactor: number, first?: CappedNode, more: CappedOptions = {}) {
+  const cluster = { name: 'c', leaseMs: 120_000, ...(first && { registry: first.url }) }
+  const data = await directory()
+  const node = await CappedNode.start({ memory: false, data, cluster, replicationFactor, ...more })
+  const peersOf = async (one: CappedNode) =>
+    (JSON.parse((await one.send('GET', '_skerry/events/status')).text) as { peers: number }).peers
+  for (const one of first ? [first, node] : [])
+    await expect.poll(() => peersOf(one), PATIENCE).toBe(1)
+  return node
+}
+
+/** Stores an event, and resolves to its key. */
+async function storedKey(node: CappedNode, event: string, query = ''): Promise<string> {
+  const { status, text } = await node.send('POST', `_skerry/events${query}`, event)
+  expect(status, text).toBe(201)
+  return (JSON.parse(text) as { key: string }).key
+}
+
+async function storedKeys(node: CappedNode, count: number, query = ''): Promise<string[]> {
+  const keys: string[] = []
+  while (keys.length < count) keys.push(await storedKey(node, LONG, query))
+  return keys
+}
+
+const tailOf = (node: CappedNode, from: string) => node.stream(`_skerry/events/tail?from=${from}`)
+
+/** Reads a tail up to so many events, and resolves to their keys. */
+async function keysIn(tail: IncomingMessage, count: number): Promise<string[]> {
+  const keys: string[] = []
+  let head = ''
+  for await (const chunk of tail.setEncoding('utf8')) {
+    for (const [at, part] of (chunk as string).split('\n').entries()) {
+      if (at > 0 && head !== '' && keys.push(head.split('"')[3]!) === count) return keys
+      head = ((at > 0 ? '' : head) + part).slice(0, 100)
+    }
+  }
+  return keys
+}
+
+test(
+  'many tails of long events stay within the heap, and each gets them all',
+  PATIENCE,
+  async () => {
+    const node = await member(1)
+    const keys = await storedKeys(node, 3)
+    const tails = Array.from({ length: 30 }, async () => keysIn(await tailOf(node, keys[0]!), 3))
+    expect(await Promise.all(tails)).toEqual(Array(30).fill(keys))
+    await node.assertShared('tails')
+  },
+)
+
+test('tails that read nothing hold up no other tail of their caller', PATIENCE, async () => {
+  const node = await member(1)
+  const keys = await storedKeys(node, 2)
+  const stalled = await Promise.all([1, 2, 3].map(() => tailOf(node, keys[0]!)))
+  await expect.poll(() => stalled.every((tail) => tail.readableLength > 1000), PATIENCE).toBe(true)
+  const key = await storedKey(node, '1')
+  expect(await keysIn(await tailOf(node, key), 1)).toEqual([key])
+  expect(await keysIn(stalled[0]!, 3)).toEqual([...keys, key])
+})
+
+test(
+  'many reads of long events that only another node has stay within the heap',
+  PATIENCE,
+  async () => {
+    const holder = await member(1)
+    const keys = await storedKeys(holder, 20)
+    const node = await member(1, holder)
+    const statuses = [...keys, ...keys].map((key) => node.status('GET', `_skerry/events/${key}`))
+    expect(new Set(await Promise.all(statuses))).toEqual(new Set([200]))
+    expect((await node.send('GET', `_skerry/events/${keys[7]}`)).text === LONG).toBe(true)
+    await node.assertShared('reads')
+  },
+)
+
+test('a repair of many long events stays within the heap', PATIENCE, async () => {
+  const holder = await member(2)
+  await storedKeys(holder, 20, '?level=ONE')
+  const node = await member(2, holder)
+  const repair = async () =>
+    JSON.parse((await holder.send('POST', '_skerry/events/repair')).text) as object
+  await expect.poll(repair, PATIENCE).toMatchObject({ events: 20, missing: 0, unconfirmed: 0 })
+  await node.assertShared('the new member')
+  await holder.assertShared('the holder')
+})
+
+test.for(['', '/batch'])(
+  'long events that are posted to events%s for a hanging peer stay within the heap, and reach it later',
+  PATIENCE,
+  async (way) => {
+    // Wait long for the peer, so that the replicas pile up on a slow machine too.
+    const events = { replicaTimeoutMs: 60_000, putTimeoutMs: 120_000 }
+    const node = await member(2, undefined, { events })
+    const peer = await member(2, node)
+    process.kill(peer.pid, 'SIGSTOP')
+    for (let count = 0; count < 20; count++) {
+      const body = way === '' ? LONG : `{"event":${LONG}}`
+      expect(await node.status('POST', `_skerry/events${way}?level=ONE`, body)).toBe(201)
+    }
+    await node.assertShared('puts')
+    process.kill(peer.pid, 'SIGCONT')
+    const repair = async () =>
+      JSON.parse((await node.send('POST', '_skerry/events/repair')).text) as object
+    await expect.poll(repair, PATIENCE).toMatchObject({ events: 20, missing: 0, unconfirmed: 0 })
+  },
+)
