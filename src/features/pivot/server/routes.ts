@@ -7,6 +7,7 @@ import type { Pivot } from '../pivot.ts'
 import { PIVOT_PROTOCOL, PIVOT_ROUTE } from '../protocol/wire.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { Verb } from '../../../server/access/access.ts'
+import { clientOf } from '../../../server/access/client.ts'
 import { type Access, MONITORS, writerIn } from '../../../server/access/policy.ts'
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
 import { sendText } from '../../../server/rest/compression.ts'
@@ -99,12 +100,16 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
   app.post(`${PIVOT_ROUTE}/pivot/*`, asksOn('write', pathOf), async (request, reply) => {
     const path = pathOf(request)
     const body = bodyText(request.body as Buffer | undefined)
-    const { deleted, hidden } = await pivot.post(path, body, {
+    const posting = {
       caller: callerOf(request),
       originator: request.headers[ORIGINATOR_HEADER],
       admit: gate.admission(request),
       by: writerIn(request),
-    })
+    }
+    const weight = body.length + (await pivot.lengthOf(path))
+    const { deleted, hidden } = await scheduled(request, weight, () =>
+      pivot.post(path, body, posting),
+    )
     // Go nodes read only the status. Skerry nodes learn from the body why their version is not listed.
     if (deleted !== undefined) return reply.type(JSON_TYPE).send(`{"deleted":${deleted}}`)
     if (hidden) return reply.type(JSON_TYPE).send('{"hidden":true}')
@@ -116,9 +121,21 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
     gate.assertDeletable(request, path)
     const time = parseInt64(digits)
     if (time < 0n) throw skerryError('REQUEST_INVALID', 'the time of a delete is negative')
-    await pivot.delete(path, time, request.headers[ORIGINATOR_HEADER], callerOf(request))
+    await scheduled(request, await pivot.lengthOf(path), () =>
+      pivot.delete(path, time, request.headers[ORIGINATOR_HEADER], callerOf(request)),
+    )
     return reply.send()
   })
+}
+
+/** Runs a peer's write within its share of memory. `weight` counts the characters that it brings and replaces. */
+function scheduled<T>(
+  request: FastifyRequest,
+  weight: number,
+  write: () => Promise<T>,
+): Promise<T> {
+  const caller = () => clientOf(request.principal, request.ip)
+  return request.server.capacity.write(caller, { weight }, write)
 }
 
 /**
