@@ -148,6 +148,8 @@ test.for(['a disk', 'Redis'])(
       watching.send(JSON.stringify({ id, op: 'watch', path }))
     }
     await node.socket('ranked/*')
+    const tail = redis ? undefined : await node.stream('_skerry/events/tail')
+    tail?.resume()
     const requests = new Requests(SEED)
     // Use a separate random generator, since races decide which entries are missing.
     const refills = new Requests(-SEED)
@@ -205,6 +207,7 @@ test.for(['a disk', 'Redis'])(
       expect(here).toEqual({ ...there, status: 200 })
       await peer.kill()
     }
+    expect(tail?.destroyed, 'the tail was cut off').not.toBe(true)
     console.log(`SKERRY_SEED=${SEED}`, longest, Object.fromEntries(statuses))
     expect(statuses.get(200)).toBeGreaterThan(REQUESTS / 2)
   },

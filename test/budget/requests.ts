@@ -55,7 +55,7 @@ const PAGES = [
 
 /** The ways whose requests may be small, though their work grows with the stored entries. */
 const HERDED =
-  /^(GET|DELETE|PATCH|get|list|watch|add|deliver, many)(?!.*(pipelined|burst|herd))|history|applied/
+  /^(GET|DELETE|PATCH|get|list|watch|add|deliver, many)(?!.*(pipelined|burst|herd))|history|applied|outdated/
 
 const FORMS = ['application/json', 'application/merge-patch+json', 'application/add+json']
 
@@ -69,6 +69,8 @@ export class Requests {
   readonly #deck: (() => Ask)[] = []
   readonly #second = new Date().toISOString().replace(/[-:]|\..*/g, '')
   #stamp = 0n
+  /** The last entry that was sent by the pivot protocol. */
+  #posted = '{"created":1,"data":[]}'
 
   /** The ways in, each named by its route or socket operation and, after a comma, its variant. */
   readonly ways: Readonly<Record<string, () => Ask>> = {
@@ -116,8 +118,15 @@ export class Requests {
     ],
     'POST /_skerry/applied/{path}': () => ['POST', '_skerry/applied/box/a'],
     'POST /_pivot/pivot/{path}': () => {
-      const entry = `{"created":${this.#nextStamp()},"data":${this.#unbounded()}}`
-      return ['POST', '_pivot/pivot/foreign/a', entry]
+      this.#posted = `{"created":${this.#nextStamp()},"data":${this.#unbounded()}}`
+      return ['POST', '_pivot/pivot/foreign/a', this.#posted]
+    },
+    'POST /_pivot/pivot/{path}, again': () => {
+      return ['POST', '_pivot/pivot/foreign/a', this.#posted.replace(/"data":[[{]/, '$& ')]
+    },
+    'POST /_pivot/pivot/{path}, outdated': () => {
+      const path = this.#pick(['foreign/a', 'box/a', 'box/b', 'box/c'])
+      return ['POST', `_pivot/pivot/${path}`, '{"created":1,"data":1}']
     },
     'GET /_pivot/pivot/{path}': () => [
       'GET',
