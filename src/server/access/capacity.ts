@@ -150,7 +150,7 @@ export class Capacity {
   async inPlace<T>({ request, raw }: FastifyReply, read: () => T, principal = request.principal) {
     const name = `${request.routeOptions.url} ${clientOf(principal, request.ip)}`
     const release = await takeFor(raw, this.#surveys, name, 1)
-    return await nextSlice().then(read).finally(release)
+    return nextSlice().then(read).finally(release)
   }
 
   /** True if the write is small enough to run at once, without reserving memory or yielding. */

@@ -110,7 +110,11 @@ export class Nodes {
       const found = await (id === this.localId ? this.#get(id, key) : this.#peek(id, key))
       return typeof found === 'number' ? readLong(id, found) : found
     }
-    return task(read).finally(async () => (await reserved)?.())
+    try {
+      return await task(read)
+    } finally {
+      void reserved?.then((release) => release())
+    }
   }
 
   /** Tells if replicas are equal as JSON. Long ones are compared in slices, and one pair at a time. */

@@ -136,7 +136,11 @@ export class Reader {
         held ??= text === undefined ? undefined : caller?.hold(text.length).then(() => found(text))
         if (held === undefined) found(text)
       }
-      await this.#get(key, read, hand).finally(() => held)
+      try {
+        await this.#get(key, read, hand)
+      } finally {
+        await held
+      }
     })
   }
 
