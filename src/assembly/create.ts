@@ -10,7 +10,6 @@ import { peerHeaders } from '../server/trust/credentials.ts'
 import { AccessControl } from '../server/access-control.ts'
 import { warnIfReadable } from '../server/access/secret-file.ts'
 import type { BuiltInFeature } from '../server/feature.ts'
-import { Streams } from '../server/streams.ts'
 import { guarded, machineEnv } from '../server/machine/env.ts'
 import { SteadyClock } from '../server/machine/steady.ts'
 import { logConversion } from '../server/disk-log.ts'
@@ -52,8 +51,7 @@ export async function createServer(
     if (resolved.data !== undefined) warnIfReadable(resolved.data, resolved.logger ?? silent)
     const { secrets } = accessControl
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
-    const streams = new Streams(env)
-    const context = { store, options: resolved, env, accessControl, headers, streams }
+    const context = { store, options: resolved, env, accessControl, headers }
     for (const plugin of plugins) if (plugin.open) features.push(await plugin.open(context))
     return new Server(context, clock, features)
   } catch (error) {

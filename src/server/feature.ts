@@ -16,7 +16,6 @@ import type { AccessControl } from './access-control.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { Links } from './links/links.ts'
 import type { SocketOperation } from './sockets/live.ts'
-import type { Streams } from './streams.ts'
 import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
 import type { AllOptions, ResolvedOptions, ServerConfig, ServerOptions } from './options/resolve.ts'
@@ -129,7 +128,6 @@ export interface NodeContext {
   readonly accessControl: AccessControl
   /** Makes the credentials of requests to other nodes. */
   readonly headers: PeerHeaders
-  readonly streams: Streams
 }
 
 /** A built-in feature's options and the function that opens it. `assembly/plugins.ts` lists all plugins. */

@@ -16,7 +16,6 @@ import { originForm, outsideUrl, serverUrl } from './http/address.ts'
 import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
 import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
-import type { Streams } from './streams.ts'
 import type { Principal } from './access/access.ts'
 import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf, logFailure } from './http/failure.ts'
@@ -72,7 +71,6 @@ export class Server {
   readonly #builtIn: readonly BuiltInFeature[]
   /** The node's features (plug-ins): first the built-in ones, then those added by the application. */
   readonly #features: Feature[] = []
-  readonly #streams: Streams
   readonly #env: Env
   readonly #logger: Logger
   readonly #accessControl: AccessControl
@@ -98,7 +96,6 @@ export class Server {
     this.#env = env
     this.#logger = options.logger ?? silent
     this.#accessControl = context.accessControl
-    this.#streams = context.streams
     this.#startedMs = env.monotonicMs()
     this.#builtIn = features
     this.#protocol = features.find((feature) => feature.protocol)?.protocol
@@ -264,7 +261,6 @@ export class Server {
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
     await this.#closeHooks.run('stopping', budget, this.#logger)
     const closed = this.app.close()
-    this.#streams.close()
     await budget.within(DRAIN_MS, this.#inFlight.settled())
     await this.#closeHooks.run('drained', budget, this.#logger)
     await budget.within(CLOSE_MS, this.#links.stop())

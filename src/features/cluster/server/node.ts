@@ -17,6 +17,7 @@ import { clusterRoutes, operations } from './routes.ts'
  * background.
  */
 const JOIN_MS = 5000
+import { streamsOf } from './streams.ts'
 
 /**
  * The amount added to fencing tokens after a restore from backup: one year. Tokens are timestamps, so this puts new
@@ -25,7 +26,7 @@ const JOIN_MS = 5000
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
 export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {
-  const { env, options, store, headers, accessControl, streams } = context
+  const { env, options, store, headers, accessControl } = context
   const { logger = silent, data } = options
   const membership = new Membership({
     env,
@@ -41,7 +42,7 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     members: { cluster: membership.uncheckedCluster, joined: () => membership.joined() },
     operations,
     setup: ({ metrics }) => clusterMetrics(metrics, membership),
-    routes: (app) => void app.register(clusterRoutes(membership, streams)),
+    routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env))),
     status: () => membership.status(),
     damage: () => (membership.damage ? [['cluster', membership.damage]] : []),
     backup() {

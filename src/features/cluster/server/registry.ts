@@ -4,7 +4,7 @@ import { REGISTRY_PATH } from '../registry/remote.ts'
 import { type KeeperMessage, type KeeperReply, readKeeperMessage } from '../keepers/messages.ts'
 import { perform } from '../registry/verbs.ts'
 import { skerryError } from '../../../core/errors.ts'
-import type { Streams } from '../../../server/streams.ts'
+import type { Streams } from './streams.ts'
 
 /** Limit on a request body. It fits the largest batch that a client sends: 20,000 long job names. */
 const BODY_LIMIT_BYTES = 32 * 1024 * 1024

@@ -6,7 +6,7 @@ import { parsing } from '../../../core/json.ts'
 import { scanningData, scanningJson } from '../../../core/json-scan.ts'
 import type { Steps } from '../../../core/turns.ts'
 import { act, look, NDJSON, type Operation } from '../../../server/operation.ts'
-import type { LiveStream, Streams } from '../../../server/streams.ts'
+import type { LiveStream, Streams } from './streams.ts'
 import type { Membership } from './membership.ts'
 import { registryRoutes } from './registry.ts'
 

@@ -2,6 +2,7 @@ import { SkerryError } from '../../../core/errors.ts'
 import { reachOf } from '../../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
+import { streamsOf } from '../../cluster/server/streams.ts'
 import { tokenOverTls } from './plain-token.ts'
 import { eventMetrics } from './metrics.ts'
 import { openEventNode } from './node.ts'
@@ -16,7 +17,7 @@ export async function eventsFeature(
   context: NodeContext,
   given: ServerEventsOptions,
 ): Promise<BuiltInFeature> {
-  const { env, options, store, headers, accessControl, streams } = context
+  const { env, options, store, headers, accessControl } = context
   const { logger = silent, secretFile, allowPlainPeerToken } = options
   const events = await openEventNode({
     env,
@@ -44,7 +45,7 @@ export async function eventsFeature(
         .then((cluster) => events.follow(cluster))
         .catch(failed)
     },
-    routes: (app) => events.routes(app, streams),
+    routes: (app) => events.routes(app, streamsOf(app, env)),
     status: () => events.coordinator.status(),
     damage: () => events.damage.found,
     backup: () => events.backup(),

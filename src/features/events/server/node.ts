@@ -27,7 +27,7 @@ import type { Logger } from '../../../server/log.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import type { PeerTls } from '../../../server/access/tls.ts'
 import type { Reach } from '../../cluster/http-exchange.ts'
-import type { LiveStream, Streams } from '../../../server/streams.ts'
+import type { LiveStream, Streams } from '../../cluster/server/streams.ts'
 import type { ResolvedServerEvents } from './options.ts'
 
 export interface EventNodeParts {

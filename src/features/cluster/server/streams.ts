@@ -1,8 +1,8 @@
 import { once } from 'node:events'
-import type { FastifyReply } from 'fastify'
-import type { CancelTimer, Env } from '../core/env.ts'
-import { skerryError } from '../core/errors.ts'
-import { clientOf, ClientCounts } from './access/client.ts'
+import type { FastifyInstance, FastifyReply } from 'fastify'
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { clientOf, ClientCounts } from '../../../server/access/client.ts'
 
 /** The maximum number of streaming HTTP responses that a node keeps open. */
 const STREAMS_MAX = 256
@@ -28,6 +28,18 @@ export interface LiveStream {
   /** Resolves when the stream's buffer has room for more lines, or when the stream has ended. */
   drained(): Promise<void>
   end(): void
+}
+
+const ofServers = new WeakMap<object, Streams>()
+
+/** Returns the streams of a node. Its cluster and its events share them, and they end when it stops. */
+export function streamsOf(app: FastifyInstance, env: Env): Streams {
+  const known = ofServers.get(app.server)
+  if (known) return known
+  const streams = new Streams(env)
+  ofServers.set(app.server, streams)
+  app.addHook('preClose', async () => streams.close())
+  return streams
 }
 
 /** Tracks a node's streaming HTTP responses. They never finish by themselves, so a shutdown ends them. */

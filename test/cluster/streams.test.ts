@@ -5,7 +5,7 @@ import type { FastifyReply } from 'fastify'
 import { expect, test, vi } from 'vitest'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
-import { Streams } from '../../src/server/streams.ts'
+import { Streams } from '../../src/features/cluster/server/streams.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 
 /** A real response on a connection that is read only on request. */
