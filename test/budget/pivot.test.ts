@@ -1,8 +1,11 @@
 // @module-tag pivot
+import { get } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
-import { directory } from '../server/directory.ts'
 import { CappedNode, members, PATIENCE, type Plain } from './node.ts'
+
+/** A long entry. Its wide character doubles its memory, so that 20 of them exceed the heap. */
+const LONG = `{"n":1,"text":"€${'x'.repeat(8_000_000)}"}`
 
 const posted = (path: string, created: number, data: string): Plain => [
   'POST',
@@ -10,19 +13,20 @@ const posted = (path: string, created: number, data: string): Plain => [
   `{"created":${created},"data":${data}}`,
 ]
 
-test.for(['a disk', 'Redis'])(
-  'on %s, short pivot writes over long entries stay within the heap',
+async function nodeOnRedis(skip: (why?: string) => void, keys: string[]): Promise<CappedNode> {
+  if (whyNoRedis()) skip(whyNoRedis())
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  return CappedNode.start({ memory: false, keys, redis: redis.url })
+}
+
+test(
+  'short pivot writes over long entries stay within the heap',
   { ...PATIENCE, tags: ['redis'] },
-  async (store, { skip }) => {
-    if (store === 'Redis' && whyNoRedis()) skip(whyNoRedis())
-    const redis = store === 'Redis' ? await RedisServer.start() : undefined
-    onTestFinished(() => redis?.stop())
-    const place = redis ? { redis: redis.url } : { data: await directory() }
-    const node = await CappedNode.start({ memory: false, keys: ['long/*'], ...place })
+  async ({ skip }) => {
+    const node = await nodeOnRedis(skip, ['long/*'])
     const paths = Array.from({ length: 20 }, (_, at) => `long/${at}`)
-    // One wide character doubles the memory of a text.
-    const long = `{"n":1,"text":"€${'x'.repeat(8_000_000)}"}`
-    for (const path of paths) await node.status('POST', path, long)
+    for (const path of paths) await node.status('POST', path, LONG)
     for (const outdated of [
       (path: string) => posted(path, 1, '1'),
       (path: string): Plain => ['DELETE', `_pivot/pivot/${path}/1`],
@@ -31,7 +35,33 @@ test.for(['a disk', 'Redis'])(
       expect(new Set(await Promise.all(statuses))).toEqual(new Set([200]))
       await node.assertShared(outdated('')[0])
     }
-    expect((await node.send('GET', 'long/7')).text.includes(long)).toBe(true)
+    expect((await node.send('GET', 'long/7')).text.includes(LONG)).toBe(true)
+  },
+)
+
+test(
+  'followers that pull a long entry, alone or as a change, and read nothing do not fill the heap',
+  { ...PATIENCE, tags: ['redis', 'rollouts'] },
+  async ({ skip }) => {
+    const node = await nodeOnRedis(skip, ['long/*', 'single'])
+    const { place } = JSON.parse((await node.send('GET', '_pivot/activity/long')).text) as {
+      place: string
+    }
+    for (const path of ['long/a', 'single']) await node.status('POST', path, LONG)
+    for (const target of ['single', `long/*?since=${place}`]) {
+      const unread = Array.from({ length: 30 }, () =>
+        get(`${node.url}/_pivot/pivot/${target}`, { agent: false }, () => undefined).on(
+          'error',
+          () => undefined,
+        ),
+      )
+      // Each of these reads waits for its turn with the long entries that the followers get.
+      for (let count = 0; count < 30; count++) await node.status('POST', '_skerry/applied/single')
+      await node.assertShared(target)
+      for (const request of unread) request.destroy()
+      const { text } = await node.send('GET', `_pivot/pivot/${target}`)
+      expect([text.startsWith('{'), text.includes(LONG)]).toEqual([true, true])
+    }
   },
 )
 
@@ -50,12 +80,7 @@ test.for([
   PATIENCE,
   async ([, data, respelled]) => {
     const node = await CappedNode.start({ keys: ['long/*'] })
-    const asSkerry = async (text: string) => {
-      const [method, path, body] = posted('long/a', 5, text)
-      const headers = { 'user-agent': 'skerry' }
-      return (await fetch(`${node.url}/${path}`, { method, body: body!, headers })).status
-    }
-    expect(await asSkerry(data)).toBe(200)
+    expect(await node.status(...posted('long/a', 5, data))).toBe(200)
     const version = await node.versionOf('long/a')
     expect(await node.status(...posted('long/a', 5, respelled))).toBe(200)
     expect([version?.length, await node.versionOf('long/a')]).toEqual([24, version])

@@ -61,6 +61,8 @@ export interface PivotStatus {
 
 export interface ListRequest extends ListOptions {
   readonly caller?: Caller
+  /** Waits until the limit on concurrent list reads allows one more. Resolves to a function that frees the place. */
+  readonly admit?: (() => Promise<() => void>) | undefined
   /** Asks for only the changes after this change-feed position. The leader may return the full list anyway. */
   readonly since?: string | undefined
 }
@@ -109,7 +111,7 @@ export class Pivot {
     const changed = (): void => options.changed?.()
     this.#options = options
     this.#activities = new Map(keys.map((key) => [key, new Activity(key, env)]))
-    this.#deltas = new Map(keys.map((key) => [key, new DeltaFeed(key)]))
+    this.#deltas = new Map(keys.map((key) => [key, new DeltaFeed(key, env)]))
     const stores = new Set(keys.map(({ store }) => store))
     this.#removed = new Map(
       [...stores].map((store) => [store, new RemovedEntries(store, env, keepRemovedMs)]),
@@ -238,7 +240,7 @@ export class Pivot {
   async read(
     target: string,
     originator: unknown,
-    { caller = LOCAL_CALLER, since, ...options }: ListRequest = {},
+    { caller = LOCAL_CALLER, since, admit, ...options }: ListRequest = {},
   ): Promise<string | undefined> {
     const key = readKey(this.#options.keys, target) ?? notShared(target)
     const { isGlob, path, store } = key
@@ -246,10 +248,14 @@ export class Pivot {
     const reader = originatorName(originator)
     await (reader === ANONYMOUS ? peers.read(key) : peers.recordContact(reader, [key]))
     if (isGlob && since !== undefined) {
+      const leave = await admit?.()
       const delta = await this.#deltas.get(key)!.since(since)
       if (delta !== undefined) return delta
+      // Keep no place while a follower is asked.
+      leave?.()
     }
     await this.#leader.collectBefore(key, caller)
+    await admit?.()
     if (!isGlob) {
       const [entry] = (await store.list(path)).entries
       return entry && pivotJson(entry)

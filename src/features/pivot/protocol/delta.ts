@@ -1,6 +1,8 @@
 import { type Entry, sizeOf, stampOf } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
 import { jsonElements, jsonMembers, parseInt64 } from '../../../core/json.ts'
 import { lastSegment, matches, pathFault, pathJson } from '../../../core/path.ts'
+import { Turns } from '../../../core/turns.ts'
 import type { Change } from '../../../store/store.ts'
 import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
@@ -27,6 +29,7 @@ export interface Delta extends Listed {
  */
 export class DeltaFeed {
   readonly #key: PivotKey
+  readonly #env: Env
   #seq: number
   /**
    * A counter in every cursor given to followers; incrementing it invalidates them all. That is necessary when a change
@@ -34,7 +37,8 @@ export class DeltaFeed {
    */
   #generation = 0
 
-  constructor(key: PivotKey) {
+  constructor(key: PivotKey, env: Env) {
+    this.#env = env
     this.#key = key
     this.#seq = key.store.seq
   }
@@ -61,7 +65,9 @@ export class DeltaFeed {
     if (changes === undefined || store.horizons().some(({ seq }) => seq > after)) return undefined
     const entries: string[] = []
     const deleted: string[] = []
+    const turns = new Turns(this.#env)
     for (const entry of changes) {
+      if (turns.isOver) await turns.next()
       const shown = await store.read(entry.path)
       if (shown !== undefined) entries.push(pivotJson(shown))
       // A deferred version may hide a delete, which only the full list would show.

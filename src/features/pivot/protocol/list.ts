@@ -7,8 +7,6 @@ const PIECE_CHARACTERS = 1024 * 1024
 export interface ListOptions {
   /** True to list every entry. Otherwise the list omits entries that followers written in Go can't parse. */
   readonly anyPath?: boolean
-  /** Waits until the limit on concurrent list reads allows one more. */
-  readonly admit?: (() => Promise<void>) | undefined
   /** Takes the beginning of a long list, piece by piece, so that the list is never in memory as a whole. */
   readonly send?: ((piece: string) => Promise<void>) | undefined
 }
@@ -20,9 +18,8 @@ export interface ListOptions {
 export async function listJson(
   store: Pick<EntryStore, 'visit'>,
   glob: string,
-  { anyPath, admit, send }: ListOptions,
+  { anyPath, send }: ListOptions,
 ): Promise<{ rest: string; omitted: number }> {
-  if (admit) await admit()
   let rest = '['
   let separator = ''
   let omitted = 0

@@ -1,6 +1,7 @@
 import type { FastifyReply } from 'fastify'
 import { PassThrough } from 'node:stream'
 import { clientOf } from '../../../server/access/client.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import { sendPieces } from '../../../server/rest/compression.ts'
 
 /** A response that turns into a stream when its first piece is sent. A short response is left to the route. */
@@ -15,9 +16,11 @@ export class Pieces {
   }
 
   /** Waits for a place among the lists that are read at once. It is given back once the response has its memory. */
-  async admit(): Promise<void> {
+  async admit(): Promise<() => void> {
     const { request, server } = this.#reply
     this.#leave = await server.capacity.lists.take(clientOf(request.principal, request.ip), 1)
+    await machineEnv.nextSlice?.(false)
+    return this.#leave
   }
 
   /**
@@ -50,7 +53,8 @@ export class Pieces {
   }
 
   /** Ends the stream with its last piece. Returns false if no stream has begun. */
-  end(rest: string | undefined): boolean {
+  async end(rest: string | undefined): Promise<boolean> {
+    await this.#reply.server.capacity.hold(this.#reply, rest?.length ?? 0)
     this.#leave()
     if (rest !== undefined) this.#stream?.end(rest)
     return this.#stream !== undefined

@@ -90,7 +90,7 @@ function readRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions): 
       send: (piece) => pieces.send(piece),
     })
     const json = await reading.catch((error: unknown) => pieces.abort(error))
-    if (pieces.end(json)) return reply
+    if (await pieces.end(json)) return reply
     if (json === undefined) return reply.code(500).type(TEXT_TYPE).send('not found')
     return sendText(reply, json)
   })
