@@ -3,6 +3,7 @@ import { authorMembers } from '../../../core/author.ts'
 import type { Entry } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { assertPattern, matches, pathJson } from '../../../core/path.ts'
+import { Turns } from '../../../core/turns.ts'
 import type { Store, Withheld } from '../../../store/store.ts'
 import { assertMay, type Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
@@ -10,6 +11,8 @@ import { JSON_TYPE } from '../../../server/rest/body.ts'
 import { bodyMembers } from './body.ts'
 import { single } from '../../../server/rest/query.ts'
 import { targetQuery } from '../../../server/http/address.ts'
+import { sendAll } from '../../../server/http/ending.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import type { Links } from '../../../server/links/links.ts'
 
 /** The maximum number of withheld (hidden) versions that one request can list, accept or discard. */
@@ -32,16 +35,11 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
     await links.forget(node)
     return { node }
   })
-  app.get('/_skerry/withheld', operators, async ({ principal, raw }, reply) => {
-    const after = single(targetQuery(raw.url!), 'after')
-    void reply.header('content-type', JSON_TYPE)
+  app.get('/_skerry/withheld', operators, async (request, reply) => {
+    const after = single(targetQuery(request.raw.url!), 'after')
     if (after !== undefined) assertPattern(after)
-    const listed = await readablePage(store, principal, after)
-    const next = listed.length < MAX_WITHHELD_PATHS ? undefined : listed.at(-1)!.entry.path
-    return (
-      `{"count":${store.withheldCount},"withheld":[${listed.map(withheldJson).join(',')}]` +
-      `${horizonsJson(store, listed)}${next === undefined ? '' : `,"next":${JSON.stringify(next)}`}}`
-    )
+    const pieces = pagePieces(store, request.principal, after)
+    return app.capacity.survey(reply, () => sendAll(request, reply.type(JSON_TYPE), pieces))
   })
   app.post<{ Body: Buffer | undefined }>(
     '/_skerry/withheld',
@@ -63,11 +61,11 @@ export function tombstoneRoutes(app: FastifyInstance, store: Store, links: Links
   )
 }
 
-/** Builds a JSON field that tells how far tombstones are purged, for each glob with an entry in `listed`. */
-function horizonsJson(store: Store, listed: readonly Withheld[]): string {
+/** Builds a JSON field that tells how far tombstones are purged, for each glob that covers one of `paths`. */
+function horizonsJson(store: Store, paths: readonly string[]): string {
   const horizons = store
     .horizons()
-    .filter(({ key, stamp }) => stamp > 0n && listed.some(({ entry }) => matches(key, entry.path)))
+    .filter(({ key, stamp }) => stamp > 0n && paths.some((path) => matches(key, path)))
     .map(({ key, stamp }) => `{"key":${JSON.stringify(key)},"stamp":${stamp}}`)
   return horizons.length === 0 ? '' : `,"horizons":[${horizons.join(',')}]`
 }
@@ -91,14 +89,18 @@ function pathsOf(name: string, value: unknown = []): string[] {
   throw skerryError('REQUEST_INVALID', why)
 }
 
-/** Reads a page of the versions that await an operator's decision. Skips paths that the caller may not read. */
-async function readablePage(store: Store, principal: Principal, after: string | undefined) {
-  const listed = []
-  while (listed.length < MAX_WITHHELD_PATHS) {
-    const page = await store.withheld(MAX_WITHHELD_PATHS, after)
-    listed.push(...page.filter(({ entry }) => principal.may('read', entry.path)))
-    if (page.length < MAX_WITHHELD_PATHS) break
-    after = page.at(-1)!.entry.path
+/** Serialises a page of the withheld versions that the caller may read. Reads one at a time, since each may be long. */
+async function* pagePieces(store: Store, principal: Principal, after: string | undefined) {
+  const [paths, turns] = [[] as string[], new Turns(machineEnv)]
+  yield `{"count":${store.withheldCount},"withheld":[`
+  while (paths.length < MAX_WITHHELD_PATHS) {
+    if (turns.isOver) await turns.next()
+    const [withheld] = await store.withheld(1, after)
+    if (withheld === undefined) break
+    after = withheld.entry.path
+    if (!principal.may('read', after)) continue
+    yield (paths.push(after) > 1 ? ',' : '') + withheldJson(withheld)
   }
-  return listed.slice(0, MAX_WITHHELD_PATHS)
+  const next = paths.length < MAX_WITHHELD_PATHS ? '' : `,"next":${JSON.stringify(after)}`
+  yield `]${horizonsJson(store, paths)}${next}}`
 }
