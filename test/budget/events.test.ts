@@ -20,15 +20,15 @@ async function member(replicationFactor: number, first?: CappedNode, more: Cappe
 }
 
 /** Stores an event, and resolves to its key. */
-async function storedKey(node: CappedNode, event: string, query = ''): Promise<string> {
-  const { status, text } = await node.send('POST', `_skerry/events${query}`, event)
+async function storedKey(node: CappedNode, event: string): Promise<string> {
+  const { status, text } = await node.send('POST', '_skerry/events', event)
   expect(status, text).toBe(201)
   return (JSON.parse(text) as { key: string }).key
 }
 
-async function storedKeys(node: CappedNode, count: number, query = ''): Promise<string[]> {
+async function storedKeys(node: CappedNode, count: number): Promise<string[]> {
   const keys: string[] = []
-  while (keys.length < count) keys.push(await storedKey(node, LONG, query))
+  while (keys.length < count) keys.push(await storedKey(node, LONG))
   return keys
 }
 
@@ -83,9 +83,23 @@ test(
   },
 )
 
+test('long replicas that are posted at once wait for their memory', PATIENCE, async () => {
+  const node = await member(1)
+  const key = await storedKey(node, '1')
+  const body = JSON.stringify([[key, JSON.stringify(`€${'x'.repeat(11_000_000)}`)]])
+  const posts = Array.from({ length: 12 }, () => node.send('POST', '_skerry/events/replicas', body))
+  const answers = (await Promise.all(posts)).map(({ text }) => text)
+  expect(new Set(answers)).toEqual(new Set(['["SKERRY_EVENTS_CONFLICT"]']))
+  await node.assertShared('replicas')
+})
+
 test('a repair of many long events stays within the heap', PATIENCE, async () => {
-  const holder = await member(2)
-  await storedKeys(holder, 20, '?level=ONE')
+  // Raise the replication factor afterwards, so that only a repair finds the missing replicas.
+  const data = await directory()
+  const alone = await member(1, undefined, { data })
+  await storedKeys(alone, 20)
+  await alone.kill()
+  const holder = await member(2, undefined, { data })
   const node = await member(2, holder)
   const repair = async () =>
     JSON.parse((await holder.send('POST', '_skerry/events/repair')).text) as object

@@ -41,6 +41,8 @@ export type Plain = [method: string, path: string, body?: string, type?: string]
 export interface CappedOptions extends ServerOptions {
   /** The number of entries in `small/*` before the node listens or links. */
   readonly entries?: number
+  /** The stamp up to which tombstones count as collected. A peer's older versions are withheld. */
+  readonly horizon?: number
   /** The address of a Redis that keeps the data. */
   readonly redis?: string
 }

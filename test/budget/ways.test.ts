@@ -126,12 +126,29 @@ test(
       ['events/batch', `{${'"a":1,'.repeat(1_300_000)}"event":1}`, 201],
       ['events/batch', many, 413],
       ['events/batch', '1\n'.repeat(4_000_000), 413],
+      ['events/replicas', `[{"data":${many},"more":${many}}]`, 413],
+      ['cluster/distribute', `{"keys":[${many},${many}]}`, 413],
       ['cluster/join', `{"id":"a","meta":${many}}`, 413],
     ] as const
     for (const [path, body, status] of posted) {
       expect(await node.send('POST', `_skerry/${path}`, body), path).toMatchObject({ status })
       await node.assertShared(path)
     }
+  },
+)
+
+test(
+  'many long withheld versions are listed within the heap',
+  { ...PATIENCE, tags: ['operator', 'pivot'] },
+  async () => {
+    const place = { memory: false, data: await directory() }
+    const node = await CappedNode.start({ ...place, keys: ['old/*'], horizon: 1000 })
+    const data = `"€${'x'.repeat(8_000_000)}"`
+    for (let at = 0; at < 20; at++)
+      await node.status('POST', `_pivot/pivot/old/${at}`, `{"created":1,"data":${data}}`)
+    const { text } = await node.send('GET', '_skerry/withheld')
+    expect((JSON.parse(text) as { withheld: unknown[] }).withheld).toHaveLength(20)
+    await node.assertShared('withheld versions')
   },
 )
 

@@ -93,13 +93,13 @@ export class Capacity {
   /** Delays reading a large request body until memory is reserved for it. */
   guard(app: FastifyInstance): void {
     app.decorate('capacity', { getter: (): Capacity => this })
-    const { bodyLimit = 0 } = app.initialConfig
     app.addHook('preParsing', (request, reply, payload, done) => {
       const { headers } = request
       const isChunked = headers['transfer-encoding'] !== undefined
-      const bytes = isChunked ? bodyLimit : Number(headers['content-length'] ?? 0)
+      const limit = () => request.routeOptions.bodyLimit
+      const bytes = isChunked ? limit() : Number(headers['content-length'] ?? 0)
       // A body above the limit is refused before it is read.
-      if (!(bytes > SMALL_BYTES) || bytes > bodyLimit) return done(null, payload)
+      if (!(bytes > SMALL_BYTES) || bytes > limit()) return done(null, payload)
       const client = clientOf(request.principal, request.ip)
       void this.requests.take(client, COPIES * bytes).then((release) => {
         whenOver(reply.raw, release)

@@ -31,7 +31,7 @@ const FUNCTIONS: Filters = {
   'many/*': { delete: () => undefined, onChange: () => undefined },
 }
 
-const { entries = 0, redis, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
+const { entries = 0, horizon, redis, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
 const server = await createServer({
   ...{ port: 0, memory: true, ...options, filters: { ...FUNCTIONS, ...options.filters } },
   ...(redis && {
@@ -39,6 +39,7 @@ const server = await createServer({
   }),
 })
 await fill('small', entries)
+if (horizon) await server.store.raiseHorizons([{ key: '**', stamp: BigInt(horizon) }])
 await server.listen()
 
 let last = { workedMs: workedMs(), atMs: performance.now() }

@@ -1,5 +1,7 @@
+import { getHeapStatistics } from 'node:v8'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClusterEvent } from '../view/events.ts'
+import { REGISTRY_PATH } from '../registry/remote.ts'
 import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
 import { parsing } from '../../../core/json.ts'
@@ -14,6 +16,9 @@ type Query = Readonly<Record<string, string | undefined>>
 
 const NODES_MAX = 1_000
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
+
+/** The most memory that parsing takes for one character of JSON, in bytes. */
+const PARSED_BYTES = 128
 
 export const operations: Record<string, Operation> = {
   'GET /_skerry/cluster': look('Shows the status of the cluster.'),
@@ -44,10 +49,7 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
   return async function cluster(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
     app.addContentTypeParser('*', { parseAs: 'string' }, (request: FastifyRequest, body: string) =>
-      app.capacity.run(
-        body.length,
-        parsingBody(body, request.routeOptions.bodyLimit >= KEYS_BODY_LIMIT_BYTES),
-      ),
+      app.capacity.run(body.length, parsingBody(body, mayExceedLimits(request, body))),
     )
     memberRoutes(app, membership)
     readRoutes(app, membership)
@@ -59,10 +61,16 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
   }
 }
 
-/** Parses a request body. Only bodies with work keys may exceed the limits of an entry's data. */
-function* parsingBody(body: string, hasKeys: boolean): Steps<unknown> {
+/** True if a body may have more parts than an entry: a call of another node, or work keys that the heap can parse. */
+function mayExceedLimits({ routeOptions }: FastifyRequest, body: string): boolean {
+  if (routeOptions.url === REGISTRY_PATH) return true
+  const fitsHeap = body.length * PARSED_BYTES <= getHeapStatistics().heap_size_limit
+  return routeOptions.bodyLimit >= KEYS_BODY_LIMIT_BYTES && fitsHeap
+}
+
+function* parsingBody(body: string, isUnlimited: boolean): Steps<unknown> {
   if (body === '') return undefined
-  yield* hasKeys ? scanningJson(body) : scanningData(body)
+  yield* isUnlimited ? scanningJson(body) : scanningData(body)
   return yield* parsing(body)
 }
 

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { messageOf, skerryError, SkerryError } from '../../../core/errors.ts'
+import { scanningData } from '../../../core/json-scan.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import type { Coordinator } from '../coordinator.ts'
 import { eventLine } from '../reading/export.ts'
@@ -205,6 +206,7 @@ function parseJson(text: unknown): unknown {
 function* readingReplicas(body: string) {
   const answers: (string | null)[] = []
   const valid: { readonly index: number; readonly key: string; readonly text: string }[] = []
+  yield* scanningData(body)
   for (const [index, [key, text]] of rowsOf(body).entries()) {
     yield
     answers[index] = null
