@@ -18,6 +18,7 @@ function reply(destroyed = false, url = '/') {
   const raw = Object.assign(new EventEmitter(), {
     destroyed,
     setTimeout: vi.fn(),
+    socket: { setTimeout: vi.fn() },
     destroy: vi.fn(),
   })
   const made = { raw, request: { principal: EVERYONE, ip: '127.0.0.1', routeOptions: { url } } }
@@ -87,7 +88,7 @@ test.each<[string, (capacity: Capacity, asked: FastifyReply) => unknown]>([
   for (const other of [reply(), reply()]) void take(capacity, other)
   expect([stuckMs, alone, cutsAfterTimeout(0), cutsAfterTimeout(1)]).toEqual([60_000, 0, 0, 1])
   // Each timeout that spares the caller sets the next one.
-  expect(asked.raw.setTimeout).toHaveBeenCalledTimes(3)
+  expect(asked.raw.socket.setTimeout.mock.calls).toEqual([[60_000], [60_000]])
 })
 
 test('a caller has two surveys of a route at a time, and one whose caller has gone is left out', async () => {

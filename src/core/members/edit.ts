@@ -51,6 +51,7 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
+/** The length of an entry up to which its members are parsed to compare them. */
 const MAX_PARSED_CHARACTERS = 256 * 1024
 
 /** Lists the fields that a write changes: those that `edit` names, and any others that differ in `after`. */

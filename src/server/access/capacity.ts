@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 import { type Entry, sizeOf } from '../../core/entry.ts'
@@ -223,16 +224,17 @@ function costOf({ weight, patched }: Load): number {
 /** Takes a share for a response. Disconnects its client if that has stopped reading while others wait for a share. */
 async function takeFor(response: ServerResponse, shares: Shares, name: string, amount: number) {
   const release = await shares.take(name, amount)
+  // Allow for Fastify's `inject`, whose sockets have no timeout.
+  const timeOutIn = (ms: number) => (response.socket as Partial<Socket> | null)?.setTimeout?.(ms)
   const check = (): void => {
     // Spare a client with an empty send buffer, since it waits for the node.
     if (response.writableLength > 0 && shares.waiting > 0) response.destroy()
-    else response.setTimeout(STUCK_MS)
+    else timeOutIn(STUCK_MS)
   }
   response.setTimeout(STUCK_MS, check)
   return (): void => {
     // End the timeout with its last listener, or Node would close the connection.
-    if (response.off('timeout', check).listenerCount('timeout') === 0)
-      response.socket?.setTimeout(0)
+    if (response.off('timeout', check).listenerCount('timeout') === 0) timeOutIn(0)
     release()
   }
 }
