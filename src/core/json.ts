@@ -235,7 +235,7 @@ export function* comparingInOrder(a: string, b: string): Steps<boolean> {
   return true
 }
 
-/** Compares the tokens of one step from two offsets on, and advances the offsets. */
+/** Compares the next 32 Ki characters token by token, and advances both offsets. */
 function matchTokens(a: string, b: string, offsets: [number, number]): boolean {
   let [at, otherAt] = [skipSpace(a, offsets[0]), skipSpace(b, offsets[1])]
   for (const to = Math.min(a.length, at + STEP_CHARACTERS); at < to;) {

@@ -28,7 +28,7 @@ export interface StateOptions {
   readonly maxDataCharacters?: number
   /** The memory limit for all subscribed data together, in characters of JSON. Default: no limit. */
   readonly maxWatchedCharacters?: number
-  /** The memory limit for watches without their data, in bytes. Default: no limit. */
+  /** The limit on the overhead of all watches, in bytes. Watched entries don't count. Default: no limit. */
   readonly maxWatchBytes?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters

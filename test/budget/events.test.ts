@@ -19,16 +19,9 @@ async function member(replicationFactor: number, first?: CappedNode, more: Cappe
   return node
 }
 
-/** Stores an event, and resolves to its key. */
-async function storedKey(node: CappedNode, event: string): Promise<string> {
-  const { status, text } = await node.send('POST', '_skerry/events', event)
-  expect(status, text).toBe(201)
-  return (JSON.parse(text) as { key: string }).key
-}
-
 async function storedKeys(node: CappedNode, count: number): Promise<string[]> {
   const keys: string[] = []
-  while (keys.length < count) keys.push(await storedKey(node, LONG))
+  while (keys.length < count) keys.push(await node.storeEvent(LONG))
   return keys
 }
 
@@ -64,7 +57,7 @@ test('tails that read nothing hold up no other tail of their caller', PATIENCE, 
   const keys = await storedKeys(node, 2)
   const stalled = await Promise.all([1, 2, 3].map(() => tailOf(node, keys[0]!)))
   await expect.poll(() => stalled.every((tail) => tail.readableLength > 1000), PATIENCE).toBe(true)
-  const key = await storedKey(node, '1')
+  const key = await node.storeEvent('1')
   expect(await keysIn(await tailOf(node, key), 1)).toEqual([key])
   expect(await keysIn(stalled[0]!, 3)).toEqual([...keys, key])
 })
@@ -85,7 +78,7 @@ test(
 
 test('long replicas that are posted at once wait for their memory', PATIENCE, async () => {
   const node = await member(1)
-  const key = await storedKey(node, '1')
+  const key = await node.storeEvent('1')
   const body = JSON.stringify([[key, JSON.stringify(`€${'x'.repeat(11_000_000)}`)]])
   const posts = Array.from({ length: 12 }, () => node.send('POST', '_skerry/events/replicas', body))
   const answers = (await Promise.all(posts)).map(({ text }) => text)

@@ -122,6 +122,13 @@ export class CappedNode {
     return /[0-9a-f]{24}/.exec(headers.get('etag') ?? '')?.[0]
   }
 
+  /** Stores an event, and resolves to its key. */
+  async storeEvent(event: string): Promise<string> {
+    const { status, text } = await this.send('POST', '_skerry/events', event)
+    expect(status, text).toBe(201)
+    return (JSON.parse(text) as { key: string }).key
+  }
+
   /** Writes so many small entries below `parent`. */
   async fill(parent: string, count: number): Promise<void> {
     await this.#ask([parent, count])

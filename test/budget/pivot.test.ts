@@ -55,7 +55,7 @@ test(
           () => undefined,
         ),
       )
-      // Each of these reads waits for its turn with the long entries that the followers get.
+      // Let the node read the followers' entries first. Each report reads one too, and queues behind them.
       for (let count = 0; count < 30; count++) await node.status('POST', '_skerry/applied/single')
       await node.assertShared(target)
       for (const request of unread) request.destroy()

@@ -37,7 +37,7 @@ export const SHAPES: readonly ((upTo: (limit: number) => number) => string)[] = 
       upTo(63),
     ),
   (upTo) => `"${'z'.repeat(upTo(9_900_000))}"`,
-  // Nest large values deeply. That exposes code that rereads or copies a value at each level.
+  // Nest large values deeply, to expose any rereading or copying at each level.
   (upTo) => nested('[0,', `"€${'x'.repeat(upTo(9_900_000))}"`, ']', upTo(128)),
   (upTo) => nested('{"b":0,"a":', `"${'x'.repeat(upTo(9_900_000))}"`, '}', upTo(64)),
   (upTo) => nested('[0,', `{${many(upTo(99_990), (at) => `"name${at}":${at}`)}}`, ']', upTo(127)),

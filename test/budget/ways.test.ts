@@ -46,12 +46,6 @@ test(
   },
 )
 
-/** Stores an event, and resolves to its key. */
-async function storedKey(node: CappedNode, event: string): Promise<string> {
-  const { text } = await node.send('POST', '_skerry/events', event)
-  return (JSON.parse(text) as { key: string }).key
-}
-
 test(
   'long events that come again under their key are compared in slices, and one at a time',
   { ...PATIENCE, tags: ['events'] },
@@ -60,9 +54,9 @@ test(
     const put = (event: string, query = '') => node.send('POST', `_skerry/events${query}`, event)
     const list = (count: number, last: string) =>
       `[[[${'"\\"\\"\\"\\"\\"\\"",'.repeat(count)}${last}]]]`
-    const short = await storedKey(node, `{"a":1,"b":${list(5000, '1')}}`)
+    const short = await node.storeEvent(`{"a":1,"b":${list(5000, '1')}}`)
     expect((await put(`{"b":${list(5000, '1.0')},"a":1}`, `?key=${short}`)).status).toBe(201)
-    const key = await storedKey(node, `{"a":1,"b":${list(499_000, '1')}}`)
+    const key = await node.storeEvent(`{"a":1,"b":${list(499_000, '1')}}`)
     expect((await put(`{"a":1,"b":${list(499_000, '2')}}`, `?key=${key}`)).code).toBe(
       'EVENTS_CONFLICT',
     )
@@ -72,7 +66,7 @@ test(
     )
     await node.assertShared('within the limits of an entry')
     const deep = (core: string) => '['.repeat(4_000_000) + core + ']'.repeat(4_000_000)
-    const query = `?key=${await storedKey(node, deep('1'))}`
+    const query = `?key=${await node.storeEvent(deep('1'))}`
     expect((await put(deep('1'), query)).status).toBe(201)
     expect((await put(deep('2'), query)).code).toBe('EVENTS_CONFLICT')
     await node.assertShared('beyond those limits')
@@ -87,7 +81,7 @@ test(
     const node = await CappedNode.start({ memory: false, data: await directory(), ...cluster })
     const event = `{"name":7,"text":"€${'x'.repeat(7_000_000)}"}`
     const keys: string[] = []
-    while (keys.length < 20) keys.push(await storedKey(node, event))
+    while (keys.length < 20) keys.push(await node.storeEvent(event))
     for (const query of ['', '?subject=7']) {
       const { text } = await node.send('GET', `_skerry/events${query}`)
       const lines = text.trimEnd().split('\n')

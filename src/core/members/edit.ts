@@ -51,7 +51,7 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The age from which a counter's increments may be compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** The length of an entry up to which its members are parsed to compare them. */
+/** The size limit for comparisons that ignore the order of members, in characters of the whole entry. */
 const MAX_PARSED_CHARACTERS = 256 * 1024
 
 /** Lists the fields that a write changes: those that `edit` names, and any others that differ in `after`. */
@@ -73,7 +73,7 @@ export function* changesOf(before: string, after: string, edit: Edit): Steps<Cha
   return changes
 }
 
-/** Compares two values of a member of `data`. In long data their order counts, since parsing would hold up a commit. */
+/** Compares two values of one member of `data`. Avoids parsing for long data, since that would hold up a commit. */
 export function isSame(a: string | undefined, b: string | undefined, data = ''): boolean {
   if (a === b || a === undefined || b === undefined) return a === b
   return atOnce(data.length > MAX_PARSED_CHARACTERS ? comparingInOrder(a, b) : comparing(a, b))

@@ -251,7 +251,7 @@ export class Pivot {
       const leave = await admit?.()
       const delta = await this.#deltas.get(key)!.since(since)
       if (delta !== undefined) return delta
-      // Keep no place while a follower is asked.
+      // Free the place first, since collecting waits for a follower's answer.
       leave?.()
     }
     await this.#leader.collectBefore(key, caller)

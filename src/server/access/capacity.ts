@@ -50,7 +50,7 @@ const COPIES = 3
 /** The heap for each response of unknown size that is built at once. A long list takes up to a third of that. */
 const HEAP_PER_LIST = 96 * 1024 * 1024
 
-/** The time for which a client may read nothing of a response whose share others wait for. */
+/** The idle timeout for a client that stops reading a response. It applies only while others wait. */
 const STUCK_MS = 60_000
 
 type Found = Entry | undefined | Promise<Entry | undefined>
@@ -147,7 +147,7 @@ export class Capacity {
     return this.inPlace(reply, () => (reply.raw.destroyed ? reply.send() : answer()), principal)
   }
 
-  /** Runs `read` in one of the places that a client has for scans of this route. */
+  /** Runs `read` within the client's limit on concurrent scans of this route. */
   async inPlace<T>({ request, raw }: FastifyReply, read: () => T, principal = request.principal) {
     const name = `${request.routeOptions.url} ${clientOf(principal, request.ip)}`
     const release = await takeFor(raw, this.#surveys, name, 1)

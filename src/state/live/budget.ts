@@ -17,7 +17,7 @@ export class WatchBudget {
     return this.#bytes >= this.#maxBytes || own >= this.#maxBytes / 2
   }
 
-  /** Counts memory as the caller's; negative `bytes` give it back. */
+  /** Charges memory to a caller; negative `bytes` refund it. */
   add(caller: string | undefined, bytes: number): void {
     this.#bytes += bytes
     const own = (this.#byCaller.get(caller) ?? 0) + bytes

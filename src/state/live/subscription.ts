@@ -18,7 +18,7 @@ export interface Frame {
 export type EndReason = 'stuck' | 'stopped' | 'failed' | 'large'
 
 export interface Subscriber {
-  /** The caller whose share of the memory for watches this one uses. Default: the node itself, which has no share. */
+  /** The caller to charge for this subscription's memory. Without one, only the node's total limit applies. */
   readonly caller?: string
   /** Sends or buffers a message. If this throws, the subscription ends as `failed`. */
   frame(frame: Frame): void

@@ -29,7 +29,7 @@ export class View {
   readonly name: string
   /** The query that selects the view's entries; undefined if the view has all entries matching `pattern`. */
   readonly query: Query | undefined
-  /** The caller that opened the view, and whose share of memory it uses. */
+  /** The caller that opened the view. It is charged for the view's memory. */
   readonly caller?: string | undefined
   readonly subscriptions = new Set<Subscription>()
   readonly #env: Env

@@ -61,7 +61,7 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
   }
 }
 
-/** True if a body may have more parts than an entry: a call of another node, or work keys that the heap can parse. */
+/** Exempts two kinds of body from the JSON limits: registry calls, and work keys small enough for the heap. */
 function mayExceedLimits({ routeOptions }: FastifyRequest, body: string): boolean {
   if (routeOptions.url === REGISTRY_PATH) return true
   const fitsHeap = body.length * PARSED_BYTES <= getHeapStatistics().heap_size_limit

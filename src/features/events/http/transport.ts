@@ -176,7 +176,7 @@ export class HttpTransport implements PeerTransport {
       headers: headers({ url: base, method, path, body }),
       tls: this.#tls?.(),
       reach: this.#reach,
-      // Pass bytes, which wait for a slow peer outside the heap.
+      // Send a buffer, so that a request to a slow peer takes no heap.
       body: method === 'GET' ? undefined : Buffer.from(body),
       maxBytes: MAX_REPLY_BYTES,
     })

@@ -33,7 +33,7 @@ interface Group {
 const MAX_GROUP = 1_000
 const PAGE = 1_000
 
-/** A page ends with the value that takes it over this many characters. That bounds the memory of a scan. */
+/** The size limit of a page, in characters; its last value may exceed it. Bounds the memory of a scan. */
 export const PAGE_CHARACTERS = 1 << 20
 
 /**

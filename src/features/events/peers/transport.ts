@@ -25,7 +25,7 @@ export interface PeerTransport {
   putMany?(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]>
   /** The event's JSON text, if the peer has it. */
   get(peer: Peer, key: string): Promise<string | undefined>
-  /** Like {@link get}, but may resolve to only the size of an event of over `most` bytes. */
+  /** Reads an event like {@link get}. If it has over `most` bytes, the peer may return its size instead. */
   peek?(peer: Peer, key: string, most: number): Promise<string | number | undefined>
   range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage>
 }

@@ -27,7 +27,7 @@ const LONG_EVENT = 64 * 1024
 /** The memory for long events that are being read, in bytes: for all readers, and for each. */
 const READING = { total: 64 * 1024 * 1024, each: 32 * 1024 * 1024 }
 
-/** The memory that a read takes for each byte of the event. It has the bytes, and a text that may be twice as large. */
+/** The memory of a read as a multiple of the event's size: its bytes, and a string of up to twice that size. */
 const COPIES = 3
 
 /** Uniform read and write access to the replicas on this node and its peers, with a timeout for peers. */
@@ -89,7 +89,7 @@ export class Nodes {
     else await this.#withTimeout(this.#transport.put(this.#peer(id).peer, replica))
   }
 
-  /** Runs a task that reads one event. A long event is read within the memory of `reader`, held until the task ends. */
+  /** Runs a task that reads one event. For a long event, reserves memory for `reader` until the task ends. */
   async reading<T>(
     key: string,
     reader: string,

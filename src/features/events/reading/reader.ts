@@ -52,7 +52,7 @@ interface Census {
 export interface Caller {
   /** The name under which long events count against the caller's share of memory. */
   readonly name: string
-  /** Takes over an event of this length. The event keeps the memory of its read until this resolves. */
+  /** Reserves memory for sending the event. The read keeps its own reservation until this resolves. */
   hold(characters: number): Promise<void>
 }
 

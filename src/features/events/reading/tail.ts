@@ -45,7 +45,7 @@ export class Tail {
   async *batches(): AsyncGenerator<StoredText[], void> {
     const { env, pollMs = 1_000, overlapMs = 10_000, maxUnreachable, failed } = this.#options
     const { signal } = this.#closing
-    // Touch single events only in other methods. A waiting generator keeps the last one that it touched in memory.
+    // Leave single events to the helper methods. V8 keeps a paused generator's temporary values in memory.
     while (!signal.aborted) {
       const windowStart = keyAt(wallMs(env) - overlapMs)
       try {
@@ -77,7 +77,7 @@ export class Tail {
     return fresh
   }
 
-  /** Moves on after a batch that lies before the window, which keeps a long backlog out of memory. */
+  /** Advances the cursor past a batch older than the look-back window, so that its keys can be forgotten. */
   #passIfOld(batch: readonly StoredText[], windowStart: string): void {
     const last = batch.at(-1)?.key
     if (last !== undefined && last < windowStart) this.#advance(`${last}\0`)

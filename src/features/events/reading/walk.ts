@@ -102,7 +102,7 @@ class Cursor {
     return value
   }
 
-  /** Loads the next page if the current one is used up, and prefetches the one after it unless this one is long. */
+  /** Loads the next page once the current one is used up. Prefetches a further page, except after a long event. */
   async fill(): Promise<void> {
     if (!this.mustFill) return
     const page = await (this.#next ?? this.#fetch())

@@ -62,7 +62,7 @@ export function inRounds(reply: FastifyReply, source: TailSource): TailSource {
         try {
           yield events
         } finally {
-          // Empty the list, since waiting generators keep their variables.
+          // Empty the list, or the paused generators would keep its events in memory.
           events.length = 0
           release?.()
         }

@@ -128,7 +128,7 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
   })
 }
 
-/** Runs a peer's write within its share of memory. `weight` counts the characters that it brings and replaces. */
+/** Runs a peer's write within its share of memory. `weight` is the length of the new and the stored data. */
 function scheduled<T>(
   request: FastifyRequest,
   weight: number,
