@@ -5,7 +5,7 @@ import {
   type RedisStoreOptions,
   resolveRedisOptions,
 } from '../../src/features/redis/store/options.ts'
-import { seen, set } from '../../tools/testing/store/scene.ts'
+import { put, seen, set } from '../../tools/testing/store/scene.ts'
 import { type RedisKind, startRedisCluster, startSentinel } from './kinds.ts'
 import { type RedisServer, until, whyNoRedis } from '../redis-server.ts'
 
@@ -107,6 +107,9 @@ test(
     }
     await expect.poll(() => [a.epoch !== epoch, a.epoch === b.epoch], POLL).toEqual([true, true])
     expect((await other.read('x/0'))?.data).toBe('"other"')
+    const long = `"${'x'.repeat(3_000_000)}"`
+    await a.write([put('long', long)], long.length)
+    expect((await b.read('long'))?.data === long).toBe(true)
   },
 )
 

@@ -42,6 +42,17 @@ test('the number of changes in memory is bounded', () => {
   expect(changes).toEqual(Array.from({ length: 8192 }, (_, i) => 20_000 - 8191 + i))
 })
 
+test('a feed that skips numbers gives each change once, and forgets those beyond its reach', () => {
+  const feed = new Feed(new VirtualEnv(), 0)
+  const all = [1, 2, 70, 5000, 8193, 8200, 13_000, 13_001, 30_000]
+  for (const [at, seq] of all.entries()) {
+    publish(feed, seq, `x/${seq}`)
+    const from = Math.max(0, seq - 8192)
+    const changes = all.slice(0, at + 1).filter((each) => each > from)
+    expect([seqs(feed, from), feed.oldest]).toEqual([changes, from + 1])
+  }
+})
+
 test('the characters in memory are bounded, and so are those of a page', () => {
   const feed = new Feed(new VirtualEnv(), 0)
   const large = `"${'x'.repeat(1024 * 1024)}"`

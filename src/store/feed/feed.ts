@@ -16,7 +16,7 @@ const PART_CHANGES = 1000
 export class Feed {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #listeners = new Set<CommitListener>()
-  /** Ring buffer of recent changes, indexed by `seq % RECENT_CHANGES`. */
+  /** Ring buffer of recent changes, indexed by `seq % RECENT_CHANGES`. A store may skip numbers. */
   readonly #recent = new Array<SequencedEntry | undefined>(RECENT_CHANGES)
   /** The newest buffered sequence number of each path. Updated lazily, when the feed is read. */
   readonly #newest = new Map<string, number>()
@@ -99,8 +99,8 @@ export class Feed {
     let characters = 0
     let upTo = seq
     while (upTo < this.#last && changes.length < limit && characters < MAX_PAGE_CHARACTERS) {
-      const change = this.#recent[++upTo % RECENT_CHANGES]!
-      if (this.#newest.get(change.entry.path) !== upTo) continue
+      const change = this.#recent[++upTo % RECENT_CHANGES]
+      if (change === undefined || this.#newest.get(change.entry.path) !== upTo) continue
       changes.push(change)
       characters += sizeOf(change.entry)
     }
@@ -108,7 +108,7 @@ export class Feed {
   }
 
   #remember({ seq, entry, from }: Change): void {
-    if (seq - this.#first === RECENT_CHANGES) this.#forgetOldest()
+    while (seq - this.#first >= RECENT_CHANGES) this.#forgetOldest()
     this.#last = seq
     this.#recent[seq % RECENT_CHANGES] = { seq, entry, from }
     this.#characters += sizeOf(entry)
@@ -117,18 +117,18 @@ export class Feed {
 
   #forgetOldest(): void {
     const slot = this.#first % RECENT_CHANGES
-    const { entry } = this.#recent[slot]!
+    const entry = this.#recent[slot]?.entry
     this.#recent[slot] = undefined
     if (this.#first > this.#indexedTo) this.#indexedTo = this.#first
-    else if (this.#newest.get(entry.path) === this.#first) this.#newest.delete(entry.path)
-    this.#characters -= sizeOf(entry)
+    else if (entry && this.#newest.get(entry.path) === this.#first) this.#newest.delete(entry.path)
+    if (entry) this.#characters -= sizeOf(entry)
     this.#first++
   }
 
   #indexNewChanges(): void {
     while (this.#indexedTo < this.#last) {
-      const seq = ++this.#indexedTo
-      this.#newest.set(this.#recent[seq % RECENT_CHANGES]!.entry.path, seq)
+      const change = this.#recent[++this.#indexedTo % RECENT_CHANGES]
+      if (change) this.#newest.set(change.entry.path, change.seq)
     }
   }
 }

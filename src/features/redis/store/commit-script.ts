@@ -94,6 +94,15 @@ local writes = {
     redis.call('HSET', entries, unpack(records))
     redis.call('ZADD', feed, unpack(places))
   end,
+  vacate = function(list)
+    local paths, places = {}, {}
+    for i = 1, #list / 2 do
+      paths[i] = list[2 * i - 1]
+      places[2 * i - 1], places[2 * i] = whole(seq + list[2 * i]), paths[i]
+    end
+    redis.call('HDEL', entries, unpack(paths))
+    redis.call('ZADD', feed, unpack(places))
+  end,
   release = function(list)
     for i = 1, #list, 3 do
       redis.call('HSET', entries, list[i], whole(list[i + 1]) .. ' ' .. list[i + 2])
@@ -116,7 +125,10 @@ local writes = {
 }
 `
 
-/** The body of the script that commits writes. `commit.ts` builds its arguments. */
+/**
+ * The body of the script that commits writes. `commit.ts` builds its arguments. A further one follows them: the number
+ * after which the changes are numbered, or '' for the feed's last number.
+ */
 export const COMMIT = `
 local epoch, seen, term, me = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
 local gcRevision = tonumber(ARGV[5])
@@ -124,8 +136,10 @@ local first, stamps, mark = ARGV[6], tonumber(ARGV[7]), ARGV[8]
 local channel, number_, payload, seqs = ARGV[9], ARGV[10], ARGV[11], tonumber(ARGV[12])
 local storesNoData, lastCheck, isGcChanged = ARGV[13] == '1', 15 + ARGV[14], ARGV[15] == '1'
 if field('epoch') ~= epoch then return { 'epoch' } end
-local seq = number('seq')
-if seq < seen or not sameRedis() then return { 'rewound' } end
+local before = number('seq')
+if before < seen or not sameRedis() then return { 'rewound' } end
+local seq = tonumber(ARGV[#ARGV]) or before
+if seq < before then return { 'overtaken' } end
 if term ~= '' and (field('term') ~= term or field('holder') ~= me) then return { 'fenced' } end
 if number('remains') ~= gcRevision then return { 'gc' } end
 ${EACH_LIST}
@@ -142,7 +156,7 @@ if first ~= '' and not later(first, held) then
 end
 if later(mark, held) then redis.call('HSET', head, 'mark', mark) end
 ${WRITES}
-eachList(lastCheck + 1, #ARGV, writes)
+eachList(lastCheck + 1, #ARGV - 1, writes)
 if isGcChanged then redis.call('HINCRBY', head, 'remains', 1) end
 if releases ~= releasedBefore then
   redis.call('HSET', head, 'released', whole(releases))
@@ -151,15 +165,25 @@ end
 if seqs > 0 then
   local indexed = number('indexedTo')
   redis.call('HSET', head, 'seq', whole(seq + seqs),
-    'indexedTo', whole(indexed == seq and seq + seqs or indexed))
+    'indexedTo', whole(indexed == before and seq + seqs or indexed))
 end
-local reached = { whole(seq), whole(releasedBefore), whole(seq + seqs), whole(releases) }
+local reached = { whole(before), whole(releasedBefore), whole(seq + seqs), whole(releases) }
 if seqs > 0 or releases ~= releasedBefore then
   redis.call('PUBLISH', channel,
     'commit ' .. table.concat(reached, ' ') .. ' ' .. me .. ' ' .. number_ .. ' ' .. epoch ..
     '\\n' .. payload)
 end
 return { 'done', unpack(reached) }
+`
+
+/**
+ * The script that removes the records which a refused commit has left in `entries`. It finds them by their absence from
+ * the feed. Keys: `entries` and `feed`. Arguments: the paths.
+ */
+export const REMOVE_STRAYS = `
+for _, path in ipairs(ARGV) do
+  if not redis.call('ZSCORE', KEYS[2], path) then redis.call('HDEL', KEYS[1], path) end
+end
 `
 
 /**

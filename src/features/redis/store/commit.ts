@@ -18,7 +18,7 @@ import type { Steps } from '../../../core/turns.ts'
 import { changesGcMetadata } from './gc-metadata.ts'
 import { type Point, stampDigits } from './head.ts'
 import { type Argument, parseHeld } from './keyspace.ts'
-import { Rows } from './rows.ts'
+import { LONG_VALUE, Rows } from './rows.ts'
 
 export interface Commit {
   readonly group: Group
@@ -55,12 +55,24 @@ export interface Commit {
   readonly isBulk: boolean
 }
 
+/** A new record that bypasses the commit script. */
+export interface LongRecord {
+  /** The escaped path. */
+  readonly path: string
+  /** The position among the commit's changes, counted from 1. */
+  readonly place: number
+  readonly record: Uint8Array
+}
+
 export function countChanges(group: Group): number {
   return group.records.size + group.collected.size
 }
 
-/** Builds the arguments of the commit script: a header, the rows to check, and the rows to write. */
-export function* commitArguments(commit: Commit): Steps<Argument[]> {
+/**
+ * Builds the arguments of the commit script: a header, the rows to check, and the rows to write.
+ * @param long takes the long records. The script then only vacates their fields.
+ */
+export function* commitArguments(commit: Commit, long?: LongRecord[]): Steps<Argument[]> {
   const { group, provisional, first } = commit
   const [checks, writes] = [new Rows(), new Rows()]
   for (const [path, held] of commit.readSet) {
@@ -77,7 +89,10 @@ export function* commitArguments(commit: Commit): Steps<Argument[]> {
     const seq = isNew ? held.seq - provisional : held.seq
     const record = packHeld(held)
     yield
-    writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
+    if (long !== undefined && isNew && record.length >= LONG_VALUE) {
+      long.push({ path: escapePath(path), place: seq, record })
+      writes.add('vacate', escapePath(path), seq)
+    } else writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
     if (group.replaced(path) === undefined) writes.add('index', '0', heldKey(path))
     storesNoData &&= held.entry.data === null
   }

@@ -21,14 +21,14 @@ import {
   type Request,
 } from './attempt.ts'
 import type { Grant } from './clock.ts'
-import { commitArguments, readOutcome, storageOps } from './commit.ts'
+import { type Commit, storageOps } from './commit.ts'
 import { changesGcMetadata, type GcUpdate } from './gc-metadata.ts'
 import { stampDigits } from './head.ts'
 import type { RedisHealth } from './health.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { CommitNotice } from './follower.ts'
 import { packSteps, stepsOf } from './steps.ts'
-import { prioritized } from './priority.ts'
+import { sendCommit } from './sending.ts'
 
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
@@ -189,7 +189,7 @@ export class Committer {
     const commit = ++this.#commits
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
-    const encoding = commitArguments({
+    const prepared: Commit = {
       group,
       ops,
       readSet,
@@ -206,15 +206,11 @@ export class Committer {
       commit,
       message: packSteps(group, provisional),
       isBulk: comesInBatches(group, isHeavy),
-    })
-    const given = await turns.run(encoding)
-    // Let waiting light requests reach Redis first.
-    if (isHeavy) await this.#host.env.nextSlice?.(false)
+    }
     this.#sent.set(commit, undefined)
     try {
-      const reply = this.#keyspace.binaryScript('skerryCommit', given)
-      // Pause background work during a heavy commit. Small requests would otherwise wait for both.
-      return readOutcome(await (isHeavy ? prioritized(this.#host.env, reply, true) : reply))
+      const sender = { keyspace: this.#keyspace, host: this.#host, turns }
+      return await sendCommit(prepared, isHeavy, sender)
     } catch (error) {
       const notified = this.#sent.get(commit)
       if (notified !== undefined) return { kind: 'done' as const, ...notified }
@@ -232,15 +228,15 @@ export class Committer {
     gc: GcUpdate,
     reached: Omit<CommitNotice, 'steps'>,
   ): Promise<void> {
-    const { from } = reached
-    const renumber = (seq: number): number =>
-      seq > provisional ? seq - provisional + from.seq : seq
+    // Count back from the end, since a commit of long records skips numbers before its changes.
+    const shift = reached.to.seq - group.seq
+    const renumber = (seq: number): number => (seq > provisional ? seq + shift : seq)
     for (const path of group.collected.keys()) this.#cache.delete(path)
     for (const held of reached.bulk ? [] : group.records.values()) {
       const seq = renumber(held.seq)
       this.cache(seq === held.seq ? held : { ...held, seq })
     }
-    const steps = stepsOf(group, provisional, from.seq)
+    const steps = stepsOf(group, provisional, provisional + shift)
     await this.#host.committed(group, { ...reached, steps, delay: group.delay }, gc)
     // Answer even if this fails, since the commit is stored. Tombstone collection indexes the rest.
     if (reached.bulk) await Promise.allSettled([this.#keyspace.indexDeletes()])
@@ -301,7 +297,7 @@ function comesInBatches(group: Group, isHeavy: boolean): boolean {
 
 function failureOf(error: unknown): SkerryError {
   if (!isRefusal(error)) return skerryErrorFrom(error, 'WRITE_UNCERTAIN', messageOf(error))
-  const reply = messageOf((error as Error).cause)
+  const reply = messageOf((error as Error).cause).replace(/^EXECABORT .*?because of: /, '')
   if (reply.startsWith('OOM')) return skerryErrorFrom(error, 'REDIS_FULL')
   // These errors last only during a failover, so callers should retry.
   const isTransient = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)

@@ -1,6 +1,13 @@
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import { type Client, connect, isRefusal, newClient } from '../connection.ts'
+import {
+  type ChainableCommander,
+  type Client,
+  connect,
+  isRefusal,
+  newClient,
+  repliesOf,
+} from '../connection.ts'
 import { Shares } from '../../../core/shares.ts'
 import type { EngineItem, EngineRange } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
@@ -67,6 +74,7 @@ export interface ChangePage extends Point {
 /** Runs the store's Redis commands and Lua scripts, and converts every failure to a Skerry error. */
 export class Keyspace {
   readonly base: string
+  readonly #scriptKeys: string[]
   readonly #client: Client
   readonly #bulk: BulkConnection
   readonly #transfers = new Shares({ total: MAX_TRANSFER_BYTES, each: MAX_TRANSFER_BYTES })
@@ -81,6 +89,7 @@ export class Keyspace {
   ) {
     this.#env = env
     this.base = base
+    this.#scriptKeys = SCRIPT_KEYS.map((key) => this.#key(key))
     this.#timeoutMs = timeoutMs
     this.#client = clientWithScripts(connection)
     this.#bulk = new BulkConnection(() => clientWithScripts(connection), timeoutMs)
@@ -287,6 +296,18 @@ export class Keyspace {
     return (await this.#run(`${name}Buffer`, given)) as Buffer[]
   }
 
+  /**
+   * Runs the commands that `queue` adds as one transaction, on the second connection. Resolves to their replies.
+   * @param queue gets the keys of scripts, in the order of `SCRIPT_KEYS`
+   */
+  transaction(queue: (multi: ChainableCommander, keys: string[]) => void): Promise<unknown[]> {
+    return this.#send((client) => {
+      const multi = client.multi()
+      queue(multi, this.#scriptKeys)
+      return repliesOf(multi)
+    }, true)
+  }
+
   /** Runs a script that reads a page. A long reply waits for a time slice, so that small requests go first. */
   async pageScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
     const page = await this.binaryScript(name, [...given, LONG_RECORD])
@@ -336,9 +357,8 @@ export class Keyspace {
       (sum, each) => sum + (Buffer.isBuffer(each) ? each.length : 0),
       0,
     )
-    const keys = SCRIPT_KEYS.map((key) => this.#key(key))
     // Pass one list, since tens of thousands of arguments overflow the stack.
-    const run = (client: Client) => scriptsOf(client)[method]!(...keys, given)
+    const run = (client: Client) => scriptsOf(client)[method]!(...this.#scriptKeys, given)
     return this.#send(run, bytes > PAGE_BYTES)
   }
 
