@@ -22,7 +22,7 @@ export const COSTLY = [
   'test/cli/sim.test.ts',
   // Full sizes.
   'test/budget/{bulk,commits,events,fuzz,groups,large-entries,pipelined,pivot}.test.ts',
-  'test/budget/{redis,requests,sockets,steps,turns,ways}.test.ts',
+  'test/budget/{redis,requests,sockets,steps,turns,ways,withheld}.test.ts',
   'test/cluster/ring/{balance,vectors}.test.ts',
   'test/server/{crowd,thin}.test.ts',
   'test/indexes/cost.test.ts',

@@ -299,8 +299,8 @@ export class LocalStore implements port.Store {
     return this.#submit(raise, { isBehind: horizons.some(({ stamp }) => stamp > 0n) })
   }
 
-  withheld(limit: number, after?: string): Promise<port.Withheld[]> {
-    return this.#withheld.list(limit, after)
+  withheld(limit: number, after?: string, bytes?: number): Promise<port.Withheld[]> {
+    return this.#withheld.list(limit, after, bytes)
   }
 
   get withheldCount(): number {
@@ -308,7 +308,7 @@ export class LocalStore implements port.Store {
   }
 
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {
-    return this.#submit((group) => paths.filter((path) => group.resolve(path, how)).length)
+    return this.#withheld.resolve(paths, how, this.#submit)
   }
 
   time(): bigint {

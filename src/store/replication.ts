@@ -195,13 +195,14 @@ export interface ReplicationStore {
   /**
    * Lists peers' versions that wait for an operator's decision, since they might resurrect deleted entries.
    * @param after the path to continue after; the list is in path order
+   * @param bytes ends the list once it has this size. Default: no limit.
    */
-  withheld(limit: number, after?: string): Promise<Withheld[]>
+  withheld(limit: number, after?: string, bytes?: number): Promise<Withheld[]>
   /** The number of peers' versions that wait for an operator's decision, since they might resurrect deleted entries. */
   readonly withheldCount: number
   /**
    * Applies an operator's decision on versions that were held back because they might resurrect deleted entries.
-   * `release` accepts them. `drop` deletes them on all nodes, without affecting newer writes.
+   * `release` accepts them. `drop` deletes them on all nodes, without affecting newer writes. May take several commits.
    * @returns the number of versions released or dropped
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>

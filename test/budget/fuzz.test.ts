@@ -1,14 +1,13 @@
 // @module-tag all-features
 import { constants, setPriority } from 'node:os'
 import { env } from 'node:process'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
-import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { startBystander } from './bystander.ts'
-import { CappedNode, IS_BY_HAND, MEASURING_AGAIN, pipeline } from './node.ts'
+import { CappedNode, IS_BY_HAND, MEASURING_AGAIN, pipeline, startRedis } from './node.ts'
 import { type Ask, MAX_MANY, Requests } from './requests.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
@@ -125,18 +124,11 @@ function described(ask: Ask): string {
   return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
 }
 
-async function startRedis(): Promise<RedisServer> {
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
-  return redis
-}
-
 test.for(['a disk', 'Redis'])(
   `on %s, ${REQUESTS} valid requests of seed ${SEED} hold up nobody, and both nodes go on`,
   { timeout: 300_000 + REQUESTS * 10_000, ...(!IS_BY_HAND && { retry: MEASURING_AGAIN }) },
   async (store, { skip }) => {
-    if (store === 'Redis' && whyNoRedis()) skip(whyNoRedis())
-    const redis = store === 'Redis' ? await startRedis() : undefined
+    const redis = store === 'Redis' ? await startRedis(skip) : undefined
     const place = redis
       ? { redis: redis.url, history: {} }
       : { data: await directory(), ...CLUSTER }

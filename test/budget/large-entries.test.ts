@@ -1,8 +1,7 @@
 // @module-tag all-features
-import { describe, expect, onTestFinished, test } from 'vitest'
-import { RedisServer, whyNoRedis } from '../redis-server.ts'
+import { describe, expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, type CappedOptions, PATIENCE } from './node.ts'
+import { CappedNode, type CappedOptions, PATIENCE, startRedis } from './node.ts'
 
 /** One euro sign makes V8 keep the text in two bytes for each character. */
 const entryOf = (characters: number) => `{"n":0,"text":"€${'x'.repeat(characters)}"}`
@@ -25,14 +24,11 @@ async function deliver(node: CappedNode, writes: [kind: string, path: string, da
 }
 
 describe.for(['a disk', 'Redis'])('on %s', (store) => {
-  async function start(skip: (why: string) => never, options: CappedOptions = {}) {
+  async function start(skip: (why?: string) => void, options: CappedOptions = {}) {
     if (store === 'a disk') {
       return CappedNode.start({ memory: false, data: await directory(), ...options })
     }
-    const why = whyNoRedis()
-    if (why) skip(why)
-    const redis = await RedisServer.start()
-    onTestFinished(() => redis.stop())
+    const redis = await startRedis(skip)
     return CappedNode.start({ memory: false, redis: redis.url, ...options })
   }
 

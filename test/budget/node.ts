@@ -7,6 +7,7 @@ import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
 import type { ServerOptions } from '../../src/index.ts'
 import { bundledProgram } from '../programs.ts'
+import { RedisServer, whyNoRedis } from '../redis-server.ts'
 
 /** The longest turn that any valid request may cause, in milliseconds of the processor. */
 const MAX_TURN_MS = 250
@@ -58,6 +59,14 @@ export async function pipeline(url: string, requests: readonly Plain[]): Promise
   socket.write(texts.join(''))
   const answers = await readAll(socket)
   return Array.from(answers.matchAll(/HTTP\/1\.1 (\d+)/g), ([, status]) => Number(status))
+}
+
+/** Starts a Redis for one test, or skips that test if the machine has none. */
+export async function startRedis(skip: (why?: string) => void): Promise<RedisServer> {
+  if (whyNoRedis()) skip(whyNoRedis())
+  const redis = await RedisServer.start()
+  onTestFinished(() => redis.stop())
+  return redis
 }
 
 /** A node in a process of its own, with a heap of 256 MB. */

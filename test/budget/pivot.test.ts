@@ -1,8 +1,7 @@
 // @module-tag pivot
 import { get } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
-import { RedisServer, whyNoRedis } from '../redis-server.ts'
-import { CappedNode, members, PATIENCE, type Plain } from './node.ts'
+import { CappedNode, members, PATIENCE, type Plain, startRedis } from './node.ts'
 
 /** A long entry. Its wide character doubles its memory, so that 20 of them exceed the heap. */
 const LONG = `{"n":1,"text":"€${'x'.repeat(8_000_000)}"}`
@@ -14,9 +13,7 @@ const posted = (path: string, created: number, data: string): Plain => [
 ]
 
 async function nodeOnRedis(skip: (why?: string) => void, keys: string[]): Promise<CappedNode> {
-  if (whyNoRedis()) skip(whyNoRedis())
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
+  const redis = await startRedis(skip)
   return CappedNode.start({ memory: false, keys, redis: redis.url })
 }
 

@@ -1,13 +1,9 @@
 // @module-tag redis
-import { expect, onTestFinished, test } from 'vitest'
-import { RedisServer, whyNoRedis } from '../redis-server.ts'
-import { CappedNode, type CappedOptions, PATIENCE } from './node.ts'
+import { expect, test } from 'vitest'
+import { CappedNode, type CappedOptions, PATIENCE, startRedis } from './node.ts'
 
-async function onRedis(skip: (why: string) => never, options: CappedOptions = {}) {
-  const why = whyNoRedis()
-  if (why) skip(why)
-  const redis = await RedisServer.start()
-  onTestFinished(() => redis.stop())
+async function onRedis(skip: (why?: string) => void, options: CappedOptions = {}) {
+  const redis = await startRedis(skip)
   return CappedNode.start({ memory: false, redis: redis.url, ...options })
 }
 

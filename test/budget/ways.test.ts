@@ -131,21 +131,6 @@ test(
   },
 )
 
-test(
-  'many long withheld versions are listed within the heap',
-  { ...PATIENCE, tags: ['operator', 'pivot'] },
-  async () => {
-    const place = { memory: false, data: await directory() }
-    const node = await CappedNode.start({ ...place, keys: ['old/*'], horizon: 1000 })
-    const data = `"€${'x'.repeat(8_000_000)}"`
-    for (let at = 0; at < 20; at++)
-      await node.status('POST', `_pivot/pivot/old/${at}`, `{"created":1,"data":${data}}`)
-    const { text } = await node.send('GET', '_skerry/withheld')
-    expect((JSON.parse(text) as { withheld: unknown[] }).withheld).toHaveLength(20)
-    await node.assertShared('withheld versions')
-  },
-)
-
 test('a watched entry whose members all change is sent whole', PATIENCE, async () => {
   const node = await CappedNode.start()
   await node.send('POST', 'wide', members(100_000))

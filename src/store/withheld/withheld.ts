@@ -1,7 +1,10 @@
 import { entryTuple, pack, readEntry, readText, readTuple, unpack } from '../../core/codec.ts'
-import { allOf, type Engine, type EngineOp, type EngineRange } from '../engine.ts'
+import type { Steps } from '../../core/turns.ts'
+import type { Group } from '../commit/group.ts'
+import type { Submit } from '../commit/loads.ts'
+import type { Engine, EngineOp } from '../engine.ts'
 import { KIND, prefixRange, withheldKey } from '../layout.ts'
-import type { Withheld } from '../store.ts'
+import type { Store, Withheld } from '../store.ts'
 
 /**
  * Stores peers' versions that may resurrect an entry whose tombstone was garbage-collected. They stay hidden, at most
@@ -32,9 +35,20 @@ export class WithheldVersions {
     return bytes === undefined ? undefined : unpackWithheld(bytes)
   }
 
-  async list(limit: number, after?: string): Promise<Withheld[]> {
-    const items = await allOf(this.#engine.scan({ ...withheldAfter(after), limit }))
-    return items.map(([, value]) => unpackWithheld(value))
+  list(limit: number, after?: string, bytes?: number): Promise<Withheld[]> {
+    return withheldPage(this.#engine, limit, after, bytes)
+  }
+
+  /** Applies an operator's decision in as many commits as its versions need. Resolves to their number. */
+  resolve(paths: readonly string[], how: 'release' | 'drop', submit: Submit): Promise<number> {
+    let [next, resolved] = [0, 0]
+    function* run(group: Group): Steps<number> {
+      for (; next < paths.length && !group.isFull; yield) {
+        if (group.resolve(paths[next++]!, how)) resolved++
+      }
+      return resolved
+    }
+    return submit(run, { isHeavy: true, isDone: () => next === paths.length })
   }
 
   changed(by: number): void {
@@ -42,9 +56,21 @@ export class WithheldVersions {
   }
 }
 
-export function withheldAfter(path: string | undefined): EngineRange {
+/** Reads a page of withheld versions; see `Store.withheld`. */
+export async function withheldPage(
+  engine: Pick<Engine, 'scan'>,
+  ...[limit, after, bytes = Infinity]: Parameters<Store['withheld']>
+): Promise<Withheld[]> {
   const all = prefixRange(KIND.withheld)
-  return path === undefined ? all : { ...all, from: `${withheldKey(path)}\0` }
+  const from = after === undefined ? all.from : `${withheldKey(after)}\0`
+  const page: Withheld[] = []
+  for await (const chunk of engine.scan({ ...all, from, limit })) {
+    for (const [, value] of chunk) {
+      page.push(unpackWithheld(value))
+      if ((bytes -= value.length) <= 0) return page
+    }
+  }
+  return page
 }
 
 export function withheldOp({ entry, peer }: Withheld): EngineOp {

@@ -1,5 +1,5 @@
 import type { Env } from '../../core/env.ts'
-import type { Store } from '../../store/store.ts'
+import { MAX_PAGE_CHARACTERS, type Store } from '../../store/store.ts'
 
 const MAX_NAMED = 100
 
@@ -51,7 +51,7 @@ export class WithheldCounts {
     const { withheldCount } = this.#store
     const peers = new Map<string, { count: number; named: string[] }>()
     for (let after: string | undefined; ;) {
-      const page = await this.#store.withheld(PAGE, after)
+      const page = await this.#store.withheld(PAGE, after, MAX_PAGE_CHARACTERS)
       for (const { entry, peer } of page) {
         const of = peers.get(peer) ?? { count: 0, named: [] }
         of.count++
@@ -59,7 +59,7 @@ export class WithheldCounts {
         peers.set(peer, of)
       }
       after = page.at(-1)?.entry.path
-      if (page.length < PAGE) break
+      if (after === undefined) break
     }
     this.#peers = peers
     this.#totalAtLastCount = withheldCount

@@ -4,7 +4,7 @@ import type { Entry } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { assertPattern, matches, pathJson } from '../../../core/path.ts'
 import { Turns } from '../../../core/turns.ts'
-import type { Store, Withheld } from '../../../store/store.ts'
+import { MAX_PAGE_CHARACTERS, type Store, type Withheld } from '../../../store/store.ts'
 import { assertMay, type Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
 import { JSON_TYPE } from '../../../server/rest/body.ts'
@@ -89,17 +89,18 @@ function pathsOf(name: string, value: unknown = []): string[] {
   throw skerryError('REQUEST_INVALID', why)
 }
 
-/** Serialises a page of the withheld versions that the caller may read. Reads one at a time, since each may be long. */
+/** Serialises a page of the withheld versions that the caller may read. Reads them in parts, since each may be long. */
 async function* pagePieces(store: Store, principal: Principal, after: string | undefined) {
   const [paths, turns] = [[] as string[], new Turns(machineEnv)]
   yield `{"count":${store.withheldCount},"withheld":[`
   while (paths.length < MAX_WITHHELD_PATHS) {
     if (turns.isOver) await turns.next()
-    const [withheld] = await store.withheld(1, after)
-    if (withheld === undefined) break
-    after = withheld.entry.path
-    if (!principal.may('read', after)) continue
-    yield (paths.push(after) > 1 ? ',' : '') + withheldJson(withheld)
+    const page = await store.withheld(MAX_WITHHELD_PATHS - paths.length, after, MAX_PAGE_CHARACTERS)
+    if (page.length === 0) break
+    after = page.at(-1)!.entry.path
+    const shown = page.filter(({ entry }) => principal.may('read', entry.path))
+    if (shown.length > 0) yield (paths.length > 0 ? ',' : '') + shown.map(withheldJson).join()
+    paths.push(...shown.map(({ entry }) => entry.path))
   }
   const next = paths.length < MAX_WITHHELD_PATHS ? '' : `,"next":${JSON.stringify(after)}`
   yield `]${horizonsJson(store, paths)}${next}}`

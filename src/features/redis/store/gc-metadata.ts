@@ -4,6 +4,7 @@ import { Horizons, unpackHorizon } from '../../../store/tombstones/horizons.ts'
 import { KIND, nameInKey, prefixRange } from '../../../store/layout.ts'
 import type { Withheld } from '../../../store/store.ts'
 import { unpackWithheld } from '../../../store/withheld/withheld.ts'
+import type { Work } from './attempt.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /** Limit of attempts to read the tombstone metadata while other servers change it. */
@@ -27,7 +28,8 @@ export class GcMetadata {
   readonly #keyspace: Keyspace
   #revision = -1
   #horizons = new Horizons()
-  #withheld = new Map<string, Withheld>()
+  /** The withheld versions stay encoded, outside the heap, since each may be long. */
+  #withheld = new Map<string, Uint8Array>()
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace
@@ -47,7 +49,23 @@ export class GcMetadata {
   }
 
   withheld(path: string): Withheld | undefined {
-    return this.#withheld.get(path)
+    const bytes = this.#withheld.get(path)
+    return bytes && unpackWithheld(bytes)
+  }
+
+  /** Builds the request that applies an operator's decision on withheld versions. A heavy one takes several commits. */
+  resolving(paths: readonly string[], how: 'release' | 'drop'): Work<number> {
+    return {
+      paths,
+      fenced: true,
+      characters: paths.reduce((sum, path) => sum + (this.#withheld.get(path)?.length ?? 0), 0),
+      run: (group) => paths.filter((path) => group.resolve(path, how)).length,
+      inHalves: async (commit) => {
+        const half = paths.length >> 1
+        const first = await commit(this.resolving(paths.slice(0, half), how))
+        return first + (await commit(this.resolving(paths.slice(half), how)))
+      },
+    }
   }
 
   forget(): void {
@@ -62,9 +80,9 @@ export class GcMetadata {
     let revision = await this.#readRevision()
     for (let read = 0; read < MAX_READS; read++) {
       const horizons = await Horizons.load(this.#keyspace)
-      const withheld = new Map<string, Withheld>()
+      const withheld = new Map<string, Uint8Array>()
       for await (const chunk of this.#keyspace.scan(prefixRange(KIND.withheld))) {
-        for (const [key, value] of chunk) withheld.set(nameInKey(key), unpackWithheld(value))
+        for (const [key, value] of chunk) withheld.set(nameInKey(key), value)
       }
       const after = await this.#readRevision()
       if (after === revision) {
@@ -87,7 +105,7 @@ export class GcMetadata {
     for (const { key, value } of ops) {
       if (key.startsWith(KIND.horizon)) this.#horizons.set([unpackHorizon(nameInKey(key), value!)])
       else if (value === undefined) this.#withheld.delete(nameInKey(key))
-      else this.#withheld.set(nameInKey(key), unpackWithheld(value))
+      else this.#withheld.set(nameInKey(key), value)
     }
   }
 

@@ -26,7 +26,7 @@ import { NodeServer } from './server.ts'
 import { prioritized } from './priority.ts'
 import type { CollectionRule } from '../../../store/replication.ts'
 import type * as port from '../../../store/store.ts'
-import { unpackWithheld, withheldAfter } from '../../../store/withheld/withheld.ts'
+import { withheldPage } from '../../../store/withheld/withheld.ts'
 
 /**
  * A store on Redis or Valkey, shared by several servers that act as one node. One server at a time holds a lease, and
@@ -284,12 +284,8 @@ export class RedisStore implements port.Store {
     })
   }
 
-  async withheld(limit: number, after?: string): Promise<port.Withheld[]> {
-    const withheld: port.Withheld[] = []
-    for await (const chunk of this.#server.keyspace.scan({ ...withheldAfter(after), limit })) {
-      for (const [, value] of chunk) withheld.push(unpackWithheld(value))
-    }
-    return withheld
+  withheld(limit: number, after?: string, bytes?: number): Promise<port.Withheld[]> {
+    return withheldPage(this.#server.keyspace, limit, after, bytes)
   }
 
   get withheldCount(): number {
@@ -297,10 +293,7 @@ export class RedisStore implements port.Store {
   }
 
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {
-    return this.#server.submitFenced(
-      (group) => paths.filter((path) => group.resolve(path, how)).length,
-      paths,
-    )
+    return this.#server.lanes.submit(this.#server.gcMetadata.resolving(paths, how))
   }
 
   time(): bigint {
