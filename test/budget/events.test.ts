@@ -7,15 +7,19 @@ import { type CappedOptions, CappedNode, PATIENCE } from './node.ts'
 /** A long event. Its wide character doubles its memory, so that 20 of them exceed the heap. */
 const LONG = `{"name":7,"text":"€${'x'.repeat(7_000_000)}"}`
 
+async function peersOf(node: CappedNode): Promise<number> {
+  return (JSON.parse((await node.send('GET', '_skerry/events/status')).text) as { peers: number })
+    .peers
+}
+
 /** Starts a node that keeps events on a disk. Its leases are long, so that a busy member is not taken for dead. */
 async function member(replicationFactor: number, first?: CappedNode, more: CappedOptions = {}) {
   const cluster = { name: 'c', leaseMs: 120_000, ...(first && { registry: first.url }) }
   const data = await directory()
   const node = await CappedNode.start({ memory: false, data, cluster, replicationFactor, ...more })
-  const peersOf = async (one: CappedNode) =>
-    (JSON.parse((await one.send('GET', '_skerry/events/status')).text) as { peers: number }).peers
-  for (const one of first ? [first, node] : [])
-    await expect.poll(() => peersOf(one), PATIENCE).toBe(1)
+  for (const one of first ? [first, node] : []) {
+    await expect.poll(() => peersOf(one), PATIENCE).toBeGreaterThan(0)
+  }
   return node
 }
 
@@ -75,6 +79,24 @@ test(
     await node.assertShared('reads')
   },
 )
+
+test('long events are sent to many nodes, and scanned, within the heap', PATIENCE, async () => {
+  // Wait long for peers, since seven nodes share this machine.
+  const more = { events: { replicaTimeoutMs: 60_000, putTimeoutMs: 120_000 } }
+  const node = await member(7, undefined, more)
+  await Promise.all(Array.from({ length: 6 }, () => member(7, node, more)))
+  await expect.poll(() => peersOf(node), PATIENCE).toBe(6)
+  const first = await node.storeEvent('1')
+  for (let count = 0; count < 2; count++) {
+    expect(await node.status('POST', '_skerry/events?level=ALL', LONG)).toBe(201)
+  }
+  const scans = [1, 2].map(async () => keysIn(await node.stream('_skerry/events'), 3))
+  const tails = [1, 2].map(async () => keysIn(await tailOf(node, first), 3))
+  expect((await Promise.all([...scans, ...tails])).map(({ length }) => length)).toEqual([
+    3, 3, 3, 3,
+  ])
+  await node.assertShared('scans')
+})
 
 test('long replicas that are posted at once wait for their memory', PATIENCE, async () => {
   const node = await member(1)

@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import {
   createCoordinator,
   exportEvents,
@@ -74,6 +74,55 @@ test.each([
   node.coordinator.addPeer({ id: 'holder', url: holder.url })
   expect(await (await fetch(`${node.url}/_skerry/events/${key}`)).text()).toBe(text)
   expect(asked).toEqual(queries)
+})
+
+describe('a scan over peers that have a long event', () => {
+  const [LONG, OTHER] = ['x', 'y'].map((letter) => JSON.stringify(letter.repeat(1 << 20))) as [
+    string,
+    string,
+  ]
+  type Peer = 'has it' | 'has another text' | 'fails to send it' | 'is of an earlier release'
+
+  /** Starts peers that each have a long event between two short ones, and a node that has none. */
+  async function scanned(peers: readonly Peer[], maxUnreachable = 0) {
+    const keys = [generateKey(), generateKey(), generateKey()] as const
+    const { coordinator } = await startNode('reader')
+    const sent: string[] = []
+    for (const [at, peer] of peers.entries()) {
+      const { log, url } = await startNode(`p${at}`, (app) => {
+        app.addHook('preHandler', async (request, reply) => {
+          if (peer === 'is of an earlier release') delete (request.query as { most?: string }).most
+          if (peer === 'fails to send it' && request.url.includes(`/${keys[1]}`))
+            await reply.code(500).send()
+        })
+        app.addHook('onSend', async (_request, _reply, body) => {
+          if (String(body).length >= LONG.length) sent.push(`p${at}`)
+        })
+      })
+      const texts = ['1', peer === 'has another text' ? OTHER : LONG, '3']
+      await log.writeReplicas(keys.map((key, place) => ({ key, text: texts[place]! })))
+      coordinator.addPeer({ id: `p${at}`, url })
+    }
+    const texts: string[] = []
+    for await (const batch of coordinator.scanTexts({ maxUnreachable })) {
+      texts.push(...batch.map(({ text }) => (text === LONG ? 'long' : text.slice(0, 9))))
+    }
+    return { texts, sent, conflicts: coordinator.status().conflicts }
+  }
+
+  test.each<[Peer[], string[], number]>([
+    [['has it', 'has it', 'has it'], ['p0'], 0],
+    [['has it', 'is of an earlier release'], ['p1'], 0],
+    [['has another text', 'has it', 'has it'], ['p0', 'p1'], 1],
+  ])('gets each text once from %j', async (peers, sent, conflicts) => {
+    expect(await scanned(peers)).toEqual({ texts: ['1', 'long', '3'], sent, conflicts })
+  })
+
+  test('counts a peer that fails to send it as unreachable, and asks the next', async () => {
+    const peers: Peer[] = ['fails to send it', 'has it']
+    expect(await scanned(peers, 1)).toMatchObject({ texts: ['1', 'long', '3'], sent: ['p1'] })
+    await expect(scanned(peers)).rejects.toMatchObject({ code: 'SKERRY_EVENTS_INCOMPLETE' })
+  })
 })
 
 test('many events go in by one request, as an array or as NDJSON', async () => {

@@ -41,6 +41,25 @@ async function eventNode(events: ServerEventsOptions = {}, directory?: string) {
 }
 
 describe('the events of a node', () => {
+  test.each([
+    [1000, 5000],
+    [30_000, 30_000],
+  ])(
+    'with replicaTimeoutMs %i, a request to a peer is ended after %i ms',
+    async (replicaTimeoutMs, ms) => {
+      const [{ node, key }, peer] = [
+        await eventNode({ replicaTimeoutMs, putTimeoutMs: 60_000 }),
+        await runningNode(),
+      ]
+      onTestFinished(() => node.close())
+      const timeout = vi.spyOn(AbortSignal, 'timeout')
+      onTestFinished(() => timeout.mockRestore())
+      node.coordinator.addPeer({ id: 'b', url: peer.url })
+      await Promise.allSettled([node.coordinator.getText(key)])
+      expect(timeout).toHaveBeenCalledWith(ms)
+    },
+  )
+
   test('have the defaults of the manual', () => {
     expect(resolveServerEvents({}, new VirtualEnv())).toEqual({
       coordinator: { sweepIntervalMs: 600_000 },

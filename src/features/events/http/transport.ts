@@ -2,6 +2,7 @@ import type { SecureContextOptions } from 'node:tls'
 import { getHeapStatistics } from 'node:v8'
 import { addressAt } from '../../../core/address.ts'
 import { skerryError } from '../../../core/errors.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import type { Peer } from '../peers/peers.ts'
 import type { LogExtent, ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
 import type { PeerTransport, Replica } from '../peers/transport.ts'
@@ -23,6 +24,8 @@ export interface HttpTransportOptions {
   /** Restricts the addresses of peers. Default: no restriction. */
   readonly reach?: Reach | undefined
 }
+
+export const REQUEST_TIMEOUT_MS = 5_000
 
 /** The maximum number of event replicas in one HTTP request. */
 const MAX_BATCH = 256
@@ -56,7 +59,7 @@ export class HttpTransport implements PeerTransport {
     this.#tls = options.tls
     this.#reach = options.reach
     this.#options = {
-      timeoutMs: options.timeoutMs ?? 5_000,
+      timeoutMs: options.timeoutMs ?? REQUEST_TIMEOUT_MS,
       headers: options.headers ?? (() => ({})),
     }
   }
@@ -92,11 +95,12 @@ export class HttpTransport implements PeerTransport {
   }
 
   async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
-    const { from, below, limit, digests, subject } = range
+    const { from, below, limit, digests, subject, most } = range
     const query = new URLSearchParams({ from, limit: String(limit) })
     if (below !== undefined) query.set('below', below)
     if (digests) query.set('digests', '1')
     if (subject !== undefined) query.set('subject', subject)
+    if (most !== undefined) query.set('most', String(most))
     const { status, body } = await this.#ask(baseOf(peer), 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
   }
@@ -157,16 +161,25 @@ export class HttpTransport implements PeerTransport {
 
   /** Sends a batch of replicas. Returns an error code for each, or `null` for success. */
   async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
-    const rows = replicas.map(({ key, text, onBehalfOf }) =>
-      onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
+    const characters = charactersOf(replicas)
+    // Encode a long batch in a time slice of its own, since each peer gets one.
+    if (characters > MAX_BATCH_CHARACTERS) await machineEnv.nextSlice?.(false)
+    const { status, body } = await this.#askToStore(base, replicas).finally(() =>
+      this.#release(base, characters),
     )
-    const asked = this.#ask(base, 'POST', PATH, JSON.stringify(rows))
-    const { status, body } = await asked.finally(() => this.#release(base, charactersOf(replicas)))
     const answers: unknown = JSON.parse(bodyOf(status, body))
     if (Array.isArray(answers) && answers.length === replicas.length) {
       return answers as readonly unknown[]
     }
     throw skerryError('JSON_INVALID', 'one answer for each replica is expected')
+  }
+
+  /** Builds the body outside the function that awaits the reply, where V8 would keep it in memory. */
+  #askToStore(base: string, replicas: readonly Replica[]): Promise<Reply> {
+    const rows = replicas.map(({ key, text, onBehalfOf }) =>
+      onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
+    )
+    return this.#ask(base, 'POST', PATH, JSON.stringify(rows))
   }
 
   async #ask(base: string, method: string, path: string, body = ''): Promise<Reply> {

@@ -35,6 +35,17 @@ export interface ReplicaRange {
    * filter.
    */
   readonly subject?: string | undefined
+  /** The length above which a peer may send a stand-in for an event; see {@link standInFor}. Default: no limit. */
+  readonly most?: number | undefined
+}
+
+/** Builds the value that stands for a long event in a page: `#` and its SHA-256. No JSON text begins so. */
+export function standInFor(text: string, hash: (text: string) => string): string {
+  return `#${hash(text)}`
+}
+
+export function isStandIn(value: string): boolean {
+  return value.startsWith('#')
 }
 
 /** The key of an event with its JSON text, or with the digest of that text. */

@@ -4,7 +4,9 @@ import type { Nodes, ReadReplica } from './nodes.ts'
 import { subjectOf } from '../log/subjects.ts'
 import { planRepair } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
-import { walk, type WalkedRow } from './walk.ts'
+import { PAGE_CHARACTERS } from '../log/records.ts'
+import { isStandIn, standInFor } from '../peers/storage.ts'
+import { walk, type WalkedRow, type WalkOptions } from './walk.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'
 import { quorum } from '../placement/commit.ts'
@@ -189,10 +191,37 @@ export class Reader {
     }
     for (const id of down) unreachable(id)
     const range = { from, below: to, limit: this.#host.options.pageRows, subject }
-    for await (const batch of walk(sources, { ...range, unreachable })) {
-      for (const row of batch.filter(hasTwoTexts)) await this.#reportConflict(row)
-      yield batch.map((row) => ({ key: row.key, text: leastText(row) })).filter(isWanted)
+    for await (const batch of walk(sources, { ...range, most: PAGE_CHARACTERS, unreachable })) {
+      for (const part of partsOf(batch)) {
+        const rows = hasStandIn(part[0]!) ? await this.#withTexts(part[0]!, unreachable) : part
+        for (const row of rows.filter(hasTwoTexts)) await this.#reportConflict(row)
+        yield rows.map((row) => ({ key: row.key, text: leastText(row) })).filter(isWanted)
+      }
     }
+  }
+
+  /**
+   * Replaces the stand-ins of a long event by its text, which is read once however many nodes have it.
+   * @returns the row, or none if no node gives the event any more
+   */
+  #withTexts(
+    { key, holders }: WalkedRow,
+    unreachable: WalkOptions['unreachable'],
+  ): Promise<WalkedRow[]> {
+    const { nodes, options } = this.#host
+    return nodes.reading(key, '', async (read) => {
+      const found = holders.filter(({ value }) => !isStandIn(value))
+      const texts = new Map(found.map(({ value }) => [standInFor(value, options.env.hash), value]))
+      for (const { id, value } of holders.filter((held) => isStandIn(held.value))) {
+        const text =
+          texts.get(value) ??
+          (await read(id).catch((error: unknown) => void unreachable(id, error)))
+        if (text === undefined) continue
+        texts.set(value, text)
+        found.push({ id, value: text })
+      }
+      return found.length === 0 ? [] : [{ key, holders: found }]
+    })
   }
 
   async #reportConflict({ key, holders }: WalkedRow): Promise<void> {
@@ -227,6 +256,22 @@ function minReplicas({ commitLevel, replicationFactor }: ResolvedOptions): numbe
 /** True if a repair write failed. A refusal because the event has expired is not a failure. */
 function isFailure(made: PromiseSettledResult<void> | undefined): boolean {
   return made?.status === 'rejected' && !isExpired(made.reason)
+}
+
+/** Splits a batch so that each row with a stand-in is a part of its own. */
+function* partsOf(batch: readonly WalkedRow[]): Iterable<readonly WalkedRow[]> {
+  let from = 0
+  for (const [at, row] of batch.entries()) {
+    if (!hasStandIn(row)) continue
+    if (at > from) yield batch.slice(from, at)
+    yield [row]
+    from = at + 1
+  }
+  if (from < batch.length) yield batch.slice(from)
+}
+
+function hasStandIn({ holders }: WalkedRow): boolean {
+  return holders.some(({ value }) => isStandIn(value))
 }
 
 function hasTwoTexts({ holders }: WalkedRow): boolean {

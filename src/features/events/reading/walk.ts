@@ -118,8 +118,8 @@ class Cursor {
   }
 
   async #fetch(): Promise<ReplicaPage | undefined> {
-    const { below, limit, digests, subject } = this.#options
-    const range: ReplicaRange = { from: this.#from, below, limit, digests, subject }
+    const { below, limit, digests, subject, most } = this.#options
+    const range: ReplicaRange = { from: this.#from, below, limit, digests, subject, most }
     let failure: unknown
     for (let attempt = 0; attempt < PAGE_ATTEMPTS; attempt++) {
       try {

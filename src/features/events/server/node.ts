@@ -7,7 +7,7 @@ import type { Env } from '../../../core/env.ts'
 import { PRIVATE_DIRECTORY } from '../../../core/mode.ts'
 import { Coordinator } from '../coordinator.ts'
 import { eventLine, exportEvents } from '../reading/export.ts'
-import { HttpTransport } from '../http/transport.ts'
+import { HttpTransport, REQUEST_TIMEOUT_MS } from '../http/transport.ts'
 import { createKeyGenerator, type KeyGenerator } from '../log/key.ts'
 import { openEventLog, type EventLog } from '../log/log.ts'
 import { followMembers } from '../members.ts'
@@ -186,12 +186,13 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
   }
   try {
     const { interval, closeGraceMs, exportDirectory } = options
-    const { beforeDrop, subject } = options.coordinator
+    const { beforeDrop, subject, replicaTimeoutMs = 0 } = options.coordinator
     const engine = await open('events')
     const log = await openEventLog(engine, { env, interval, closeGraceMs, subject })
     toClose.push(log)
     const hints = await open('hints')
-    const transport = new HttpTransport({ headers, tls, reach })
+    const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, replicaTimeoutMs)
+    const transport = new HttpTransport({ headers, tls, reach, timeoutMs })
     const coordinator: Coordinator = new Coordinator(log, {
       ...options.coordinator,
       ...(exportDirectory !== undefined && {

@@ -42,12 +42,13 @@ export const operations: Record<string, Operation> = {
   },
   'POST /_skerry/events/replicas': act('Takes replicas of other nodes.'),
   'GET /_skerry/events/replicas': look(
-    'Replicas, a page of them.',
+    'Replicas, a page of them. One of over `most` characters comes as `#` and its digest.',
     'from',
     'below',
     'limit',
     'digests',
     'subject',
+    'most',
   ),
   'GET /_skerry/events/replicas/:key': look(
     'One replica; only its size if it has over `most` bytes.',

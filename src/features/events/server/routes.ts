@@ -7,11 +7,13 @@ import type { Coordinator } from '../coordinator.ts'
 import { eventLine } from '../reading/export.ts'
 import { type KeyGenerator, keyTimeMs } from '../log/key.ts'
 import type { EventLog } from '../log/log.ts'
+import { type ReplicaRow, standInFor } from '../peers/storage.ts'
 import type { ScanOptions } from '../reading/reader.ts'
 import type { RepairOptions } from '../repair/sweep.ts'
 import { targetQuery } from '../../../server/http/address.ts'
 import { single } from '../../../server/rest/query.ts'
 import { sendAll } from '../../../server/http/ending.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import { batchRoute } from './batch.ts'
 import { readingEvent, readInTurns } from './bodies.ts'
 import { callerOf, makeRoom, paged, surveyed } from './shares.ts'
@@ -147,7 +149,15 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
     const asked = Math.floor(Number(request.query['limit']))
     const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
     const range = { from, below, limit, digests: digests === '1', subject }
-    return paged(reply, () => log.rangeReplicas(range))
+    const most = Number(request.query['most'])
+    const shortened = ([key, text]: ReplicaRow): ReplicaRow => [
+      key,
+      text.length > most ? standInFor(text, machineEnv.hash) : text,
+    ]
+    return paged(reply, async () => {
+      const page = await log.rangeReplicas(range)
+      return { ...page, rows: page.rows.map(shortened) }
+    })
   })
 }
 
