@@ -30,8 +30,23 @@ local function eachList(at, last, operations)
 end
 `
 
-/** Lua functions that validate a commit's read set: its records and its metadata records (notes). */
+/** The most changes after a server's own check of a read set for which the script looks only at their paths. */
+export const MAX_CHANGES_SINCE_CHECK = 2000
+
+/**
+ * Lua functions that validate a commit's read set: its records and its metadata records (notes). If the server has
+ * checked the records at a feed position, only the later changes are compared. A purge leaves no change in the feed, so
+ * then all records are compared.
+ */
 const CHECKS = `
+local changed
+if checkedSeq and checkedReleased == number('released')
+  and redis.call('ZCOUNT', feed, '(' .. whole(checkedSeq), '+inf') <= ${MAX_CHANGES_SINCE_CHECK} then
+  changed = {}
+  for _, path in ipairs(redis.call('ZRANGEBYSCORE', feed, '(' .. whole(checkedSeq), '+inf')) do
+    changed[path] = true
+  end
+end
 local conflicts, areNotesStale = { 'conflict' }, false
 local function conflict(path)
   if #conflicts >= 2000 then return end
@@ -40,10 +55,16 @@ local function conflict(path)
 end
 local checks = {
   read = function(list)
-    local paths = {}
-    for i = 1, #list / 2 do paths[i] = list[2 * i - 1] end
+    local paths, seqs, n = {}, {}, 0
+    for i = 1, #list, 2 do
+      if not changed or changed[list[i]] then
+        n = n + 1
+        paths[n], seqs[n] = list[i], list[i + 1]
+      end
+    end
+    if n == 0 then return end
     for i, score in ipairs(redis.call('ZMSCORE', feed, unpack(paths))) do
-      if tonumber(score or 0) ~= list[2 * i] then conflict(paths[i]) end
+      if tonumber(score or 0) ~= seqs[i] then conflict(paths[i]) end
     end
   end,
   note = function(list)
@@ -134,7 +155,8 @@ local epoch, seen, term, me = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
 local gcRevision = tonumber(ARGV[5])
 local first, stamps, mark = ARGV[6], tonumber(ARGV[7]), ARGV[8]
 local channel, number_, payload, seqs = ARGV[9], ARGV[10], ARGV[11], tonumber(ARGV[12])
-local storesNoData, lastCheck, isGcChanged = ARGV[13] == '1', 15 + ARGV[14], ARGV[15] == '1'
+local storesNoData, lastCheck, isGcChanged = ARGV[13] == '1', 17 + ARGV[14], ARGV[15] == '1'
+local checkedSeq, checkedReleased = tonumber(ARGV[16]), tonumber(ARGV[17])
 if field('epoch') ~= epoch then return { 'epoch' } end
 local before = number('seq')
 if before < seen or not sameRedis() then return { 'rewound' } end
@@ -144,7 +166,7 @@ if term ~= '' and (field('term') ~= term or field('holder') ~= me) then return {
 if number('remains') ~= gcRevision then return { 'gc' } end
 ${EACH_LIST}
 ${CHECKS}
-eachList(16, lastCheck, checks)
+eachList(18, lastCheck, checks)
 if areNotesStale then return { 'notes' } end
 if #conflicts > 1 then return conflicts end
 

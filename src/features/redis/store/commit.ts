@@ -53,6 +53,8 @@ export interface Commit {
   readonly message: Buffer
   /** True leaves the index keys of deletes to later scripts, which halves the time that the commit blocks Redis. */
   readonly isBulk: boolean
+  /** A feed position at or after which the read set's records were found unchanged. Default: none. */
+  readonly checked?: Point | undefined
 }
 
 /** A new record that bypasses the commit script. */
@@ -73,7 +75,7 @@ export function countChanges(group: Group): number {
  * @param long takes the long records. The script then only vacates their fields.
  */
 export function* commitArguments(commit: Commit, long?: LongRecord[]): Steps<Argument[]> {
-  const { group, provisional, first } = commit
+  const { group, provisional, first, checked } = commit
   const [checks, writes] = [new Rows(), new Rows()]
   for (const [path, held] of commit.readSet) {
     checks.add('read', escapePath(path), held?.seq ?? 0)
@@ -105,13 +107,14 @@ export function* commitArguments(commit: Commit, long?: LongRecord[]): Steps<Arg
   for (const op of commit.ops) yield void last.set(op.key, op)
   if (commit.isBulk) yield* postponingDeletes(commit, last, writes)
   for (const op of last.values()) yield addOp(writes, op, provisional)
-  const checked = checks.arguments()
+  const toCheck = checks.arguments()
   return [
     ...[group.epoch, commit.seen, commit.term, commit.server, commit.gcRevision],
     ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
     ...[commit.channel, commit.commit, commit.message],
-    ...[group.seq - provisional, storesNoData ? 1 : 0, checked.length],
-    ...[commit.ops.some(changesGcMetadata) ? 1 : 0, ...checked, ...writes.arguments()],
+    ...[group.seq - provisional, storesNoData ? 1 : 0, toCheck.length],
+    ...[commit.ops.some(changesGcMetadata) ? 1 : 0, checked?.seq ?? '', checked?.released ?? ''],
+    ...[...toCheck, ...writes.arguments()],
   ]
 }
 

@@ -28,7 +28,7 @@ import type { RedisHealth } from './health.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { CommitNotice } from './follower.ts'
 import { packSteps, stepsOf } from './steps.ts'
-import { sendCommit } from './sending.ts'
+import { prepareSending } from './sending.ts'
 
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
@@ -189,7 +189,7 @@ export class Committer {
     const commit = ++this.#commits
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
-    const prepared: Commit = {
+    const staged: Commit = {
       group,
       ops,
       readSet,
@@ -207,10 +207,11 @@ export class Committer {
       message: packSteps(group, provisional),
       isBulk: comesInBatches(group, isHeavy),
     }
+    const sender = { keyspace: this.#keyspace, host: this.#host, turns }
+    const send = await prepareSending(staged, isHeavy, sender)
     this.#sent.set(commit, undefined)
     try {
-      const sender = { keyspace: this.#keyspace, host: this.#host, turns }
-      return await sendCommit(prepared, isHeavy, sender)
+      return await send()
     } catch (error) {
       const notified = this.#sent.get(commit)
       if (notified !== undefined) return { kind: 'done' as const, ...notified }

@@ -197,6 +197,12 @@ export class Keyspace {
     return sizes
   }
 
+  /** Finds the sequence number of each path's record, in one round trip; 0 for a path without a record. */
+  async seqsOf(paths: readonly string[]): Promise<number[]> {
+    const found = this.try(() => this.#client.zmscore(this.#key('feed'), paths.map(escapePath)))
+    return (await found).map(Number)
+  }
+
   /** Reads records page by page, so that other commands go between. The pages do not share a snapshot. */
   async heldMany(paths: readonly string[]): Promise<(Held | undefined)[]> {
     const records: (Held | undefined)[] = []
@@ -296,14 +302,11 @@ export class Keyspace {
     return (await this.#run(`${name}Buffer`, given)) as Buffer[]
   }
 
-  /**
-   * Runs the commands that `queue` adds as one transaction, on the second connection. Resolves to their replies.
-   * @param queue gets the keys of scripts, in the order of `SCRIPT_KEYS`
-   */
-  transaction(queue: (multi: ChainableCommander, keys: string[]) => void): Promise<unknown[]> {
+  /** Runs the commands that `queue` adds as one transaction, on the second connection. Resolves to their replies. */
+  transaction(queue: (multi: ChainableCommander) => void): Promise<unknown[]> {
     return this.#send((client) => {
       const multi = client.multi()
-      queue(multi, this.#scriptKeys)
+      queue(multi)
       return repliesOf(multi)
     }, true)
   }

@@ -8,7 +8,8 @@ import {
   type Outcome,
   readOutcome,
 } from './commit.ts'
-import type { Argument, Keyspace } from './keyspace.ts'
+import type { Point } from './head.ts'
+import { type Argument, batchesOf, type Keyspace } from './keyspace.ts'
 import { prioritized } from './priority.ts'
 import { SCRIPT_KEYS, scripts } from './scripts.ts'
 
@@ -18,6 +19,9 @@ const LONG_COMMIT = 2 * 1024 * 1024
 /** The sequence numbers that such a commit leaves to others while it is in transfer, for each of its tries. */
 const ROOMS = [64, 4096]
 
+/** The paths of a read set that one command compares. */
+const CHECKED_AT_ONCE = 1000
+
 export interface Sender {
   readonly keyspace: Keyspace
   readonly host: { readonly env: Env; seq(): number }
@@ -25,36 +29,53 @@ export interface Sender {
 }
 
 /**
- * Sends a commit, and resolves to Redis's verdict.
+ * Encodes a commit. Resolves to a function that sends it, and resolves to Redis's verdict.
  *
  * Lua copies and hashes each string several times, which blocks Redis for long with records of megabytes. So those are
  * written by plain commands. A record begins with its sequence number, so this server must then choose the numbers.
  */
-export async function sendCommit(
-  commit: Commit,
+export async function prepareSending(
+  staged: Commit,
   isHeavy: boolean,
   sender: Sender,
-): Promise<Outcome> {
+): Promise<() => Promise<Outcome>> {
   const { keyspace, host, turns } = sender
-  const verdict = async (send: () => Promise<Buffer[]>): Promise<Buffer[]> => {
-    if (!isHeavy) return send()
+  const commit = staged.isBulk ? { ...staged, checked: await checkedAt(staged, keyspace) } : staged
+  const long: LongRecord[] = []
+  const isLong = isHeavy && commit.group.characters >= LONG_COMMIT
+  const given = await turns.run(commitArguments(commit, isLong ? long : undefined))
+  const replyTo = async (send: () => Promise<Buffer[]>): Promise<Buffer[]> => {
     // Let waiting light requests reach Redis first.
     await host.env.nextSlice?.(false)
     // Pause background work during a heavy commit. Small requests would otherwise wait for both.
     return prioritized(host.env, send(), true)
   }
-  const long: LongRecord[] = []
-  const isLong = isHeavy && commit.group.characters >= LONG_COMMIT
-  let given = await turns.run(commitArguments(commit, isLong ? long : undefined))
-  if (long.length > 0) {
+  const byScript = async (all: readonly Argument[]): Promise<Outcome> => {
+    const send = () => keyspace.binaryScript('skerryCommit', [...all, ''])
+    return readOutcome(await (isHeavy ? replyTo(send) : send()))
+  }
+  if (long.length === 0) return () => byScript(given)
+  return async () => {
     for (const room of ROOMS) {
-      const reply = await verdict(() => commitAfter(host.seq() + room, given, long, keyspace))
+      const reply = await replyTo(() => commitAfter(host.seq() + room, given, long, keyspace))
       if (String(reply[0]) !== 'overtaken') return readOutcome(reply)
     }
     // Let the script number all records, since it can't be overtaken.
-    given = await turns.run(commitArguments(commit))
+    return byScript(await turns.run(commitArguments(commit)))
   }
-  return readOutcome(await verdict(() => keyspace.binaryScript('skerryCommit', [...given, ''])))
+}
+
+/**
+ * Compares the read set of a bulk commit in short commands, which spares its script a quarter of its time.
+ * @returns the feed position before the first command, or undefined if a record has changed
+ */
+async function checkedAt({ readSet }: Commit, keyspace: Keyspace): Promise<Point | undefined> {
+  const head = await keyspace.head()
+  for (const paths of batchesOf(readSet.keys(), CHECKED_AT_ONCE)) {
+    const seqs = await keyspace.seqsOf(paths)
+    if (paths.some((path, at) => seqs[at] !== (readSet.get(path)?.seq ?? 0))) return undefined
+  }
+  return head
 }
 
 /**
@@ -67,11 +88,9 @@ async function commitAfter(
   long: readonly LongRecord[],
   keyspace: Keyspace,
 ): Promise<Buffer[]> {
-  const [reply] = await keyspace.transaction((multi, keys) => {
-    const [entries, feed] = [
-      keys[SCRIPT_KEYS.indexOf('entries')]!,
-      keys[SCRIPT_KEYS.indexOf('feed')]!,
-    ]
+  const keys = SCRIPT_KEYS.map((name) => keyspace.base + name)
+  const [entries, feed] = [`${keyspace.base}entries`, `${keyspace.base}feed`]
+  const [reply] = await keyspace.transaction((multi) => {
     // Send the script's text. After `NOSCRIPT`, ioredis would repeat the script outside the transaction.
     multi.callBuffer('eval', [scripts.get('skerryCommit')!, keys.length, ...keys, ...given, base])
     for (const { path, place, record } of long) {

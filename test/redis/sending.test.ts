@@ -1,7 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { MAX_CHANGES_SINCE_CHECK } from '../../src/features/redis/store/commit-script.ts'
 import type { Keyspace } from '../../src/features/redis/store/keyspace.ts'
 import { dataAt, feedAfter, put, seen, set } from '../../tools/testing/store/scene.ts'
-import { BASE, code, COLLECT_ALL, sharedRedis, soon } from './scene.ts'
+import { BASE, beforeNextCommit, code, COLLECT_ALL, sharedRedis, soon } from './scene.ts'
 
 const { open, admin } = sharedRedis()
 
@@ -114,4 +115,39 @@ test.each([
   beforeTransactions(keyspace, () => admin().config('SET', name, value))
   await expect(store.write([put('long', long('l'))], LENGTH)).rejects.toMatchObject(code(failure))
   expect(await dataAt(store, 'long')).toBe('1')
+})
+
+describe('a bulk commit is computed again if one of its records has changed', () => {
+  type Store = Awaited<ReturnType<typeof open>>['store']
+  const fill = (count: number) => Array.from({ length: count }, (_, at) => put(`many/${at}`, '1'))
+  const change = (store: Store) => set(store, 'read', '2')
+  const others = (store: Store) =>
+    store.write(fill(MAX_CHANGES_SINCE_CHECK).map(({ path }) => put(`other/${String(path)}`, '1')))
+
+  test.each<[string, 'check' | 'commit', (store: Store) => Promise<unknown>, string]>([
+    ['before its check', 'check', change, '[2]'],
+    ['after its check', 'commit', change, '[2]'],
+    ['among many others', 'commit', (store) => change(store).then(() => others(store)), '[2]'],
+    [
+      'and is purged',
+      'commit',
+      (store) => set(store, 'read', null).then(() => store.collect(COLLECT_ALL)),
+      '[]',
+    ],
+  ])('%s', async (_, before, act, expected) => {
+    const [other, { store, keyspace }] = [await open(), await open()]
+    await set(store, 'read', '1')
+    const head = keyspace.head.bind(keyspace)
+    if (before === 'commit') beforeNextCommit(keyspace, () => act(other.store))
+    else vi.spyOn(keyspace, 'head').mockImplementationOnce(() => act(other.store).then(head))
+    await store.write([...fill(2100), { path: 'read', decide: (held) => `[${held?.data ?? ''}]` }])
+    expect(await dataAt(other.store, 'read')).toBe(expected)
+  })
+})
+
+test('the script of a bulk commit compares no record that the server has compared', async () => {
+  const { store, keyspace } = await open()
+  beforeNextCommit(keyspace, () => admin().config('RESETSTAT'))
+  await store.write(Array.from({ length: 2100 }, (_, at) => put(`many/${at}`, '1')))
+  expect(await admin().info('commandstats')).not.toContain('zmscore')
 })
