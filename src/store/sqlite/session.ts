@@ -26,7 +26,7 @@ const MESSAGE_BYTES = 1024 * 1024
 const TURN_STEPS = 2048
 
 /** The soft limit of the write-ahead log. Above it, open cursors spill to files while large writes wait. */
-const EVICTING_BYTES = 4 * LOG_BYTES
+const EVICTING_BYTES = 2 * LOG_BYTES
 /** Above this size of the write-ahead log, all writes wait until open cursors have given up their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES
 
