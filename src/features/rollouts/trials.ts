@@ -84,12 +84,17 @@ export class Trials {
     const env = this.#env
     const isBase = (entry?: Entry) => entry !== undefined && versionIdOf(entry, env.hash) === base
     const isTried = (entry?: Entry): entry is Entry => env.hash(entry?.data ?? '') === hash
+    // Pause between reading and hashing, and between two hashes. Each is slow for a long setting.
+    const pause = async () => turns.isOver && turns.next()
     const read = async (at: string): Promise<Entry | undefined> => {
-      if (turns.isOver) await turns.next()
-      return this.#store.read(at)
+      await pause()
+      const entry = await this.#store.read(at)
+      await pause()
+      return entry
     }
     const setting = await read(path)
     if (!isBase(setting)) {
+      await pause()
       if (isTried(setting)) return this.#end(path, { state: 'passed' })
       return this.takeBack(path, 'the setting was changed meanwhile')
     }
@@ -98,6 +103,7 @@ export class Trials {
     for (const node of trial.nodes) {
       const entry = await read(trialPath(path, node))
       if (!isTried(entry)) return this.takeBack(path, `its entry for ${node} is gone or changed`)
+      await pause()
       const receipt = this.#receipts.find(node, entry.path)
       const state = stateOf(receipt, versionIdOf(entry, env.hash))
       if (state === 'refused')
