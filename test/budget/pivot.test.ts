@@ -1,6 +1,6 @@
 // @module-tag pivot
 import { get } from 'node:http'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { CappedNode, members, PATIENCE, type Plain, startRedis } from './node.ts'
 
 /** A long entry. Its wide character doubles its memory, so that 20 of them exceed the heap. */

@@ -17,8 +17,9 @@ import { type Hash, stampOf } from '../../../core/entry.ts'
 import type { Steps } from '../../../core/turns.ts'
 import { changesGcMetadata } from './gc-metadata.ts'
 import { type Point, stampDigits } from './head.ts'
-import { type Argument, parseHeld } from './keyspace.ts'
+import { parseHeld } from './keyspace.ts'
 import { LONG_VALUE, Rows } from './rows.ts'
+import type { Argument } from './scripts.ts'
 
 export interface Commit {
   readonly group: Group
@@ -85,19 +86,7 @@ export function* commitArguments(commit: Commit, long?: LongRecord[]): Steps<Arg
     yield
   }
   for (const [key, value] of commit.notes) checks.add('note', key, value ?? '')
-  let storesNoData = true
-  for (const [path, held] of group.records) {
-    const isNew = held.seq > provisional
-    const seq = isNew ? held.seq - provisional : held.seq
-    const record = packHeld(held)
-    yield
-    if (long !== undefined && isNew && record.length >= LONG_VALUE) {
-      long.push({ path: escapePath(path), place: seq, record })
-      writes.add('vacate', escapePath(path), seq)
-    } else writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
-    if (group.replaced(path) === undefined) writes.add('index', '0', heldKey(path))
-    storesNoData &&= held.entry.data === null
-  }
+  const storesNoData = yield* addingRecords(commit, writes, long)
   for (const [path] of group.collected) {
     writes.add('purge', escapePath(path))
     writes.add('unindex', heldKey(path))
@@ -116,6 +105,28 @@ export function* commitArguments(commit: Commit, long?: LongRecord[]): Steps<Arg
     ...[commit.ops.some(changesGcMetadata) ? 1 : 0, checked?.seq ?? '', checked?.released ?? ''],
     ...[...toCheck, ...writes.arguments()],
   ]
+}
+
+/** Adds the rows of a commit's records. Returns true if all of them are tombstones. */
+function* addingRecords(
+  { group, provisional }: Commit,
+  writes: Rows,
+  long: LongRecord[] | undefined,
+): Steps<boolean> {
+  let storesNoData = true
+  for (const [path, held] of group.records) {
+    const isNew = held.seq > provisional
+    const seq = isNew ? held.seq - provisional : held.seq
+    const record = packHeld(held)
+    yield
+    if (long !== undefined && isNew && record.length >= LONG_VALUE) {
+      long.push({ path: escapePath(path), place: seq, record })
+      writes.add('vacate', escapePath(path), seq)
+    } else writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
+    if (group.replaced(path) === undefined) writes.add('index', '0', heldKey(path))
+    storesNoData &&= held.entry.data === null
+  }
+  return storesNoData
 }
 
 /** Takes the tombstone key and the creation key of each deleted entry out of `ops`, and adds them as postponed rows. */

@@ -124,3 +124,11 @@ function parseFormer(text: string): Identity['formerly'] {
 export function stampDigits(stamp: bigint): string {
   return stamp.toString().padStart(19, '0')
 }
+
+/** Splits the reply of a script that reads a page into its header and its items. */
+export function readPage(answer: Buffer[]): [Point & { last: boolean; epoch: string }, Buffer[]] {
+  const [seq, released, last, epoch, ...flat] = answer
+  const at = { seq: Number(seq), released: Number(released) }
+  const point = { ...at, last: String(last) === '1', epoch: String(epoch) }
+  return [point, flat]
+}

@@ -5,7 +5,6 @@ import {
   type Client,
   connect,
   isRefusal,
-  newClient,
   repliesOf,
 } from '../connection.ts'
 import { Shares } from '../../../core/shares.ts'
@@ -23,9 +22,15 @@ import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
 import { pathOfDeferredKey, seqAndPath } from './layout.ts'
 import type { Walk } from '../../../store/store-engine.ts'
 import { BulkConnection } from './bulk-connection.ts'
-import { type Head, parseHead, type Point } from './head.ts'
+import { type Head, parseHead, type Point, readPage } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
-import { READ, SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
+import {
+  type Argument,
+  clientWithScripts,
+  SCRIPT_KEYS,
+  type ScriptName,
+  scriptsOf,
+} from './scripts.ts'
 
 const LOAD_BATCH = 1000
 
@@ -49,8 +54,6 @@ const LONG_REPLY = 512
 /** The position at which the path begins within an entry's key, counted from 1 as in Lua. */
 const PATH_AT = heldKey('a').length
 const HASHED_AT = hashKey('0'.repeat(16), 'a').length
-
-export type Argument = string | number | Buffer
 
 /** A prefetched record. A number is the size in bytes of a record too large for the reply. Undefined means none. */
 export type Peeked = Held | number | undefined
@@ -374,22 +377,6 @@ export class Keyspace {
   }
 }
 
-type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
-
-/** Exposes the scripts that `defineCommand` has added as methods, which the types don't know. */
-function scriptsOf(client: unknown): Record<string, Script> {
-  return client as Record<string, Script>
-}
-
-function clientWithScripts(connection: ResolvedRedisOptions['connection']): Client {
-  const client = newClient(connection)
-  for (const [name, lua] of scripts) {
-    client.defineCommand(name, { numberOfKeys: SCRIPT_KEYS.length, lua })
-  }
-  client.defineCommand('skerryRead', { numberOfKeys: 1, lua: READ })
-  return client
-}
-
 /** The smallest key above `key`. */
 export function afterKey(key: string): string {
   return `${key}\0`
@@ -412,11 +399,4 @@ export function* batchesOf<T>(items: Iterable<T>, size: number): Iterable<T[]> {
     batch = []
   }
   if (batch.length > 0) yield batch
-}
-
-function readPage(answer: Buffer[]): [Point & { last: boolean; epoch: string }, Buffer[]] {
-  const [seq, released, last, epoch, ...flat] = answer
-  const at = { seq: Number(seq), released: Number(released) }
-  const point = { ...at, last: String(last) === '1', epoch: String(epoch) }
-  return [point, flat]
 }

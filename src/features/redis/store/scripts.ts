@@ -3,6 +3,7 @@
  * page, or the checkpoints.
  */
 
+import { type Client, newClient, type RedisOptions } from '../connection.ts'
 import { COMMIT, EVEN_IF_FULL, INDEX_DELETES } from './commit-script.ts'
 
 /** The Redis keys that every script receives, in this order. */
@@ -116,7 +117,7 @@ end
  * Reads one record, or only its size if it has over 64 KiB. This script runs for each read, so it has no prelude.
  * Key: the hash of entries. Argument: the path.
  */
-export const READ = `
+const READ = `
 local size = redis.call('HSTRLEN', KEYS[1], ARGV[1])
 if size > 65536 then return size end
 return redis.call('HGET', KEYS[1], ARGV[1])
@@ -350,3 +351,21 @@ export const scripts: ReadonlyMap<ScriptName, string> = new Map(
     PRELUDE + HEAD + RUNS + STAMPS + body,
   ]),
 )
+
+export type Argument = string | number | Buffer
+
+type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
+
+/** Exposes the scripts that `defineCommand` has added as methods, which the types don't know. */
+export function scriptsOf(client: unknown): Record<string, Script> {
+  return client as Record<string, Script>
+}
+
+export function clientWithScripts(connection: RedisOptions): Client {
+  const client = newClient(connection)
+  for (const [name, lua] of scripts) {
+    client.defineCommand(name, { numberOfKeys: SCRIPT_KEYS.length, lua })
+  }
+  client.defineCommand('skerryRead', { numberOfKeys: 1, lua: READ })
+  return client
+}

@@ -9,9 +9,9 @@ import {
   readOutcome,
 } from './commit.ts'
 import type { Point } from './head.ts'
-import { type Argument, batchesOf, type Keyspace } from './keyspace.ts'
+import { batchesOf, type Keyspace } from './keyspace.ts'
 import { prioritized } from './priority.ts'
-import { SCRIPT_KEYS, scripts } from './scripts.ts'
+import { type Argument, SCRIPT_KEYS, scripts } from './scripts.ts'
 
 /** The size of a heavy commit, in characters, from which its long records bypass the script. */
 const LONG_COMMIT = 2 * 1024 * 1024
