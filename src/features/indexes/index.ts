@@ -1,19 +1,30 @@
 import type { Entry } from '../../core/entry.ts'
-import type { Env } from '../../core/env.ts'
+import { type Env, throwLater } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { intersect, matches } from '../../core/path.ts'
 import type { Key } from '../../core/query/key.ts'
-import { STEP_CHARACTERS, Turns } from '../../core/turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
 import { caughtUp } from '../../state/reads/search.ts'
-import type { Commit, EntryStore } from '../../store/entry-store.ts'
+import type { Commit, Delay, EntryStore } from '../../store/entry-store.ts'
 import { Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 
 /** The most duplicate values per member, and paths per value, listed in the status. */
 const MAX_NAMED = 10
 
-/** The number of scanned entries that are added to an index together. */
+/** The number of entries that are added to an index together. */
 const BATCH = 256
+
+/** The size of a commit's entries, in characters, from which an index takes them in after that commit. */
+const LONG_CHANGES = 256 * 1024
+
+/** A change of an indexed entry. `isBeforeKnown` is false if the index may have a row that `before` doesn't tell. */
+interface Changed {
+  readonly path: string
+  readonly before: Entry | undefined
+  readonly after: Entry | undefined
+  readonly isBeforeKnown: boolean
+}
 
 /** A violation of uniqueness: entries that have the same value in a unique member. */
 export interface Duplicate {
@@ -59,8 +70,7 @@ export class Index {
   readonly definition: IndexDefinition
   readonly snapshot: IndexSnapshot | undefined
   state: IndexStatus['state'] = 'building'
-  /** The index rows that queries read. While the index is being rebuilt, they may include deleted entries. */
-  rows!: Rows
+  #rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean
   /** The index rows built by the running scan of the store. Queries switch to them when the scan ends. */
@@ -71,6 +81,8 @@ export class Index {
   #build: Promise<void>
   /** Paths written while the index is being built. The build skips them, since it may read older versions. */
   #changedDuringBuild: Set<string> | undefined
+  /** The unfinished work on the last large commit. */
+  #backlog: Steps<void> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
     const { store, env, snapshots } = options
@@ -81,6 +93,23 @@ export class Index {
     this.#epoch = store.epoch
     this.#reset('building')
     this.#build = this.#restore(this.#scanned)
+  }
+
+  /**
+   * The index rows that queries read, with all commits so far. While the index is being rebuilt, they may include
+   * deleted entries.
+   */
+  get rows(): Rows {
+    this.#finishBacklog()
+    return this.#rows
+  }
+
+  get bytes(): number {
+    return this.#rows.bytes
+  }
+
+  get #isGivenUp(): boolean {
+    return this.state === 'failed' || this.state === 'too-large'
   }
 
   /** True if the index has a row for every entry, so that a query misses none. */
@@ -118,7 +147,7 @@ export class Index {
     }
   }
 
-  follow({ changes, deleted, rewound, summarized, late, ...commit }: Commit): void {
+  follow({ changes, deleted, rewound, summarized, late, ...commit }: Commit, delay?: Delay): void {
     const { pattern } = this.definition
     const { store } = this.#options
     // Follow a bulk commit of a remote store by its batches, since queries there wait for the last one.
@@ -131,34 +160,78 @@ export class Index {
     else if (unlisted.some((glob) => intersect(glob, pattern) !== undefined)) {
       this.#rebuild(this.isUsable && isLocal ? 'checking' : 'building')
     }
-    if (this.state === 'failed' || this.state === 'too-large') return
-    const { rows } = this
-    // Restored rows may be older than `before`.
-    const skipsSame = !summarized && rows === this.#scanned
-    // A scan may not have reached the path yet. On a remote store, it may have been ahead of the commits.
-    const hasBefore = skipsSame && this.state === 'ready' && isLocal
-    const updates: Update[] = []
+    if (this.#isGivenUp) return
+    // A scan may not have reached a path yet, and restored rows may be older than `before`.
+    const isExact = !summarized && this.state === 'ready'
+    const changed: Changed[] = []
     for (const { entry, before: replaced, after, range } of changes) {
-      const { path } = entry
       // The build after a range delete has left out the entries that its later tombstones replace.
       const before = range === undefined ? replaced : undefined
-      if (before === after || !matches(pattern, path)) continue
-      // Looking the old row up is faster than reading a long entry.
-      const isLong = (before?.data?.length ?? 0) > STEP_CHARACTERS
-      const mayBeSame = !isLong && skipsSame && (after?.data?.length ?? 0) <= STEP_CHARACTERS
-      if (mayBeSame && before && after && rows.isSame(before, after)) continue
-      const old = hasBefore && !isLong ? (before ? rows.rowOf(before) : null) : undefined
-      updates.push({ path, row: after && rows.rowOf(after), old })
+      if (before === after || !matches(pattern, entry.path)) continue
+      changed.push({ path: entry.path, before, after, isBeforeKnown: isExact })
+    }
+    for (const after of bulk?.written ?? []) {
+      const { path } = after
+      if (matches(pattern, path))
+        changed.push({ path, before: undefined, after, isBeforeKnown: false })
+    }
+    if (changed.length > 0) this.#take(changed, delay)
+    else if (this.#backlog === undefined) this.snapshot?.refresh()
+  }
+
+  /** Takes in a commit's changes. Many or long ones follow in slices, since the next commit would wait for them. */
+  #take(changed: readonly Changed[], delay: Delay | undefined): void {
+    this.#finishBacklog()
+    if (this.#isGivenUp) return
+    let characters = 0
+    for (const { path, after } of changed) {
       this.#changedDuringBuild?.add(path)
+      characters += after?.data?.length ?? 0
     }
-    for (const entry of bulk?.written ?? []) {
-      if (matches(pattern, entry.path)) updates.push({ path: entry.path, row: rows.rowOf(entry) })
-      this.#changedDuringBuild?.add(entry.path)
+    const { env } = this.#options
+    const steps = this.#applying(changed, new Set([this.#scanned, this.#rows]))
+    const isLarge = changed.length > BATCH || characters > LONG_CHANGES
+    if (!isLarge || env.nextSlice === undefined) return atOnce(steps)
+    this.#backlog = steps
+    const turns = new Turns(env)
+    const work = turns
+      .next()
+      .then(() => turns.run(steps))
+      .catch((error: unknown) => throwLater(env, error))
+    // Hold back the writer's answer, or its next commit would have to finish this work.
+    delay?.(work)
+  }
+
+  *#applying(changed: readonly Changed[], targets: ReadonlySet<Rows>): Steps<void> {
+    for (let from = 0; from < changed.length; from += BATCH) {
+      const updates: Update[] = []
+      for (const change of changed.slice(from, from + BATCH)) {
+        const update = this.#updateFor(change)
+        if (update !== undefined) updates.push(update)
+        if ((change.after?.data?.length ?? 0) > STEP_CHARACTERS) yield
+      }
+      for (const rows of targets) yield rows.apply(updates)
     }
-    this.#scanned.apply(updates)
-    if (this.rows !== this.#scanned) this.rows.apply(updates)
+    this.#backlog = undefined
     if (!this.#hasRoom()) this.#reset('too-large')
     this.snapshot?.refresh()
+  }
+
+  /** Builds the update of a path's row; undefined if the indexed values stay the same. */
+  #updateFor({ path, before, after, isBeforeKnown }: Changed): Update | undefined {
+    const rows = this.#rows
+    // Looking the old row up is faster than reading a long entry.
+    const readsBefore = isBeforeKnown && (before?.data?.length ?? 0) <= STEP_CHARACTERS
+    const mayBeSame = readsBefore && (after?.data?.length ?? 0) <= STEP_CHARACTERS
+    if (mayBeSame && before && after && rows.isSame(before, after)) return undefined
+    // On a remote store, the scan may have been ahead of the commits.
+    const hasOld = readsBefore && this.#options.store.readNow !== undefined
+    const old = hasOld ? (before ? rows.rowOf(before) : null) : undefined
+    return { path, row: after && rows.rowOf(after), old }
+  }
+
+  #finishBacklog(): void {
+    if (this.#backlog !== undefined) atOnce(this.#backlog)
   }
 
   status(): IndexStatus {
@@ -181,7 +254,7 @@ export class Index {
   #reset(state: IndexStatus['state']): void {
     this.state = state
     this.#scanned = new Rows(this.definition.members, this.definition.unique)
-    if (state !== 'checking') this.rows = this.#scanned
+    if (state !== 'checking') this.#rows = this.#scanned
     this.#changedDuringBuild = state === 'building' || state === 'checking' ? new Set() : undefined
   }
 
@@ -194,7 +267,7 @@ export class Index {
   async #restore(scanned: Rows): Promise<void> {
     const isRestored = await this.snapshot?.restore((rows) => {
       if (this.#scanned !== scanned) return new Set()
-      this.rows = rows
+      this.#rows = rows
       return (this.#changedDuringBuild = new Set())
     })
     if (this.#scanned !== scanned) return
@@ -218,7 +291,7 @@ export class Index {
       await store.visit(this.definition.pattern, add, new Turns(env))
       flush()
       if (this.#scanned !== rows) return
-      this.rows = rows
+      this.#rows = rows
       this.#changedDuringBuild = undefined
       this.state = 'ready'
       this.snapshot?.refresh()

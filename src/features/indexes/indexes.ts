@@ -38,7 +38,7 @@ export class Indexes implements SecondaryIndexes {
     const { store, env, snapshots, index = {}, unique = {}, maxBytes = Infinity } = options
     this.#store = store
     this.#env = env
-    const hasRoom = () => this.#all.reduce((sum, { rows }) => sum + rows.bytes, 0) <= maxBytes
+    const hasRoom = () => this.#all.reduce((sum, { bytes }) => sum + bytes, 0) <= maxBytes
     const [indexed, uniques] = [new Map(Object.entries(index)), new Map(Object.entries(unique))]
     this.#all = Object.keys({ ...index, ...unique }).map((pattern) => {
       const unique = uniques.get(pattern) ?? []
@@ -47,7 +47,7 @@ export class Indexes implements SecondaryIndexes {
       return new Index({ pattern, members, unique }, options, hasRoom)
     })
     if (this.#all.length > 0) {
-      store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
+      store.watch((commit, delay) => this.#all.forEach((each) => each.follow(commit, delay)))
     }
     const withUnique = this.#all.filter(({ definition }) => definition.unique.length > 0)
     if (withUnique.length > 0) this.uniqueness = new UniqueMembers(store, env, withUnique)

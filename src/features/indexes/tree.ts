@@ -72,6 +72,17 @@ export class RecordTree {
     return undefined
   }
 
+  /** True if over `count` records may begin with `key`. Tombstones and replaced records are counted too. */
+  mayExceed(key: RecordWriter, count: number): boolean {
+    for (const run of this.runs()) {
+      const cursor = run.seek(key, false)
+      for (; cursor.page?.compareTo(cursor.at, key) === 0; cursor.move(1)) {
+        if (--count < 0) return true
+      }
+    }
+    return false
+  }
+
   /** Estimates the number of records before a key. Tombstones and replaced records are counted too. */
   rank(key: RecordWriter, isInclusive: boolean): number {
     return this.runs().reduce((sum, run) => sum + run.rank(key, isInclusive), 0)
