@@ -355,7 +355,7 @@ export class LocalStore implements port.Store {
 
   async clearHistory(pattern: string): Promise<number> {
     await this.#ranges.settled()
-    return this.#archive.clear(pattern, this.#submit)
+    return this.#archive.clear(pattern, (run) => this.#submit(run, { isHeavy: true }))
   }
 
   backup(): AsyncIterable<Uint8Array> {
