@@ -29,6 +29,17 @@ test('an index with most of the members is chosen, unless it is too large', asyn
   }
 })
 
+test('a unique path is free again after its delete in the same batch', async () => {
+  const { state, fill } = await indexed({ unique: { 'a/*': ['$path'] } })
+  await fill(1)
+  const batch = () =>
+    state.batch([
+      { op: 'delete', path: 'a/0' },
+      { op: 'set', path: 'a/0', data: '1' },
+    ])
+  expect(await outcomeOf(batch)).toBe('ok')
+})
+
 test('an index follows an entry that is created anew with the same data', async () => {
   const { values, store, fill } = await indexed({ index: { 'a/*': ['n'] } })
   await fill(1)

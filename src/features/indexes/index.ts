@@ -140,11 +140,11 @@ export class Index {
     return (await caughtUp(store, env)) && (isExact ? this.state === 'ready' : this.isUsable)
   }
 
-  /** Yields the paths of the entries whose field `member` equals `key`. Iterate before the index changes. */
-  *holders(member: string, key: Key): Iterable<string> {
-    for (const path of this.rows.holders(member, key)) {
-      if (this.state === 'ready' || this.#options.store.readNow!(path) !== undefined) yield path
-    }
+  /** True if an entry whose path `counts` has `key` in its field `member`. */
+  isHeld(member: string, key: Key, counts: (path: string) => boolean): boolean {
+    const exists = (path: string) =>
+      this.state === 'ready' || this.#options.store.readNow!(path) !== undefined
+    return this.rows.holders(member, key, 1, (path) => counts(path) && exists(path)).length > 0
   }
 
   follow({ changes, deleted, rewound, summarized, late, ...commit }: Commit, delay?: Delay): void {
@@ -244,7 +244,7 @@ export class Index {
       duplicates: all.flatMap(([member, keys]) =>
         take(keys, MAX_NAMED).map((key) => ({
           member,
-          paths: take(this.#scanned.holders(member, key), MAX_NAMED),
+          paths: this.#scanned.holders(member, key, MAX_NAMED),
         })),
       ),
     }

@@ -123,18 +123,23 @@ export class Rows {
     }
     for (const [member, key] of changed) {
       const duplicates = this.duplicates.get(member)!
-      const isShared =
-        this.#mayExceed(member, key, 1) && take(this.holders(member, key), 2).length === 2
-      if (isShared) duplicates.add(key)
+      if (this.holders(member, key, 2).length === 2) duplicates.add(key)
       else duplicates.delete(key)
     }
   }
 
-  /** Lists the paths of the entries whose field `member` equals `key`. Iterate before the index changes. */
-  holders(member: string, key: Key): Iterable<string> {
-    // Most values are new, and a count is much cheaper than a walk.
-    if (!this.#mayExceed(member, key, 0)) return []
-    return pathsOf(this.#walk({ member, spans: [[key, key]] }))
+  /**
+   * Lists the paths of the entries whose field `member` equals `key`.
+   * @param counts false leaves a path out. It must not use the index. Default: all count.
+   */
+  holders(member: string, key: Key, limit: number, counts?: (path: string) => boolean): string[] {
+    const paths: string[] = []
+    const tree = this.trees[this.#members.indexOf(member) + 1]!
+    tree.some(writer.reset().key(key).endKey(), (record) => {
+      const path = record.text()
+      return counts?.(path) !== false && paths.push(path) === limit
+    })
+    return paths
   }
 
   /**
@@ -202,11 +207,6 @@ export class Rows {
     }
   }
 
-  #mayExceed(member: string, key: Key, count: number): boolean {
-    const tree = this.trees[this.#members.indexOf(member) + 1]!
-    return tree.mayExceed(writer.reset().key(key).endKey(), count)
-  }
-
   #estimate(member: string, clauses: readonly Clause[]): number {
     const tree = this.trees[this.#members.indexOf(member) + 1]!
     const rank = (key: Key, isInclusive: boolean) =>
@@ -241,10 +241,6 @@ export class Rows {
   #rowIn(path: string, record: RecordReader): Row {
     return { path, created: record.time(), keys: this.#members.map(() => record.key()) }
   }
-}
-
-function* pathsOf(rows: Iterable<Row>): Iterable<string> {
-  for (const { path } of rows) yield path
 }
 
 /** Decodes an index record into a row. The record's indexed value is placed at position `at` of the row's keys. */

@@ -72,13 +72,16 @@ export class RecordTree {
     return undefined
   }
 
-  /** True if over `count` records may begin with `key`. Tombstones and replaced records are counted too. */
-  mayExceed(key: RecordWriter, count: number): boolean {
-    for (const run of this.runs()) {
-      const cursor = run.seek(key, false)
-      for (; cursor.page?.compareTo(cursor.at, key) === 0; cursor.move(1)) {
-        if (--count < 0) return true
-      }
+  /** Visits the records that begin with `key`, until `visit` returns true. Its reader stands after that prefix. */
+  some(key: RecordWriter, visit: (record: RecordReader) => boolean): boolean {
+    const cursors = this.runs().map((run) => run.seek(key, false))
+    const cursor = new MergedCursor(
+      cursors.filter(({ page, at }) => page?.compareTo(at, key) === 0),
+      1,
+    )
+    while (cursor.next() && cursor.page.compareTo(cursor.at, key) === 0) {
+      const { page, at } = cursor
+      if (!page.isTombstone(at) && visit(page.reader(at, key.keyLength))) return true
     }
     return false
   }

@@ -4,7 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 import { wholeStamp } from '../../core/members/entries.ts'
 import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
-import { keyJson } from '../../core/query/key.ts'
+import { keyJson, PATH } from '../../core/query/key.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import type { Uniqueness } from '../../state/indexes.ts'
 import { caughtUp } from '../../state/reads/search.ts'
@@ -76,7 +76,8 @@ export class UniqueMembers implements Uniqueness {
   claim(path: string, data: string): void {
     const decision = this.#deciding
     if (decision === undefined) return
-    const { call, held } = decision
+    const { call, held, isDeleted } = decision
+    const isOther = (holder: string) => holder !== path && !call.has(holder) && !isDeleted(holder)
     // A retried push gets another path, so release the claims of the former path.
     if (decision.path !== undefined) this.#setClaims(call, decision.path, [])
     const [fields, before] = [fieldsOf({ path, data }), held && fieldsOf(held)]
@@ -85,10 +86,11 @@ export class UniqueMembers implements Uniqueness {
       const { pattern, unique } = index.definition
       for (const member of matches(pattern, path) ? unique : []) {
         const key = fields(member)
-        if (!isClaimable(key)) continue
+        if (member === PATH || !isClaimable(key)) continue
         const claim = { name: `${pattern}\n${member}\n${keyJson(key)}`, path }
         claims.push(claim)
-        if (index.isUsable && !this.#isTaken(decision, claim, index.holders(member, key))) continue
+        if (index.isUsable && !index.isHeld(member, key, isOther) && !this.#isClaimed(claim))
+          continue
         // Duplicates that came from other nodes can still be edited.
         if (key === before?.(member)) continue
         if (!index.isUsable) throw skerryError('INDEX_UNAVAILABLE', pattern, index.state)
@@ -195,13 +197,8 @@ export class UniqueMembers implements Uniqueness {
     }
   }
 
-  #isTaken(
-    { call, isDeleted }: Decision,
-    { name, path }: Claim,
-    holders: Iterable<string>,
-  ): boolean {
-    for (const holder of holders)
-      if (holder !== path && !call.has(holder) && !isDeleted(holder)) return true
+  /** True if an uncommitted write to another path has reserved the value. */
+  #isClaimed({ name, path }: Claim): boolean {
     for (const claim of this.#claims.get(name) ?? []) if (claim.path !== path) return true
     return false
   }
