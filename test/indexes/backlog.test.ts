@@ -4,7 +4,7 @@ import { Rows } from '../../src/features/indexes/rows.ts'
 import { put } from '../../tools/testing/store/scene.ts'
 import { indexed } from './indexed.ts'
 
-/** A state whose time slices come only when the test gives them. */
+/** Starts a state that gets its time slices from the test. */
 async function sliced() {
   const made = await indexed({ unique: { 'a/*': ['n'] } })
   const waiting: (() => void)[] = []

@@ -15,14 +15,15 @@ const MAX_NAMED = 10
 /** The number of entries that are added to an index together. */
 const BATCH = 256
 
-/** The size of a commit's entries, in characters, from which an index takes them in after that commit. */
+/** The most characters of entries that an index takes in during their commit. */
 const LONG_CHANGES = 256 * 1024
 
-/** A change of an indexed entry. `isBeforeKnown` is false if the index may have a row that `before` doesn't tell. */
+/** A change of an indexed entry. */
 interface Changed {
   readonly path: string
   readonly before: Entry | undefined
   readonly after: Entry | undefined
+  /** True if the path's row in the index is known to match `before`. */
   readonly isBeforeKnown: boolean
 }
 
@@ -140,7 +141,10 @@ export class Index {
     return (await caughtUp(store, env)) && (isExact ? this.state === 'ready' : this.isUsable)
   }
 
-  /** True if an entry whose path `counts` has `key` in its field `member`. */
+  /**
+   * Tells if an entry has `key` in its field `member`.
+   * @param counts false leaves a path out
+   */
   isHeld(member: string, key: Key, counts: (path: string) => boolean): boolean {
     const exists = (path: string) =>
       this.state === 'ready' || this.#options.store.readNow!(path) !== undefined

@@ -25,6 +25,7 @@ export interface HttpTransportOptions {
   readonly reach?: Reach | undefined
 }
 
+/** The default timeout of a request to a peer. */
 export const REQUEST_TIMEOUT_MS = 5_000
 
 /** The maximum number of event replicas in one HTTP request. */
@@ -174,7 +175,7 @@ export class HttpTransport implements PeerTransport {
     throw skerryError('JSON_INVALID', 'one answer for each replica is expected')
   }
 
-  /** Builds the body outside the function that awaits the reply, where V8 would keep it in memory. */
+  /** Posts replicas without awaiting the reply, since V8 would keep the body of a paused function in memory. */
   #askToStore(base: string, replicas: readonly Replica[]): Promise<Reply> {
     const rows = replicas.map(({ key, text, onBehalfOf }) =>
       onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],

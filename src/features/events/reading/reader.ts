@@ -201,7 +201,7 @@ export class Reader {
   }
 
   /**
-   * Replaces the stand-ins of a long event by its text, which is read once however many nodes have it.
+   * Replaces the stand-ins of a long event by its text. Equal replicas are read only once.
    * @returns the row, or none if no node gives the event any more
    */
   #withTexts(

@@ -30,7 +30,7 @@ local function eachList(at, last, operations)
 end
 `
 
-/** The most changes after a server's own check of a read set for which the script looks only at their paths. */
+/** The most changes since a server has checked a read set. With more, the script compares all its records again. */
 export const MAX_CHANGES_SINCE_CHECK = 2000
 
 /**
@@ -147,8 +147,8 @@ local writes = {
 `
 
 /**
- * The body of the script that commits writes. `commit.ts` builds its arguments. A further one follows them: the number
- * after which the changes are numbered, or '' for the feed's last number.
+ * The body of the script that commits writes. `commit.ts` builds its arguments, and `sending.ts` adds a last one. The
+ * changes are numbered after that number; '' stands for the feed's last number.
  */
 export const COMMIT = `
 local epoch, seen, term, me = ARGV[1], tonumber(ARGV[2]), ARGV[3], ARGV[4]
@@ -199,7 +199,7 @@ return { 'done', unpack(reached) }
 `
 
 /**
- * The script that removes the records which a refused commit has left in `entries`. It finds them by their absence from
+ * The script that removes stray records after a refused commit. A stray record is in `entries`, but its path is not in
  * the feed. Keys: `entries` and `feed`. Arguments: the paths.
  */
 export const REMOVE_STRAYS = `

@@ -54,7 +54,7 @@ export interface Commit {
   readonly message: Buffer
   /** True leaves the index keys of deletes to later scripts, which halves the time that the commit blocks Redis. */
   readonly isBulk: boolean
-  /** A feed position at or after which the read set's records were found unchanged. Default: none. */
+  /** The feed position before the server found the read set unchanged. Default: the server has not checked it. */
   readonly checked?: Point | undefined
 }
 

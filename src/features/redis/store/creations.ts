@@ -3,7 +3,8 @@ import type { CreationIndex, CreationRange } from '../../../store/creation-index
 import { visible } from '../../../store/held.ts'
 import { creationKey, creationRange, escapePath } from '../../../store/layout.ts'
 import { creationKeys } from '../../../store/index-keys.ts'
-import { afterKey, type Keyspace } from './keyspace.ts'
+import type { Keyspace } from './keyspace.ts'
+import { afterKey } from './layout.ts'
 
 const PAGE_ITEMS = 1000
 

@@ -5,7 +5,8 @@ import { atOnce, type Steps, Turns } from '../../../core/turns.ts'
 import { Digest } from '../../../store/digest.ts'
 import { heldKey, patternRange } from '../../../store/layout.ts'
 import type { Point } from './head.ts'
-import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
+import { type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
+import { afterKey } from './layout.ts'
 import type { Step } from './steps.ts'
 
 /** Limit of attempts to build a hash tree. A build starts over if changes were missed meanwhile. */

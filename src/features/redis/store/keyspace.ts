@@ -19,7 +19,7 @@ import {
   unpackHeld,
 } from '../../../store/layout.ts'
 import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
-import { pathOfDeferredKey, seqAndPath } from './layout.ts'
+import { afterKey, pathOfDeferredKey, seqAndPath } from './layout.ts'
 import type { Walk } from '../../../store/store-engine.ts'
 import { BulkConnection } from './bulk-connection.ts'
 import { type Head, parseHead, type Point, readPage } from './head.ts'
@@ -77,7 +77,7 @@ export interface ChangePage extends Point {
 /** Runs the store's Redis commands and Lua scripts, and converts every failure to a Skerry error. */
 export class Keyspace {
   readonly base: string
-  readonly #scriptKeys: string[]
+  readonly scriptKeys: readonly string[]
   readonly #client: Client
   readonly #bulk: BulkConnection
   readonly #transfers = new Shares({ total: MAX_TRANSFER_BYTES, each: MAX_TRANSFER_BYTES })
@@ -92,7 +92,7 @@ export class Keyspace {
   ) {
     this.#env = env
     this.base = base
-    this.#scriptKeys = SCRIPT_KEYS.map((key) => this.#key(key))
+    this.scriptKeys = SCRIPT_KEYS.map((key) => base + key)
     this.#timeoutMs = timeoutMs
     this.#client = clientWithScripts(connection)
     this.#bulk = new BulkConnection(() => clientWithScripts(connection), timeoutMs)
@@ -364,7 +364,7 @@ export class Keyspace {
       0,
     )
     // Pass one list, since tens of thousands of arguments overflow the stack.
-    const run = (client: Client) => scriptsOf(client)[method]!(...this.#scriptKeys, given)
+    const run = (client: Client) => scriptsOf(client)[method]!(...this.scriptKeys, given)
     return this.#send(run, bytes > PAGE_BYTES)
   }
 
@@ -375,11 +375,6 @@ export class Keyspace {
   #key(name: string): string {
     return this.base + name
   }
-}
-
-/** The smallest key above `key`. */
-export function afterKey(key: string): string {
-  return `${key}\0`
 }
 
 /** Decodes a stored record: its decimal sequence number, a space, and the packed entry. */

@@ -34,3 +34,8 @@ export function seqAndPath(key: string): { seq: number; path: string } {
 }
 
 const TOMBSTONE_KEY_PATH = 15
+
+/** The smallest key above `key`. */
+export function afterKey(key: string): string {
+  return `${key}\0`
+}

@@ -4,9 +4,9 @@ import { isGlob, matches } from '../../../core/path.ts'
 import type { Turns } from '../../../core/turns.ts'
 import { type Held, visible } from '../../../store/held.ts'
 import { heldKey, pathOfHeldKey, patternRange } from '../../../store/layout.ts'
-import { afterHash, hashAndPath, hashRange } from './layout.ts'
+import { afterHash, afterKey, hashAndPath, hashRange } from './layout.ts'
 import { type HashedEntry, type HashedPage, MAX_PAGE_CHARACTERS } from '../../../store/store.ts'
-import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
+import { type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 
 /**
  * Limit on attempts to read a consistent list of entries. An attempt fails if a tombstone is purged, or a future-dated

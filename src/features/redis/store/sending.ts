@@ -11,12 +11,12 @@ import {
 import type { Point } from './head.ts'
 import { batchesOf, type Keyspace } from './keyspace.ts'
 import { prioritized } from './priority.ts'
-import { type Argument, SCRIPT_KEYS, scripts } from './scripts.ts'
+import { type Argument, scripts } from './scripts.ts'
 
 /** The size of a heavy commit, in characters, from which its long records bypass the script. */
 const LONG_COMMIT = 2 * 1024 * 1024
 
-/** The sequence numbers that such a commit leaves to others while it is in transfer, for each of its tries. */
+/** The sequence numbers that a long commit skips at each try. Other commits take them while it is in transfer. */
 const ROOMS = [64, 4096]
 
 /** The paths of a read set that one command compares. */
@@ -29,7 +29,7 @@ export interface Sender {
 }
 
 /**
- * Encodes a commit. Resolves to a function that sends it, and resolves to Redis's verdict.
+ * Encodes a commit, and resolves to the function that sends it.
  *
  * Lua copies and hashes each string several times, which blocks Redis for long with records of megabytes. So those are
  * written by plain commands. A record begins with its sequence number, so this server must then choose the numbers.
@@ -66,7 +66,7 @@ export async function prepareSending(
 }
 
 /**
- * Compares the read set of a bulk commit in short commands, which spares its script a quarter of its time.
+ * Compares the read set of a bulk commit in short commands, so that its script blocks Redis more briefly.
  * @returns the feed position before the first command, or undefined if a record has changed
  */
 async function checkedAt({ readSet }: Commit, keyspace: Keyspace): Promise<Point | undefined> {
@@ -88,7 +88,7 @@ async function commitAfter(
   long: readonly LongRecord[],
   keyspace: Keyspace,
 ): Promise<Buffer[]> {
-  const keys = SCRIPT_KEYS.map((name) => keyspace.base + name)
+  const keys = keyspace.scriptKeys
   const [entries, feed] = [`${keyspace.base}entries`, `${keyspace.base}feed`]
   const [reply] = await keyspace.transaction((multi) => {
     // Send the script's text. After `NOSCRIPT`, ioredis would repeat the script outside the transaction.
