@@ -22,7 +22,7 @@ import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
 import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
-import { Collection, takeHorizonsOver } from './tombstones/collection.ts'
+import { Collection, resolveInParts, takeHorizonsOver } from './tombstones/collection.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
 import { ReadAhead } from './reads/ahead.ts'
@@ -308,7 +308,7 @@ export class LocalStore implements port.Store {
   }
 
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {
-    return this.#withheld.resolve(paths, how, this.#submit)
+    return resolveInParts(this.#submit, paths, how)
   }
 
   time(): bigint {

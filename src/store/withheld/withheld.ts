@@ -1,7 +1,4 @@
 import { entryTuple, pack, readEntry, readText, readTuple, unpack } from '../../core/codec.ts'
-import type { Steps } from '../../core/turns.ts'
-import type { Group } from '../commit/group.ts'
-import type { Submit } from '../commit/loads.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { KIND, prefixRange, withheldKey } from '../layout.ts'
 import type { Store, Withheld } from '../store.ts'
@@ -37,18 +34,6 @@ export class WithheldVersions {
 
   list(limit: number, after?: string, bytes?: number): Promise<Withheld[]> {
     return withheldPage(this.#engine, limit, after, bytes)
-  }
-
-  /** Applies an operator's decision in as many commits as its versions need. Resolves to their number. */
-  resolve(paths: readonly string[], how: 'release' | 'drop', submit: Submit): Promise<number> {
-    let [next, resolved] = [0, 0]
-    function* run(group: Group): Steps<number> {
-      for (; next < paths.length && !group.isFull; yield) {
-        if (group.resolve(paths[next++]!, how)) resolved++
-      }
-      return resolved
-    }
-    return submit(run, { isHeavy: true, isDone: () => next === paths.length })
   }
 
   changed(by: number): void {

@@ -1,8 +1,8 @@
 import type { SecureContextOptions } from 'node:tls'
 import { getHeapStatistics } from 'node:v8'
 import { addressAt } from '../../../core/address.ts'
+import type { Env } from '../../../core/env.ts'
 import { skerryError } from '../../../core/errors.ts'
-import { machineEnv } from '../../../server/machine/env.ts'
 import type { Peer } from '../peers/peers.ts'
 import type { LogExtent, ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
 import type { PeerTransport, Replica } from '../peers/transport.ts'
@@ -23,6 +23,8 @@ export interface HttpTransportOptions {
   readonly tls?: (() => SecureContextOptions) | undefined
   /** Restricts the addresses of peers. Default: no restriction. */
   readonly reach?: Reach | undefined
+  /** The source of time slices for encoding long events. Default: they are encoded at once. */
+  readonly env?: Pick<Env, 'nextSlice'> | undefined
 }
 
 /** The default timeout of a request to a peer. */
@@ -48,9 +50,10 @@ interface Waiting {
 
 /** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
 export class HttpTransport implements PeerTransport {
-  readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach'>>
+  readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach' | 'env'>>
   readonly #tls: HttpTransportOptions['tls']
   readonly #reach: Reach | undefined
+  readonly #env: HttpTransportOptions['env']
   readonly #agents = new Agents()
   readonly #queues = new Map<string, { waiting: Waiting[]; requests: number }>()
   /** The characters of the replicas that are queued or on their way, by the address of their peer. */
@@ -59,6 +62,7 @@ export class HttpTransport implements PeerTransport {
   constructor(options: HttpTransportOptions = {}) {
     this.#tls = options.tls
     this.#reach = options.reach
+    this.#env = options.env
     this.#options = {
       timeoutMs: options.timeoutMs ?? REQUEST_TIMEOUT_MS,
       headers: options.headers ?? (() => ({})),
@@ -164,7 +168,7 @@ export class HttpTransport implements PeerTransport {
   async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const characters = charactersOf(replicas)
     // Encode a long batch in a time slice of its own, since each peer gets one.
-    if (characters > MAX_BATCH_CHARACTERS) await machineEnv.nextSlice?.(false)
+    if (characters > MAX_BATCH_CHARACTERS) await this.#env?.nextSlice?.(false)
     const { status, body } = await this.#askToStore(base, replicas).finally(() =>
       this.#release(base, characters),
     )

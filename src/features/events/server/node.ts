@@ -192,7 +192,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     toClose.push(log)
     const hints = await open('hints')
     const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, replicaTimeoutMs)
-    const transport = new HttpTransport({ headers, tls, reach, timeoutMs })
+    const transport = new HttpTransport({ headers, tls, reach, timeoutMs, env })
     const coordinator: Coordinator = new Coordinator(log, {
       ...options.coordinator,
       ...(exportDirectory !== undefined && {

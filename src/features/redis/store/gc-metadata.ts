@@ -4,7 +4,6 @@ import { Horizons, unpackHorizon } from '../../../store/tombstones/horizons.ts'
 import { KIND, nameInKey, prefixRange } from '../../../store/layout.ts'
 import type { Withheld } from '../../../store/store.ts'
 import { unpackWithheld } from '../../../store/withheld/withheld.ts'
-import type { Work } from './attempt.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /** Limit of attempts to read the tombstone metadata while other servers change it. */
@@ -53,19 +52,9 @@ export class GcMetadata {
     return bytes && unpackWithheld(bytes)
   }
 
-  /** Builds the request that applies an operator's decision on withheld versions. A heavy one takes several commits. */
-  resolving(paths: readonly string[], how: 'release' | 'drop'): Work<number> {
-    return {
-      paths,
-      fenced: true,
-      characters: paths.reduce((sum, path) => sum + (this.#withheld.get(path)?.length ?? 0), 0),
-      run: (group) => paths.filter((path) => group.resolve(path, how)).length,
-      inHalves: async (commit) => {
-        const half = paths.length >> 1
-        const first = await commit(this.resolving(paths.slice(0, half), how))
-        return first + (await commit(this.resolving(paths.slice(half), how)))
-      },
-    }
+  /** The size of a path's withheld version in bytes; 0 if it has none. */
+  sizeOf(path: string): number {
+    return this.#withheld.get(path)?.length ?? 0
   }
 
   forget(): void {

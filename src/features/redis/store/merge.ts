@@ -3,6 +3,7 @@ import type { PeerLedger } from '../../../store/epochs/peer-ledger.ts'
 import { joinMerged } from '../../../store/feed/merge.ts'
 import type { Merged, MergeSource } from '../../../store/replication.ts'
 import type { Work } from './attempt.ts'
+import type { GcMetadata } from './gc-metadata.ts'
 
 /**
  * Builds the request that merges entries from a peer, an import or this server's memory.
@@ -41,6 +42,25 @@ export function merging(
       const unfinished = { ...source, checkpoints: [] }
       const first = await commit(merging(entries.slice(0, half), unfinished, ledger, how))
       return joinMerged(first, await commit(merging(entries.slice(half), source, ledger, how)))
+    },
+  }
+}
+
+/** Builds the request that applies an operator's decision on withheld versions. A heavy one takes several commits. */
+export function resolving(
+  paths: readonly string[],
+  how: 'release' | 'drop',
+  withheld: Pick<GcMetadata, 'sizeOf'>,
+): Work<number> {
+  return {
+    paths,
+    fenced: true,
+    characters: paths.reduce((sum, path) => sum + withheld.sizeOf(path), 0),
+    run: (group) => paths.filter((path) => group.resolve(path, how)).length,
+    async inHalves(commit) {
+      const half = paths.length >> 1
+      const first = await commit(resolving(paths.slice(0, half), how, withheld))
+      return first + (await commit(resolving(paths.slice(half), how, withheld)))
     },
   }
 }

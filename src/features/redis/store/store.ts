@@ -18,7 +18,7 @@ import { checkDurability } from './durability.ts'
 import { findOrCreate } from './epochs.ts'
 import { Keyspace } from './keyspace.ts'
 import { hashedPage, visit } from './listing.ts'
-import { merging } from './merge.ts'
+import { merging, resolving } from './merge.ts'
 import { Notes } from './notes.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { restamp } from './restamp.ts'
@@ -293,7 +293,7 @@ export class RedisStore implements port.Store {
   }
 
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {
-    return this.#server.lanes.submit(this.#server.gcMetadata.resolving(paths, how))
+    return this.#server.lanes.submit(resolving(paths, how, this.#server.gcMetadata))
   }
 
   time(): bigint {
