@@ -198,7 +198,7 @@ describe('a read', () => {
     transport.range.mockResolvedValue({ rows: [[key(1), '{"s":"x"}']], more: false })
     const scan = coordinator.scan({ from: key(), to: key(1), subject: 'x' })
     await expect(all(scan)).rejects.toMatchObject({ code: 'SKERRY_EVENTS_INCOMPLETE' })
-    const range = { from: key(), below: key(1), limit: 500, subject: 'x' }
+    const range = { from: key(), below: key(1), limit: 500, subject: 'x', most: 1 << 20 }
     expect(transport.range.mock.calls[0]).toEqual([{ id: 'b' }, range])
     expect(env.timers).toBe(timers)
   })
