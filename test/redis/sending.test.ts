@@ -19,7 +19,7 @@ function beforeTransactions(keyspace: Keyspace, ...acts: (() => Promise<unknown>
   })
 }
 
-/** Starts Redis's log of commands. The returned function lists the commands with an argument of megabytes. */
+/** Records all Redis commands. Resolves to a function that names those with an argument of a megabyte or more. */
 async function longCommands() {
   await admin().config('SET', 'slowlog-log-slower-than', '0')
   await admin().config('SET', 'slowlog-max-len', '100000')

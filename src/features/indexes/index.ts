@@ -15,7 +15,7 @@ const MAX_NAMED = 10
 /** The number of entries that are added to an index together. */
 const BATCH = 256
 
-/** The most characters of entries that an index takes in during their commit. */
+/** The size limit, in characters, for indexing a commit's entries at once. Larger commits are indexed in slices. */
 const LONG_CHANGES = 256 * 1024
 
 /** A change of an indexed entry. */
@@ -143,7 +143,7 @@ export class Index {
 
   /**
    * Tells if an entry has `key` in its field `member`.
-   * @param counts false leaves a path out
+   * @param counts a filter on the paths of those entries
    */
   isHeld(member: string, key: Key, counts: (path: string) => boolean): boolean {
     const exists = (path: string) =>
@@ -183,7 +183,7 @@ export class Index {
     else if (this.#backlog === undefined) this.snapshot?.refresh()
   }
 
-  /** Takes in a commit's changes. Many or long ones follow in slices, since the next commit would wait for them. */
+  /** Indexes a commit's changes. A large commit is indexed in later slices, so that the next one need not wait. */
   #take(changed: readonly Changed[], delay: Delay | undefined): void {
     this.#finishBacklog()
     if (this.#isGivenUp) return

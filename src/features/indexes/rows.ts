@@ -130,7 +130,7 @@ export class Rows {
 
   /**
    * Lists the paths of the entries whose field `member` equals `key`.
-   * @param counts false leaves a path out. It must not use the index. Default: all count.
+   * @param counts a filter on the paths, which must not use the index. Default: none.
    */
   holders(member: string, key: Key, limit: number, counts?: (path: string) => boolean): string[] {
     const paths: string[] = []

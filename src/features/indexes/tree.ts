@@ -72,7 +72,7 @@ export class RecordTree {
     return undefined
   }
 
-  /** Visits the records that begin with `key`, until `visit` returns true. Its reader stands after that prefix. */
+  /** Tells if a record with the prefix `key` passes a test. `visit` gets a reader positioned after the prefix. */
   some(key: RecordWriter, visit: (record: RecordReader) => boolean): boolean {
     const cursors = this.runs().map((run) => run.seek(key, false))
     const cursor = new MergedCursor(

@@ -317,6 +317,7 @@ export class Group extends Staging {
     const kept = this.#context.withheld(path)
     if (kept === undefined) return false
     const { entry } = kept
+    // Count the version as read, so that a decision on many long ones takes several commits.
     this.loaded += sizeOf(entry)
     const decided = how === 'release' ? entry : tombstoneOf(entry)
     const held = this.held(path)

@@ -61,7 +61,7 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
   }
 }
 
-/** Exempts two kinds of body from the JSON limits: registry calls, and work keys small enough for the heap. */
+/** Tells if a body may exceed the JSON limits. Registry calls may, and so may work keys that fit in the heap. */
 function mayExceedLimits({ routeOptions }: FastifyRequest, body: string): boolean {
   if (routeOptions.url === REGISTRY_PATH) return true
   const fitsHeap = body.length * PARSED_BYTES <= getHeapStatistics().heap_size_limit

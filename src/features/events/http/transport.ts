@@ -167,7 +167,7 @@ export class HttpTransport implements PeerTransport {
   /** Sends a batch of replicas. Returns an error code for each, or `null` for success. */
   async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const characters = charactersOf(replicas)
-    // Encode a long batch in a time slice of its own, since each peer gets one.
+    // Wait for a time slice, or the long bodies for all peers would be encoded in one turn.
     if (characters > MAX_BATCH_CHARACTERS) await this.#env?.nextSlice?.(false)
     const { status, body } = await this.#askToStore(base, replicas).finally(() =>
       this.#release(base, characters),
@@ -179,7 +179,7 @@ export class HttpTransport implements PeerTransport {
     throw skerryError('JSON_INVALID', 'one answer for each replica is expected')
   }
 
-  /** Posts replicas without awaiting the reply, since V8 would keep the body of a paused function in memory. */
+  /** Posts replicas. It is not async, since V8 would then retain the request body until the reply comes. */
   #askToStore(base: string, replicas: readonly Replica[]): Promise<Reply> {
     const rows = replicas.map(({ key, text, onBehalfOf }) =>
       onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],

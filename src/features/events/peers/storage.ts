@@ -35,11 +35,11 @@ export interface ReplicaRange {
    * filter.
    */
   readonly subject?: string | undefined
-  /** The length above which a peer may send a stand-in for an event; see {@link standInFor}. Default: no limit. */
+  /** The length limit of events in a page. A peer may replace longer ones; see {@link standInFor}. Default: none. */
   readonly most?: number | undefined
 }
 
-/** Builds the value that stands for a long event in a page: `#` and its SHA-256. No JSON text begins so. */
+/** Builds a placeholder for a long event: `#` and the event's SHA-256. JSON never starts with `#`. */
 export function standInFor(text: string, hash: (text: string) => string): string {
   return `#${hash(text)}`
 }

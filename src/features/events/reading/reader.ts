@@ -54,7 +54,7 @@ interface Census {
 export interface Caller {
   /** The name under which long events count against the caller's share of memory. */
   readonly name: string
-  /** Reserves memory for sending the event. The read keeps its own reservation until this resolves. */
+  /** Reserves memory for the response. The memory for reading the event is released only afterwards. */
   hold(characters: number): Promise<void>
 }
 
@@ -258,7 +258,7 @@ function isFailure(made: PromiseSettledResult<void> | undefined): boolean {
   return made?.status === 'rejected' && !isExpired(made.reason)
 }
 
-/** Splits a batch so that each row with a stand-in is a part of its own. */
+/** Splits a batch before and after each long event, so that those are fetched one at a time. */
 function* partsOf(batch: readonly WalkedRow[]): Iterable<readonly WalkedRow[]> {
   let from = 0
   for (const [at, row] of batch.entries()) {

@@ -45,7 +45,7 @@ export class Tail {
   async *batches(): AsyncGenerator<StoredText[], void> {
     const { env, pollMs = 1_000, overlapMs = 10_000, maxUnreachable, failed } = this.#options
     const { signal } = this.#closing
-    // Leave single events to the helper methods. V8 keeps a paused generator's temporary values in memory.
+    // Keep events out of this generator's variables, since V8 retains those while it is paused.
     while (!signal.aborted) {
       const windowStart = keyAt(wallMs(env) - overlapMs)
       try {

@@ -30,7 +30,7 @@ local function eachList(at, last, operations)
 end
 `
 
-/** The most changes since a server has checked a read set. With more, the script compares all its records again. */
+/** The limit on other writes between a server's check of a read set and its commit. Above it, Redis checks anew. */
 export const MAX_CHANGES_SINCE_CHECK = 2000
 
 /**

@@ -54,7 +54,7 @@ export interface Commit {
   readonly message: Buffer
   /** True leaves the index keys of deletes to later scripts, which halves the time that the commit blocks Redis. */
   readonly isBulk: boolean
-  /** The feed position before the server found the read set unchanged. Default: the server has not checked it. */
+  /** The feed position at which this server began to validate the read set. Default: it has not validated it. */
   readonly checked?: Point | undefined
 }
 
@@ -73,7 +73,7 @@ export function countChanges(group: Group): number {
 
 /**
  * Builds the arguments of the commit script: a header, the rows to check, and the rows to write.
- * @param long takes the long records. The script then only vacates their fields.
+ * @param long takes the long records. The script deletes the old records, and `HSETNX` writes the new.
  */
 export function* commitArguments(commit: Commit, long?: LongRecord[]): Steps<Argument[]> {
   const { group, provisional, first, checked } = commit

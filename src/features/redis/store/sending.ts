@@ -60,7 +60,7 @@ export async function prepareSending(
       const reply = await replyTo(() => commitAfter(host.seq() + room, given, long, keyspace))
       if (String(reply[0]) !== 'overtaken') return readOutcome(reply)
     }
-    // Let the script number all records, since it can't be overtaken.
+    // Fall back to the script. It assigns the sequence numbers itself, so other commits can't take them first.
     return byScript(await turns.run(commitArguments(commit)))
   }
 }
