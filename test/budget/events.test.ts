@@ -12,11 +12,12 @@ async function peersOf(node: CappedNode): Promise<number> {
     .peers
 }
 
-/** Starts a node that keeps events on a disk. Its leases are long, so that a busy member is not taken for dead. */
+/** Starts a node that keeps events on a disk. Its leases and timeouts are long, since the machine may be busy. */
 async function member(replicationFactor: number, first?: CappedNode, more: CappedOptions = {}) {
   const cluster = { name: 'c', leaseMs: 120_000, ...(first && { registry: first.url }) }
-  const data = await directory()
-  const node = await CappedNode.start({ memory: false, data, cluster, replicationFactor, ...more })
+  const events = { replicaTimeoutMs: 60_000, putTimeoutMs: 120_000 }
+  const options = { memory: false, data: await directory(), cluster, events, replicationFactor }
+  const node = await CappedNode.start({ ...options, ...more })
   for (const one of first ? [first, node] : []) {
     await expect.poll(() => peersOf(one), PATIENCE).toBeGreaterThan(0)
   }
@@ -81,10 +82,8 @@ test(
 )
 
 test('long events are sent to many nodes, and scanned, within the heap', PATIENCE, async () => {
-  // Wait long for peers, since seven nodes share this machine.
-  const more = { events: { replicaTimeoutMs: 60_000, putTimeoutMs: 120_000 } }
-  const node = await member(7, undefined, more)
-  await Promise.all(Array.from({ length: 6 }, () => member(7, node, more)))
+  const node = await member(7)
+  await Promise.all(Array.from({ length: 6 }, () => member(7, node)))
   await expect.poll(() => peersOf(node), PATIENCE).toBe(6)
   const first = await node.storeEvent('1')
   for (let count = 0; count < 2; count++) {
@@ -127,9 +126,7 @@ test.for(['', '/batch'])(
   'long events that are posted to events%s for a hanging peer stay within the heap, and reach it later',
   PATIENCE,
   async (way) => {
-    // Wait long for the peer, so that the replicas pile up on a slow machine too.
-    const events = { replicaTimeoutMs: 60_000, putTimeoutMs: 120_000 }
-    const node = await member(2, undefined, { events })
+    const node = await member(2)
     const peer = await member(2, node)
     process.kill(peer.pid, 'SIGSTOP')
     for (let count = 0; count < 20; count++) {
