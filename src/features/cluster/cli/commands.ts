@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { type ClusterControl, type Joining, type MemberRow, nodeControl } from './control.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { count, print } from '../../../cli/output.ts'
-import { follow } from '../../../cli/lines.ts'
+import { follow } from './lines.ts'
 import { addRemoteFlags, type RemoteFlags } from '../../../cli/remote.ts'
 import { table } from '../../../cli/table.ts'
 

@@ -1,7 +1,7 @@
 import type { Member, MemberInput } from '../../../cluster.ts'
 import { Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
 import { skerryError } from '../../../core/errors.ts'
-import { liveLines } from '../../../cli/lines.ts'
+import { liveLines } from './lines.ts'
 
 export type MemberRow = Member & { readonly slots: number }
 

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { linesOf } from '../../../cli/lines.ts'
+import { linesOf } from '../../cluster/cli/lines.ts'
 import type { Remote } from '../../../cli/remote.ts'
 import { END_HEADER } from '../../../core/headers.ts'
 

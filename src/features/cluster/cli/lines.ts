@@ -1,8 +1,8 @@
-import { type Answer, cutOff, MAX_LINE } from './answer.ts'
-import { print } from './output.ts'
-import type { Remote } from './remote.ts'
-import { stopRequest } from './stop.ts'
-import { skerryError } from '../core/errors.ts'
+import { type Answer, cutOff, MAX_LINE } from '../../../cli/answer.ts'
+import { print } from '../../../cli/output.ts'
+import type { Remote } from '../../../cli/remote.ts'
+import { stopRequest } from '../../../cli/stop.ts'
+import { skerryError } from '../../../core/errors.ts'
 
 /**
  * Streams an endless NDJSON response until the signal aborts.
