@@ -1,7 +1,8 @@
-import { hash, randomBytes } from 'node:crypto'
+import { createHash, hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
+import { STEP_CHARACTERS } from '../../core/turns.ts'
 import { awaitWrite, nextSlice } from '../../runtime/event-loop.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -24,6 +25,18 @@ function wallNs(): bigint {
   return lastNs
 }
 
+/** Hashes a long text in parts. That is several times faster, since its bytes need no large buffer. */
+function sha256(text: string): string {
+  if (text.length <= STEP_CHARACTERS) return hash('sha256', text, 'hex')
+  const sum = createHash('sha256')
+  for (let from = 0, to; from < text.length; from = to) {
+    // Keep the two halves of a surrogate pair together.
+    to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)
+    sum.update(text.slice(from, to))
+  }
+  return sum.digest('hex')
+}
+
 export const machineEnv: Env = {
   // Node's wall clock has millisecond resolution; the hybrid clock counts up in between.
   now: wallNs,
@@ -37,7 +50,7 @@ export const machineEnv: Env = {
   nextSlice,
   awaitWrite,
   random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
-  hash: (text) => hash('sha256', text, 'hex'),
+  hash: sha256,
 }
 
 /**

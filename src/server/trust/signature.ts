@@ -1,6 +1,7 @@
-import { createHmac, hash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { skerryError } from '../../core/errors.ts'
 import type { Secret, Secrets } from '../../sync/trust/secrets.ts'
+import { machineEnv } from '../machine/env.ts'
 
 /** The signed parts of a request. */
 export interface Signed {
@@ -23,14 +24,9 @@ const NONCE_BYTES = 12
 const FORM =
   /^Skerry-HMAC ([0-9a-f]{16})\.(\d{1,16})\.([0-9a-f]{24})\.([0-9a-f]{64})\.([0-9a-f]{64})$/
 
-/** Hashes a request body for its signature: SHA-256 in hex. */
-export function bodyDigest(body: string): string {
-  return hash('sha256', body, 'hex')
-}
-
 /** Makes the `Authorization` header of a signed request: HMAC-SHA-256 of method, target, body digest, time, nonce. */
 export function signature(secret: Secret, signed: Signed, nowMs: number): string {
-  const digest = bodyDigest(signed.body ?? '')
+  const digest = machineEnv.hash(signed.body ?? '')
   const nonce = randomBytes(NONCE_BYTES).toString('hex')
   const mac = macOf(secret, [signed.method, signed.target, digest, String(nowMs), nonce])
   return `${SIGNATURE_SCHEME} ${secret.id}.${nowMs}.${nonce}.${digest}.${mac}`
