@@ -164,10 +164,38 @@ test('the reserve is 4 MiB more than the log, which is checkpointed beyond 16 Mi
     return bytes.map((each) => Math.floor(each / MEBIBYTE))
   }
   expect(await sizeOf('data.reserve')).toBe(4 * MEBIBYTE)
-  await engine.write([step('a', 1, '1'.repeat(15 * MEBIBYTE))])
+  for (const path of 'cdefg') await engine.write([step(path, 1, '1'.repeat(3 * MEBIBYTE))])
   expect(await sizes()).toEqual([20, 0])
   await engine.write([step('b', 2, '1'.repeat(MEBIBYTE))])
   expect(await sizes()).toEqual([21, 16])
+})
+
+test('a commit of 4 MiB is checkpointed at once, so large ones never add up in the log', async () => {
+  const { engine, sizeOf } = await scene()
+  for (let seq = 1; seq <= 3; seq++) {
+    await engine.write([step(`a/${seq}`, seq, '1'.repeat(4 * MEBIBYTE))])
+    await nextTurn()
+  }
+  await engine.write([])
+  const bytes = await Promise.all(['data.sqlite-wal', 'data.sqlite'].map(sizeOf))
+  expect(bytes.map((each) => Math.floor(each / MEBIBYTE))).toEqual([4, 12])
+})
+
+test('beside a slow reader, large writes wait until the log has moved into the database', async () => {
+  const { engine, sizeOf } = await scene()
+  const [chores, pauses]: [(() => Promise<void>)[], Promise<void>[]] = [[], []]
+  engine.leaveChoresTo!({ schedule: (run) => chores.push(run), pause: (end) => pauses.push(end) })
+  await engine.write(steps(3000))
+  const reader = engine.walk({ by: 'path', pattern: '**' })
+  for (const path of 'bcd') {
+    await engine.write([step(path, 4000, '1'.repeat(7 * MEBIBYTE))])
+    await chores.pop()!()
+  }
+  // A small write goes on, and its chore begins no second pause.
+  await Promise.all([engine.write([step('e', 4001)]), ...chores.map((run) => run())])
+  await Promise.all(pauses)
+  expect([pauses.length, Math.floor((await sizeOf('data.sqlite')) / MEBIBYTE)]).toEqual([1, 21])
+  expect(await allOf(reader)).toHaveLength(3000)
 })
 
 test('the index by hash has each row once for walks that overlap, and sheds removed rows', async () => {

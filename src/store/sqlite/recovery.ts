@@ -87,17 +87,18 @@ export class RecoveringEngine {
 
   /** Schedules the growth of the reserve, or else a checkpoint, if one of them is due. */
   #scheduleChore(): void {
-    const isDue = () => this.session.logBytes > LOG_BYTES && !this.session.isClosed
+    // After a failed checkpoint the log grows, until a write reports the fault.
+    const inTurn = (task: () => Promise<void>) => this.#inTurn(task).catch(() => undefined)
     const chore = async (): Promise<void> => {
       const missing = this.#missingBytes
       if (missing > 0) await this.#keepRoom()
       // Schedule no further chore while the reserve can't grow, or chores would never end.
-      if (missing > 0 && this.#missingBytes === 0) this.#scheduleChore()
-      else if (isDue()) await this.session.checkpoint(this.#chores)
+      if (missing > 0 && this.#missingBytes === 0) return this.#scheduleChore()
+      if (!this.session.needsCheckpoint) return
+      await this.session.checkpoint((end, task) => this.#chores.pause(end.then(() => inTurn(task))))
     }
-    // After a failed checkpoint the log grows, until a write reports the fault.
-    if (this.#missingBytes > 0 || isDue())
-      this.#chores.schedule(() => this.#inTurn(chore).catch(() => undefined))
+    if (this.#missingBytes > 0 || this.session.needsCheckpoint)
+      this.#chores.schedule(() => inTurn(chore))
   }
 
   /** The space that the reserve lacks for the write-ahead log; 0 while the disk is in trouble. */

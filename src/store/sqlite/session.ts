@@ -4,7 +4,7 @@ import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Loss } from '../engine.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { FORMAT } from '../layout.ts'
-import { type Chores, isHeldStep, type StoreStep } from '../store-engine.ts'
+import { isHeldStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
 import { connect, createDatabase } from './driver.ts'
@@ -26,9 +26,11 @@ const MESSAGE_BYTES = 1024 * 1024
 const TURN_STEPS = 2048
 
 /** The soft limit of the write-ahead log. Above it, open cursors spill to files while large writes wait. */
-const EVICTING_BYTES = 2 * LOG_BYTES
+const EVICTING_BYTES = 1.25 * LOG_BYTES
 /** Above this size of the write-ahead log, all writes wait until open cursors have given up their snapshots. */
 const WAITING_BYTES = 8 * LOG_BYTES
+/** The size from which a commit gets a checkpoint of its own. One checkpoint for several would hold up writes longer. */
+const LARGE_BYTES = LOG_BYTES / 4
 
 /** Pages freed per round of incremental vacuum. Each round needs space in the write-ahead log. */
 const SHRINK_PAGES = 500
@@ -50,6 +52,8 @@ export class Session {
   isClosed = false
   readonly #commands: Commands
   #isSuperseded = false
+  #hasLargeCommit = false
+  #isEvicting = false
   #hashes = new HashIndex()
 
   /**
@@ -97,10 +101,11 @@ export class Session {
       [COUNT, [this.writes]],
       ...this.#commands.sweep(this.snapshots.current, steps.length),
     ]
-    for (let from = 0, to = 0, turnCost = 0; to < steps.length; from = to) {
+    for (let from = 0, to = 0, turnCost = 0, total = 0; to < steps.length; from = to) {
       let bytes = 0
       const end = Math.min(from + MESSAGE_STEPS, steps.length)
       while (to < end && bytes < MESSAGE_BYTES) bytes += sizeOfStep(steps[to++]!)
+      if ((total += bytes) >= LARGE_BYTES) this.#hasLargeCommit = true
       turnCost += bytes / MESSAGE_BYTES + (to - from) / TURN_STEPS
       if (turnCost >= 1) turnCost = await nextSlice(true).then(() => 0)
       commands.push(...this.#commands.of(steps.slice(from, to)))
@@ -128,15 +133,26 @@ export class Session {
     this.writes = Number((await this.writer.call('get', 'SELECT writes FROM progress'))![0])
   }
 
-  /** Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it. */
-  async checkpoint(chores: Pick<Chores, 'pause'>): Promise<void> {
-    const mustWait = this.logBytes > WAITING_BYTES
-    if (mustWait) await this.snapshots.evict()
-    else if (this.logBytes > EVICTING_BYTES) chores.pause(this.snapshots.evict())
-    await this.writer.call('checkpoint', 'PASSIVE')
-    this.snapshots.advance()
-    // Cursors opened during the checkpoint still need the log, so they must spill too.
-    if (mustWait) await this.snapshots.evict()
+  get needsCheckpoint(): boolean {
+    return (this.logBytes > LOG_BYTES || this.#hasLargeCommit) && !this.isClosed
+  }
+
+  /**
+   * Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it.
+   * @param later runs a task between two writes once `start` has resolved. Large writes wait until then.
+   */
+  async checkpoint(later: (start: Promise<void>, task: () => Promise<void>) => void) {
+    const copy = async (): Promise<void> => {
+      this.#isEvicting = this.#hasLargeCommit = false
+      await this.writer.call('checkpoint', 'PASSIVE')
+      this.snapshots.advance()
+    }
+    const evict = () => this.snapshots.evict()
+    // Evict twice, since cursors that were opened during the checkpoint still need the log.
+    if (this.logBytes > WAITING_BYTES) return evict().then(copy).then(evict)
+    if (this.logBytes <= EVICTING_BYTES) return copy()
+    if (!this.#isEvicting) later(evict(), copy)
+    this.#isEvicting = true
   }
 
   /** Reclaims disk space: truncates the write-ahead log, and vacuums some free pages. */
