@@ -5,7 +5,8 @@ export type { Entry } from './client/entry.ts'
 export { ClientError, type Refusal } from './client/error.ts'
 export type { ClientOptions } from './client/options.ts'
 export type { SocketClass, SocketLike } from './client/platform.ts'
-export type { LeaderStanding, Rights, SyncState, SyncStatus } from './client/status.ts'
+export type { LeaderStanding } from './core/fleet/report.ts'
+export type { Rights, SyncState, SyncStatus } from './client/status.ts'
 export type { BatchWrite, TypedClient } from './client/typed.ts'
 export type {
   PendingWrite,

@@ -2,7 +2,8 @@ import { backoffSpanMs } from '../core/backoff.ts'
 import { Joining, separated } from '../core/joined.ts'
 import { membersIn } from '../core/json.ts'
 import { clientError, ClientError } from './error.ts'
-import type { LeaderStanding, Rights } from './status.ts'
+import type { LeaderStanding } from '../core/fleet/report.ts'
+import type { Rights } from './status.ts'
 import {
   after,
   type EventSource,

@@ -1,4 +1,5 @@
 import type { ClientError } from './error.ts'
+import type { LeaderStanding } from '../core/fleet/report.ts'
 import { EVERYTHING } from '../core/path.ts'
 import { after, notify } from './platform.ts'
 import type { RefusedWrite } from './writes.ts'
@@ -7,15 +8,6 @@ import type { RefusedWrite } from './writes.ts'
 export type Rights = Readonly<
   Record<'read' | 'write' | 'delete' | 'monitor' | 'admin', readonly string[]>
 >
-
-/** The state of a node's replication from its leader. */
-export interface LeaderStanding {
-  readonly id: string
-  /** False while the node may be missing changes from its leader. */
-  readonly inStep: boolean
-  /** The Unix time (ms) when the node fell out of sync with its leader. Absent if in sync, or if never connected. */
-  readonly sinceMs?: number
-}
 
 /** A frozen snapshot of a client's connection and pending writes. */
 export interface SyncState {

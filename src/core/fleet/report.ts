@@ -133,3 +133,13 @@ function isNumber(value: unknown): value is number {
 function numberIn(value: unknown): number | undefined {
   return isNumber(value) ? value : undefined
 }
+
+/** A node's sync state with its leader, as reported to clients. */
+export interface LeaderStanding {
+  /** The leader's node id, or the leader's address if this node has never connected to it. */
+  readonly id: string
+  /** True while this node is connected to its leader and has finished the initial sync of all replicated paths. */
+  readonly inStep: boolean
+  /** The time of the last disconnect from the leader, in Unix ms. Absent if in sync or never connected. */
+  readonly sinceMs?: number
+}

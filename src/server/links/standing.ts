@@ -1,14 +1,5 @@
+import type { LeaderStanding } from '../../core/fleet/report.ts'
 import type { SyncStatus } from '../../sync/status.ts'
-
-/** A node's sync state with its leader, as reported to clients. */
-export interface LeaderStanding {
-  /** The leader's node id, or the leader's address if this node has never connected to it. */
-  readonly id: string
-  /** True while this node is connected to its leader and has finished the initial sync of all replicated paths. */
-  readonly inStep: boolean
-  /** The time of the last disconnect from the leader, in Unix ms. Absent if in sync or never connected. */
-  readonly sinceMs?: number
-}
 
 /** Derives a node's sync state with its leader, if any. Of several leaders, picks one that is out of sync. */
 export function standingOf({ links, waiting, peers }: SyncStatus): LeaderStanding | undefined {
