@@ -86,7 +86,7 @@ export class Certificates extends WatchedFiles {
 }
 
 /** Node's default CAs, including NODE_EXTRA_CA_CERTS. Setting `ca` would replace them. */
-export function trustedByNode(): string[] {
+function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
   // Skip a missing file: Node has already warned about it.
   const isThere = extra !== undefined && existsSync(extra)
