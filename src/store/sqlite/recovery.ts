@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
 import { TURN_MS } from '../../core/turns.ts'
@@ -8,7 +8,7 @@ import { inspectIndexes } from './check.ts'
 import { codeOf, isDamage, MUST_REOPEN } from './failure.ts'
 import { fillReserve, MEBIBYTE, releaseReserve } from './reserve.ts'
 import { LOG_BYTES } from './schema.ts'
-import { Session } from './session.ts'
+import { type Later, Session } from './session.ts'
 
 /** The initial delay before retrying a failing disk. The delay then grows up to `LONGEST_WAIT_MS`. */
 const FIRST_WAIT_MS = 50
@@ -89,13 +89,13 @@ export class RecoveringEngine {
   #scheduleChore(): void {
     // After a failed checkpoint the log grows, until a write reports the fault.
     const inTurn = (task: () => Promise<void>) => this.#inTurn(task).catch(() => undefined)
+    const later: Later = (start, task) => this.#chores.pause(start.then(() => inTurn(task)))
     const chore = async (): Promise<void> => {
       const missing = this.#missingBytes
       if (missing > 0) await this.#keepRoom()
-      // Schedule no further chore while the reserve can't grow, or chores would never end.
-      if (missing > 0 && this.#missingBytes === 0) return this.#scheduleChore()
-      if (!this.session.needsCheckpoint) return
-      await this.session.checkpoint((end, task) => this.#chores.pause(end.then(() => inTurn(task))))
+      // Let small writes go between the two. Don't while the reserve can't grow, or chores would never end.
+      if (missing > 0 && this.#missingBytes === 0) later(nextTurn(), chore)
+      else if (this.session.needsCheckpoint) await this.session.checkpoint(later)
     }
     if (this.#missingBytes > 0 || this.session.needsCheckpoint)
       this.#chores.schedule(() => inTurn(chore))

@@ -40,6 +40,9 @@ const SHRINK_ROUNDS = 16
 const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL)'
 const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
 
+/** Runs a task between two writes, once `start` has resolved. Large writes wait until the task has ended. */
+export type Later = (start: Promise<void>, task: () => Promise<void>) => void
+
 /** An open SQLite database with its writer thread and read connections. Recovery may replace it by a new session. */
 export class Session {
   readonly snapshots: Snapshots
@@ -137,11 +140,8 @@ export class Session {
     return (this.logBytes > LOG_BYTES || this.#hasLargeCommit) && !this.isClosed
   }
 
-  /**
-   * Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it.
-   * @param later runs a task between two writes once `start` has resolved. Large writes wait until then.
-   */
-  async checkpoint(later: (start: Promise<void>, task: () => Promise<void>) => void) {
+  /** Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it. */
+  async checkpoint(later: Later): Promise<void> {
     const copy = async (): Promise<void> => {
       this.#isEvicting = this.#hasLargeCommit = false
       await this.writer.call('checkpoint', 'PASSIVE')
