@@ -57,7 +57,12 @@ export async function prepareSending(
   if (long.length === 0) return () => byScript(given)
   return async () => {
     for (const room of ROOMS) {
-      const reply = await replyTo(() => commitAfter(host.seq() + room, given, long, keyspace))
+      const base = host.seq() + room
+      // Copy the records before the next slice, since ioredis copies them twice more in its turn.
+      const numbered = long.map(({ path, place, record }) => {
+        return [path, Buffer.concat([Buffer.from(`${base + place} `), record])] as const
+      })
+      const reply = await replyTo(() => commitAfter(base, given, numbered, keyspace))
       if (String(reply[0]) !== 'overtaken') return readOutcome(reply)
     }
     // Fall back to the script. It assigns the sequence numbers itself, so other commits can't take them first.
@@ -85,7 +90,7 @@ async function checkedAt({ readSet }: Commit, keyspace: Keyspace): Promise<Point
 async function commitAfter(
   base: number,
   given: readonly Argument[],
-  long: readonly LongRecord[],
+  long: readonly (readonly [path: string, record: Buffer])[],
   keyspace: Keyspace,
 ): Promise<Buffer[]> {
   const keys = keyspace.scriptKeys
@@ -93,10 +98,8 @@ async function commitAfter(
   const [reply] = await keyspace.transaction((multi) => {
     // Send the script's text. After `NOSCRIPT`, ioredis would repeat the script outside the transaction.
     multi.callBuffer('eval', [scripts.get('skerryCommit')!, keys.length, ...keys, ...given, base])
-    for (const { path, place, record } of long) {
-      multi.hsetnx(entries, path, Buffer.concat([Buffer.from(`${base + place} `), record]))
-    }
-    multi.call('eval', [REMOVE_STRAYS, 2, entries, feed, ...long.map(({ path }) => path)])
+    for (const [path, record] of long) multi.hsetnx(entries, path, record)
+    multi.call('eval', [REMOVE_STRAYS, 2, entries, feed, ...long.map(([path]) => path)])
   })
   return reply as Buffer[]
 }
