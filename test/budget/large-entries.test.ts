@@ -89,3 +89,15 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
     },
   )
 })
+
+test('the changes of deleted large entries stay within the heap', PATIENCE, async () => {
+  const options = { memory: false, data: await directory(), history: { 'box/*': 1 } }
+  const node = await CappedNode.start(options)
+  for (let at = 0; at < 30; at++) {
+    await node.send('POST', `box/${at}`, entryOf(5_000_000))
+    await node.send('DELETE', `box/${at}`)
+  }
+  await node.longestTurn()
+  expect(await node.status('GET', '_skerry/changes')).toBe(200)
+  await node.assertShared('changes')
+})

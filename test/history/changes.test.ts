@@ -55,6 +55,22 @@ test('changes come in pages of 1,000 paths, and the last page has no successor',
   expect(await changes(node, 'after=1000')).toEqual({ changes: [expect.anything()] })
 })
 
+test('a page of changes ends after the path whose history fills it, and the next goes on there', async () => {
+  const node = await runningNode({ history: { '**': 1 } })
+  const paths = numbered('a', 5)
+  for (const data of [`"${'x'.repeat(600_000)}"`, '1']) {
+    for (const path of paths) await node.state.text.set(path, data)
+  }
+  const pages: string[][] = []
+  for (let after: number | undefined = 0; after !== undefined;) {
+    const page = await changes(node, `after=${after}`)
+    pages.push(page.changes.map(({ path }) => path))
+    after = page.next
+  }
+  expect(pages.map(({ length }) => length)).toEqual([4, 4, 2])
+  expect(pages.flat()).toEqual(paths.flatMap((path) => [path, path]))
+})
+
 test(
   'changes leave out what the caller may not read, and what a static node does not serve',
   { tags: ['tokens'] },

@@ -2,12 +2,14 @@ import type { FastifyInstance } from 'fastify'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { stampOf } from '../../../core/entry.ts'
 import { assertKey, EVERYTHING, matches } from '../../../core/path.ts'
+import { Turns } from '../../../core/turns.ts'
 import type { PathVersion } from '../../../state/reads/history-reader.ts'
 import type { State } from '../../../state/state.ts'
 import type { Store } from '../../../store/store.ts'
 import type { Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
 import { targetQuery } from '../../../server/http/address.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import { JSON_TYPE } from '../../../server/rest/body.ts'
 import { sendText } from '../../../server/rest/compression.ts'
 import { single } from '../../../server/rest/query.ts'
@@ -15,6 +17,9 @@ import { versionMembers } from './versions.ts'
 
 /** The maximum number of changed paths that one response of `GET /_skerry/changes` examines. */
 const MAX_LOOKED_PATHS = 1000
+
+/** The length from which a page takes no further path. */
+const FULL_CHARACTERS = 1024 * 1024
 
 interface Asked {
   readonly key: string
@@ -44,15 +49,26 @@ export function changesRoute(app: FastifyInstance, store: Store, state: State): 
   })
 }
 
+/** Builds a page. It ends after the path whose versions fill it, since a short entry may have a long history. */
 async function pageJson(store: Store, state: State, asked: Asked, after: number): Promise<string> {
-  const { changes, upTo } = await store.changesAfter(after, MAX_LOOKED_PATHS)
+  const turns = new Turns(machineEnv)
+  const page = await store.changesAfter(after, MAX_LOOKED_PATHS)
   const found: string[] = []
-  for (const { entry } of changes) {
+  let [upTo, characters] = [page.upTo, 0]
+  for (const { entry, seq } of page.changes) {
     // Earlier changes of a path are older than its newest one.
     if (stampOf(entry) < asked.since || !matches(asked.key, entry.path)) continue
-    if (asked.principal.may('read', entry.path))
-      found.push(...(await written(state, entry.path, asked)))
+    if (!asked.principal.may('read', entry.path)) continue
+    if (turns.isOver) await turns.next()
+    for (const text of await written(state, entry.path, asked)) {
+      found.push(text)
+      characters += text.length
+    }
+    if (characters < FULL_CHARACTERS) continue
+    upTo = seq
+    break
   }
+  if (turns.isOver) await turns.next()
   const next = upTo < store.seq && upTo > after ? `,"next":${upTo}` : ''
   return `{"changes":[${found.join(',')}]${next}}`
 }
