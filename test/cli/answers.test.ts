@@ -6,7 +6,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { foreignError } from '../../src/cli/foreign.ts'
 import { endAt, millisecondsAt } from '../../src/cli/moment.ts'
 import { print } from '../../src/cli/output.ts'
-import { relocationRows } from '../../src/cli/relocation.ts'
 import { Remote } from '../../src/cli/remote.ts'
 import { table } from '../../src/cli/table.ts'
 import { skerryError } from '../../src/core/errors.ts'
@@ -185,9 +184,4 @@ test('an end with a time of day is that very moment, and no time lies before 197
   expect(endAt('--to', '1970-01-01T00:00Z')).toBe('0')
   expect(endAt('--to', '1970-01-01 00:01Z')).toBe('60000000000')
   expect(() => millisecondsAt('--since', '1969-12-31T23:59Z', '')).toThrow(/--since/)
-})
-
-test('a leader has moved once the link to its new address is open', () => {
-  const status = { leader: { told: 'b' }, links: [{ url: 'b', open: true }] }
-  expect(relocationRows(status as never)).toEqual([['leader', 'has moved to b']])
 })

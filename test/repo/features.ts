@@ -11,6 +11,7 @@ export const NEEDS: Record<string, readonly string[]> = {
   dashboard: ['status'],
   events: ['cluster'],
   metrics: ['status'],
+  operator: ['status'],
 }
 
 /** Files that serve one feature alone, besides those that are named after it. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../../core/errors.ts'
 import { followerWords } from '../../../core/fleet/words.ts'
-import { type LeaderStatus, relocationRows } from '../../../cli/relocation.ts'
+import { type LeaderStatus, relocationRows } from '../../status/cli/relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts'
 import { table } from '../../../cli/table.ts'
 

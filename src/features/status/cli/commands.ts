@@ -3,7 +3,7 @@ import type { Item } from '../item.ts'
 import { type Verdict, verdictOf } from '../verdict.ts'
 import type { NodeStatus } from '../../../index.ts'
 import { count } from '../../../cli/output.ts'
-import { relocationRows } from '../../../cli/relocation.ts'
+import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts'
 import { table } from '../../../cli/table.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { relocationRows } from '../../src/cli/relocation.ts'
+import { relocationRows } from '../../src/features/status/cli/relocation.ts'
 
 test.each([
   [1, 1, 'as 1 of 1 node knows'],
@@ -16,4 +16,9 @@ test.each([
   expect(relocationRows({ leader: undefined, relocation })).toEqual([
     ['moves to', `https://office2.example, ${words}`],
   ])
+})
+
+test('a leader has moved once the link to its new address is open', () => {
+  const status = { leader: { told: 'b' }, links: [{ url: 'b', open: true }] }
+  expect(relocationRows(status as never)).toEqual([['leader', 'has moved to b']])
 })

@@ -1,5 +1,5 @@
-import type { NodeStatus } from '../index.ts'
-import { count } from './output.ts'
+import type { NodeStatus } from '../../../index.ts'
+import { count } from '../../../cli/output.ts'
 
 export type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
