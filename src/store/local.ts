@@ -11,7 +11,6 @@ import { closable, type ClosableEngine } from './disk/closable.ts'
 import { Loads, type Submit } from './commit/loads.ts'
 import { CommitQueue } from './commit/queue.ts'
 import { deletedIn, isBulk, summarizing } from './feed/bulk.ts'
-import type { Bulk, CommitListener } from './entry-store.ts'
 import { deliver } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
 import { Digests } from './feed/digests.ts'
@@ -106,7 +105,7 @@ export class LocalStore implements port.Store {
     this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
     this.#digests = new Digests(this.#engine, env)
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
-    this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
+    this.pages = new Reader(this.#engine, env, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
     const queue = new CommitQueue(env, {
       begin: () => this.#begin(),
@@ -154,6 +153,7 @@ export class LocalStore implements port.Store {
   }
 
   async read(path: string): Promise<Entry | undefined> {
+    if (this.lengthOf(path) > 0) await this.pages.load(path)
     if (this.disk.reopening) await this.disk.reopening
     return this.readNow(path)
   }
@@ -209,7 +209,7 @@ export class LocalStore implements port.Store {
     return merge(entries, source, { ...parts, damage: this.disk.damage, hash: this.#env.hash })
   }
 
-  watch(listener: CommitListener): () => void {
+  watch(listener: port.CommitListener): () => void {
     return this.#feed.watch(listener)
   }
 
@@ -433,7 +433,7 @@ export class LocalStore implements port.Store {
   }
 
   /** Shows a durable commit to readers and listeners. For a very large one, returns a generator to finish that. */
-  #publish(group: Group, bulk: Bulk | undefined): Steps<void> | undefined {
+  #publish(group: Group, bulk: port.Bulk | undefined): Steps<void> | undefined {
     if (bulk) this.pages.clearCache()
     else this.pages.follow(group)
     this.disk.damage.replaced(group.records.keys())

@@ -128,12 +128,12 @@ test.each([
   'a write to %s that comes while a long entry is %s goes before its copy to the history',
   async (path, stage, order, history) => {
     // The store reads the index of the history just before it encodes the entry.
-    const reading = stage === 'read' ? 'held' : 'get'
+    const reading = stage === 'read' ? 'walk' : 'get'
     const memory = Object.assign(new MemoryEngine(), { lengthOf: () => MEBI })
     const { store, earlier } = await scene(memory)
     await store.write([put('box/a', '"old"')])
     store.pages.clearCache()
-    const reads: Record<typeof reading, (key: string) => unknown> = memory
+    const reads: Record<typeof reading, (key: never) => unknown> = memory
     const read = reads[reading].bind(memory)
     vi.spyOn(reads, reading).mockImplementationOnce((key) => {
       void store.write([put(path, '"light"')])

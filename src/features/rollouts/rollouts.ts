@@ -191,8 +191,6 @@ export class Rollouts implements SyncExtension {
 
   async #rollout(path: string): Promise<Rollout> {
     const { store, env } = this.#context
-    // Read a long setting in a time slice, or requests that arrive together would all read in one turn.
-    if (store.lengthOf?.(path)) await env.nextSlice?.(false)
     const turns = new Turns(env)
     const placed = await store.placed(path)
     const entry = placed?.entry

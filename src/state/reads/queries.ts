@@ -73,7 +73,7 @@ export class Queries {
     this.#rules.assertOpen(path, 'read')
     const store = this.#store
     const waits = this.#rules.delaysReads || store.disk?.reopening !== undefined
-    if (waits || store.readNow === undefined) return this.#readAsync(path)
+    if (waits || store.readNow === undefined || store.lengthOf?.(path)) return this.#readAsync(path)
     return this.#filtered(path, store.readNow(path))
   }
 

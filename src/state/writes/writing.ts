@@ -168,6 +168,10 @@ export class Planner {
   async planInTurns(request: WriteRequest, turns: Turns, batch?: Rewriting): Promise<Plan> {
     if (request.op === 'delete') return this.#delete(request, batch)
     this.#assertWrites(request)
+    const { store } = this.#options
+    // Load a long entry in slices, before the patch reads it. Leave any error to the write.
+    if (request.op === 'patch' && store.readNow && store.lengthOf?.(request.path))
+      await store.read(request.path).catch(() => undefined)
     return this.#planOf(request, await turns.run(this.#planning(request, batch)), batch)
   }
 

@@ -44,7 +44,11 @@ interface LoadsParts {
   readonly queue: CommitQueue
   readonly disk: Pick<StoreEngine, 'trouble'>
   readonly engine: Pick<StoreEngine, 'maxLoadedCharacters'> & { lengthOf(path: string): number }
-  readonly pages: { get(path: string): Held | undefined; isDeleted(path: string): boolean }
+  readonly pages: {
+    get(path: string): Held | undefined
+    load(path: string): Promise<void> | undefined
+    isDeleted(path: string): boolean
+  }
   readonly archive: { prepare(entry: Entry): ((group: Group) => void) | undefined }
   readonly ahead: { keep<T>(read: () => T): T; clear(): void }
 }
@@ -120,11 +124,14 @@ export class Loads {
 
   /** Reads the records that the items replace, and copies the long ones to their history. */
   *#prefetching(items: readonly Item[], read: Map<string, Held>): Stages {
-    const { engine, pages, archive, ahead, disk } = this.#parts
+    const { engine, pages, archive, ahead, disk, queue } = this.#parts
     let room = engine.maxLoadedCharacters ?? Infinity
     for (const { path, expansion } of items) {
       if (room < 0) return
       if (typeof path !== 'string' || expansion || read.has(path)) continue
+      const loading = pages.load(path)
+      if (loading) queue.pause(loading)
+      if (loading) yield READS_IN_TURN
       const held = ahead.keep(() => pages.get(path))
       yield engine.lengthOf(path) > 0 ? READS_IN_TURN : 1
       if (held === undefined) continue
@@ -141,7 +148,7 @@ export class Loads {
   }
 }
 
-/** Runs stages until they have written to the group or hold up a light request. Returns true once they have ended. */
+/** Runs stages until they have written to the group or must give way. Returns true once they have ended. */
 function* advancing(stages: Stages, group: Group, queue: CommitQueue): Steps<boolean> {
   let reads = 0
   for (let step = stages.next(group); !step.done; step = stages.next(group)) {

@@ -101,9 +101,9 @@ export class CommitQueue {
     return isBefore(this.#heavyUnderWay) || this.#heavy.some(isBefore)
   }
 
-  /** True while a light request waits. */
+  /** True while a heavy request must give way: a light one waits, or the heavy lane is paused. */
   get isAwaited(): boolean {
-    return this.#light.length > 0
+    return this.#light.length > 0 || this.#pauses > 0
   }
 
   /** Runs the storage engine's maintenance between two commits, in place of a heavy one. `run` must not reject. */

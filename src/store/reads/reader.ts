@@ -1,8 +1,10 @@
-import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { isGlob, matches } from '../../core/path.ts'
+import { serial } from '../../core/serial.ts'
 import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
-import { SCAN_CHUNK } from '../engine.ts'
+import { allOf, SCAN_CHUNK } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
 import { LONG_CHARACTERS, type Walk } from '../store-engine.ts'
 import { deletedBy } from '../range-delete.ts'
@@ -25,20 +27,23 @@ const COPY_RECORDS = 512
 /** Reads committed records, singly through a cache or in ranges. Hides entries of unfinished glob deletes. */
 export class Reader implements OrderedReads, CreationIndex {
   readonly #engine: ClosableEngine
-  readonly #hash: Hash
+  readonly #env: Env
   readonly #ranges: RangeDeletes
   readonly #cache: ClockCache<Held>
   /** The long records, for as long as they stay in memory. The cache holds few of them, or none. */
   readonly #long = new Map<string, WeakRef<Held>>()
+  readonly #inTurn = serial()
+  /** The path of the record that {@link Reader.load} is reading. A commit to that path clears it. */
+  #loading = ''
 
   constructor(
     engine: ClosableEngine,
-    hash: Hash,
+    env: Env,
     ranges: RangeDeletes,
     characters = Math.min(CACHE_CHARACTERS, (engine.maxLoadedCharacters ?? Infinity) / 8),
   ) {
     this.#engine = engine
-    this.#hash = hash
+    this.#env = env
     this.#ranges = ranges
     this.#cache = new ClockCache(characters)
   }
@@ -46,11 +51,29 @@ export class Reader implements OrderedReads, CreationIndex {
   /** Reads the stored record at a path, even if an unfinished delete of a glob has already hidden it from readers. */
   get(path: string): Held | undefined {
     this.#engine.assertOpen()
-    const cached = this.#cache.get(path) ?? this.#long.get(path)?.deref()
+    const cached = this.#cached(path)
     if (cached !== undefined) return cached
     const held = this.#engine.held(path)
     if (held !== undefined) this.#keep(path, held)
     return held
+  }
+
+  /**
+   * Brings a long record into memory, in several time slices. {@link Reader.get} would read and decode it in one turn.
+   * @returns undefined if there is no need. The promise never rejects: the read that follows reports any fault.
+   */
+  load(path: string): Promise<void> | undefined {
+    const isDue = () => this.#engine.lengthOf(path) > 0 && this.#cached(path) === undefined
+    if (!isDue()) return undefined
+    const load = async (): Promise<void> => {
+      if (isDue()) await this.#env.nextSlice?.(false)
+      if (!isDue()) return
+      this.#loading = path
+      const [held] = await allOf(this.#engine.walk({ by: 'path', pattern: path, limit: 1 }))
+      if (held?.entry.path === this.#loading) this.#keep(path, held)
+    }
+    // Take turns, since each record is held in memory between its slices.
+    return this.#inTurn(load).catch(() => undefined)
   }
 
   visible(path: string): Entry | undefined {
@@ -71,12 +94,14 @@ export class Reader implements OrderedReads, CreationIndex {
 
   /** Reads a path's record. If an unfinished glob delete matches the path, first writes the path's tombstone. */
   async settled(path: string): Promise<Held | undefined> {
+    if (this.#engine.lengthOf(path) > 0) await this.load(path)
     if (this.isDeleted(path)) await this.#ranges.settle(path)
     return this.get(path)
   }
 
   follow(group: Pick<Group, 'records' | 'collected' | 'replaced'>): void {
     const { records, collected } = group
+    if (records.has(this.#loading) || collected.has(this.#loading)) this.#loading = ''
     const isCopy = records.size >= COPY_RECORDS
     for (const [path, held] of records) {
       if (!isCopy || group.replaced(path) !== undefined) this.#keep(path, held)
@@ -86,6 +111,7 @@ export class Reader implements OrderedReads, CreationIndex {
   }
 
   clearCache(): void {
+    this.#loading = ''
     this.#cache.clear()
     this.#long.clear()
   }
@@ -163,7 +189,7 @@ export class Reader implements OrderedReads, CreationIndex {
     const entries: HashedEntry[] = []
     let characters = 0
     let full = false
-    const hash = this.#hash
+    const { hash } = this.#env
     for await (const chunk of this.#engine.walk({ by: 'hash', hash, from, to })) {
       for (const { entry, seq, from: peer } of chunk) {
         const { path } = entry
@@ -179,6 +205,10 @@ export class Reader implements OrderedReads, CreationIndex {
       }
     }
     return { entries, upTo: to }
+  }
+
+  #cached(path: string): Held | undefined {
+    return this.#cache.get(path) ?? this.#long.get(path)?.deref()
   }
 
   #keep(path: string, held: Held): void {

@@ -1,0 +1,70 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { machineEnv } from '../../src/server/machine/env.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { openEngine } from '../../src/store/sqlite.ts'
+import { put } from '../../tools/testing/store/scene.ts'
+import { directory } from '../server/directory.ts'
+
+const LONG = `"€${'x'.repeat(2_000_000)}"`
+
+/** Opens a store with a long entry that is not in memory. */
+async function scene() {
+  const engine = await openEngine(await directory())
+  const store = await LocalStore.open(engine, machineEnv)
+  onTestFinished(() => store.close())
+  await store.write([put('long', LONG)])
+  store.pages.clearCache()
+  return { engine, store }
+}
+
+test.for<[string, (store: LocalStore) => Promise<{ data: string | null } | undefined>]>([
+  ['a read', (store) => store.read('long')],
+  ['the newest version', (store) => store.newest('long')],
+  ['the version with its place', async (store) => (await store.placed('long'))?.entry],
+  ['a history', async (store) => (await store.history('long', { limit: 1 })).current],
+  [
+    'a write that replaces it',
+    async (store) => {
+      let seen: { data: string | null } | undefined
+      await store.write([{ path: 'long', decide: (held) => void (seen = held) }], 0)
+      return seen
+    },
+  ],
+])('a long entry is loaded in slices, and once, for %s', async ([, read]) => {
+  const { engine, store } = await scene()
+  const [atOnce, inSlices] = [vi.spyOn(engine, 'held'), vi.spyOn(engine, 'walk')]
+  const entries = await Promise.all([read(store), read(store)])
+  expect(entries.map((entry) => entry?.data === LONG)).toEqual([true, true])
+  expect([atOnce.mock.calls.length, inSlices.mock.calls.length]).toEqual([0, 1])
+})
+
+test.for([
+  ['a small commit', 1],
+  ['a bulk commit', 30_000],
+] as const)(
+  'a long entry that %s replaces while it loads does not come back',
+  async ([, count]) => {
+    const { engine, store } = await scene()
+    const walk = engine.walk.bind(engine)
+    const others = Array.from({ length: count - 1 }, (_, at) => put(`other/${at}`, '1'))
+    vi.spyOn(engine, 'walk').mockImplementationOnce(async function* (order) {
+      const snapshot = walk(order)
+      await store.write([put('long', '2'), ...others])
+      yield* snapshot
+    })
+    expect((await store.read('long'))?.data).toBe('2')
+    expect(store.readNow('long')?.data).toBe('2')
+  },
+)
+
+test('a load that fails holds up no write, and the read after it tells why', async () => {
+  const { engine, store } = await scene()
+  const fail = () => expect.unreachable('the disk is gone')
+  const spies = (['walk', 'held'] as const).map((name) => vi.spyOn(engine, name))
+  for (const spy of spies) spy.mockImplementation(fail)
+  await expect(store.read('long')).rejects.toThrow('the disk is gone')
+  await expect(store.write([put('long', '2')], 0)).rejects.toThrow('the disk is gone')
+  spies[1]!.mockRestore()
+  await store.write([put('long', '2')], 0)
+  expect((await store.read('long'))?.data).toBe('2')
+})
