@@ -32,7 +32,7 @@ const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, 
  * time of `JSON.parse`, and deep nesting costs nothing extra.
  * @throws SKERRY_JSON_INVALID
  */
-export function scanningJson(text: string): Steps<void> {
+export function scanningJson(text: string): Steps<unknown> {
   return new JsonScan(text, NO_BOUNDS).steps()
 }
 
@@ -46,13 +46,18 @@ export function scanRequest(text: string, tooLarge = tooManyParts): void {
   new JsonScan(text, REQUEST_BOUNDS, tooLarge).advance()
 }
 
-/** Validates a request's JSON like {@link scanRequest}, but as a generator that can pause. */
-export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<void> {
+/** Checks a request like {@link scanRequest}, but can pause. Returns where its parts end, to spare a second pass. */
+export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<number[]> {
   return new JsonScan(text, REQUEST_BOUNDS, tooLarge).steps()
 }
 
+/** Finds where the parts of a long write in a checked request end. A short write is faster to split without that. */
+export function* findingEnds(write: string): Steps<number[] | undefined> {
+  return write.length < STEP_CHARACTERS ? undefined : yield* scanningRequest(write)
+}
+
 /** Checks the JSON of a peer's entry. Its data may have any complexity, since a refusal would make nodes diverge. */
-export function scanningEntry(text: string): Steps<void> {
+export function scanningEntry(text: string): Steps<number[]> {
   return new JsonScan(text, NO_BOUNDS, tooManyParts).steps()
 }
 
@@ -71,7 +76,7 @@ export function scanData(text: string): void {
 }
 
 /** Checks that entry data is valid JSON within the complexity limits. Yields regularly, to allow pauses. */
-export function scanningData(text: string): Steps<void> {
+export function scanningData(text: string): Steps<unknown> {
   return new JsonScan(text, DATA_BOUNDS).steps()
 }
 
@@ -132,6 +137,8 @@ class JsonScan {
   readonly #bounds: JsonCounts
   /** For each open object or array, the character that closes it. */
   readonly #open: number[] = []
+  /** For a request: the end offset of each member or element of the outermost object or array. */
+  readonly #ends: number[] = []
   readonly #tooLarge: (() => SkerryError) | undefined
   /** True if the last token scanned was `{` or `[`. Undefined until the first JSON value is scanned. */
   #isOpened: boolean | undefined
@@ -147,8 +154,9 @@ class JsonScan {
     this.#bounds = bounds
   }
 
-  *steps(): Steps<void> {
+  *steps(): Steps<number[]> {
     while (!this.advance(this.#at + STEP_CHARACTERS)) yield
+    return this.#ends
   }
 
   /** Continues the scan, and pauses once past the offset `to`. Returns true at the end of the text. */
@@ -161,6 +169,7 @@ class JsonScan {
         this.#isOpened = isOpened
         return false
       }
+      if (this.#tooLarge !== undefined && open.length === 1 && !isOpened) this.#ends.push(this.#at)
       const close = open.at(-1)!
       const char = this.#next()
       if (char === close) {

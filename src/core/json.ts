@@ -14,7 +14,7 @@ const LONG = 4096
  * @throws SKERRY_JSON_INVALID
  */
 export function assertJson(text: string): void {
-  if (text.length >= LONG) return atOnce(scanningJson(text))
+  if (text.length >= LONG) return void atOnce(scanningJson(text))
   try {
     JSON.parse(text)
   } catch (error) {
@@ -32,9 +32,9 @@ export function jsonMembers(text: string): Map<string, string> {
 }
 
 /** The same as {@link jsonMembers} for text that is known to be valid JSON. */
-export function splitMembers(text: string): Map<string, string> {
+export function splitMembers(text: string, ends?: number[]): Map<string, string> {
   if (text[skipSpace(text, 0)] !== '{') throw skerryError('JSON_INVALID', 'an object is expected')
-  return membersIn(text)
+  return ends === undefined ? membersIn(text) : new Map(partsIn(text, ends))
 }
 
 /** Splits a valid JSON object into its members, without checking it. Stops after `most` names. */
@@ -68,23 +68,26 @@ export function jsonElements(text: string): string[] {
 }
 
 /** The same as {@link jsonElements} for text that is known to be valid JSON. */
-export function splitElements(text: string): string[] {
+export function splitElements(text: string, ends?: number[]): string[] {
   if (text[skipSpace(text, 0)] !== '[') throw skerryError('JSON_INVALID', 'an array is expected')
-  return elementsIn(text)
+  return elementsIn(text, ends)
 }
 
 /** Splits a valid JSON array into its elements, without checking it. */
-export function elementsIn(text: string): string[] {
-  return Array.from(partsIn(text), ([, element]) => element)
+export function elementsIn(text: string, ends?: number[]): string[] {
+  return Array.from(partsIn(text, ends), ([, element]) => element)
 }
 
-/** Cuts a valid JSON object or array into its members or elements, one at a time. An element's name is empty. */
-export function* partsIn(text: string): Generator<[name: string, value: string], void> {
+/**
+ * Cuts a valid JSON object or array into its members or elements, as names and texts. An element has no name.
+ * @param ends the end offsets of the parts, if a scan has found them. The search for one end can't pause.
+ */
+export function* partsIn(text: string, ends?: number[]): Generator<[string, string], void> {
   const open = skipSpace(text, 0)
-  for (let at = skipSpace(text, open + 1); !']}'.includes(text[at] ?? ']');) {
+  for (let at = skipSpace(text, open + 1), part = 0; !']}'.includes(text[at] ?? ']'); part++) {
     const nameEnd = text[open] === '{' ? stringEnd(text, at) : at
     const start = nameEnd === at ? at : valueStart(text, nameEnd)
-    const end = valueEnd(text, start)
+    const end = ends?.[part] ?? valueEnd(text, start)
     yield [nameEnd === at ? '' : nameIn(text, at, nameEnd), text.slice(start, end)]
     at = nextPart(text, end)
   }

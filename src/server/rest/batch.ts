@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
-import { scanningRequest } from '../../core/json-scan.ts'
+import { findingEnds, scanningRequest } from '../../core/json-scan.ts'
 import { lastSegment } from '../../core/path.ts'
 import type { Steps } from '../../core/turns.ts'
 import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
@@ -103,14 +103,14 @@ function resultOf(state: State, result: WriteResult, { path }: WriteRequest): ob
  * @throws SKERRY_JSON_INVALID, SKERRY_BATCH_INVALID, SKERRY_BATCH_TOO_LARGE
  */
 function* readBatch(body: string): Steps<WriteRequest[]> {
-  yield* scanningRequest(body, tooLarge)
-  const items = splitElements(body)
+  const items = splitElements(body, yield* scanningRequest(body, tooLarge))
   if (items.length > MAX_BATCH_WRITES) throw tooLarge()
   const requests: WriteRequest[] = []
   for (const [item, text] of items.entries()) {
     yield
     try {
-      requests.push(readWrite(text))
+      if (jsonKind(text) !== 'object') throw invalid('an object is expected')
+      requests.push(readWrite(splitMembers(text, yield* findingEnds(text))))
     } catch (error) {
       throw ofItem(item, error)
     }
@@ -118,9 +118,7 @@ function* readBatch(body: string): Steps<WriteRequest[]> {
   return requests
 }
 
-function readWrite(text: string): WriteRequest {
-  if (jsonKind(text) !== 'object') throw invalid('an object is expected')
-  const members = splitMembers(text)
+function readWrite(members: ReadonlyMap<string, string>): WriteRequest {
   const op = readString(members, 'op')
   const known = Object.hasOwn(MEMBERS, op) ? MEMBERS[op]! : undefined
   if (known === undefined) throw invalid("'op' must be set, push, patch, add or delete")

@@ -66,7 +66,7 @@ export function parseRequest(text: string): LiveRequest {
   const plain = plainRequest(text)
   if (plain !== undefined && (plain.data === '' || isJson(plain.data))) return plain
   scanRequest(text)
-  return requestIn(text)
+  return requestIn(splitMembers(text))
 }
 
 /** Parses a long request like {@link parseRequest}, but in steps, so that the caller can yield to the event loop. */
@@ -80,8 +80,7 @@ export function* parsingRequest(text: string): Steps<LiveRequest> {
   } catch {
     // More members may follow the data; the scan below decides.
   }
-  yield* scanningRequest(text)
-  return requestIn(text)
+  return requestIn(splitMembers(text, yield* scanningRequest(text)))
 }
 
 /** Parses a simple request by regex, three times as fast as the full parser. Doesn't check that `data` is JSON. */
@@ -103,8 +102,7 @@ function isJson(text: string): boolean {
   }
 }
 
-function requestIn(text: string): LiveRequest {
-  const members = splitMembers(text)
+function requestIn(members: Map<string, string>): LiveRequest {
   const member = (name: string): unknown => {
     const value = members.get(name)
     return value === undefined ? '' : scalarOf(value)

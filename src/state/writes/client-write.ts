@@ -1,6 +1,6 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
-import { scanningRequest } from '../../core/json-scan.ts'
+import { findingEnds, scanningRequest } from '../../core/json-scan.ts'
 import type { Steps } from '../../core/turns.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
@@ -42,14 +42,13 @@ export function* readingDelivery(
   receiptsJson = '{}',
 ): Steps<DeliveryItem[]> {
   const receipts = yield* readingReceipts(receiptsJson)
-  yield* scanningRequest(json)
-  const texts = splitElements(json)
+  const texts = splitElements(json, yield* scanningRequest(json))
   if (texts.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)
   let room = MAX_BATCH_WRITES
   const items: DeliveryItem[] = []
   for (const text of texts) {
     yield
-    const members = splitMembers(text)
+    const members = splitMembers(text, yield* findingEnds(text))
     const place = placeIn(members)
     const placed = (write: ClientWrite) =>
       Object.assign(write, { by, place, receipts: receipts.get(write.path) })
@@ -58,11 +57,14 @@ export function* readingDelivery(
       continue
     }
     const data = members.get('data') ?? 'null'
-    yield* scanningRequest(data)
-    const parts = jsonKind(data) === 'array' ? splitElements(data) : []
+    const ends = yield* scanningRequest(data)
+    const parts = jsonKind(data) === 'array' ? splitElements(data, ends) : []
     if ((room -= parts.length) < 0) invalid(`its batches have more than ${MAX_BATCH_WRITES} writes`)
-    yield
-    const writes = parts.map((part) => placed(readWrite(splitMembers(part))))
+    const writes: ClientWrite[] = []
+    for (const part of parts) {
+      yield
+      writes.push(placed(readWrite(splitMembers(part, yield* findingEnds(part)))))
+    }
     if (place === undefined || place.span[1] !== writes.at(-1)?.stamp) {
       invalid('a batch has an outbox, and the stamp of its last write')
     }

@@ -127,8 +127,7 @@ export function parseList(text: string, key: PivotKey): Listed {
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function* parsingPosted(text: string, path: string): Steps<Entry> {
-  yield* scanningEntry(text)
-  const members = splitMembers(text)
+  const members = splitMembers(text, yield* scanningEntry(text))
   yield
   const parsed = entryOf(members, path, '')
   const overrules = members.get('overrules') === 'true'

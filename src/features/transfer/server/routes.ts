@@ -4,7 +4,7 @@ import { headFault } from '../../../core/codec.ts'
 import { type Entry, entryOf } from '../../../core/entry.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
 import { assertJson, jsonMembers, parseInt64, splitMembers } from '../../../core/json.ts'
-import { scanningJson } from '../../../core/json-scan.ts'
+import { scanningEntry } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
 import { STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
@@ -168,9 +168,8 @@ function* importedEntries(text: string): Steps<Entry[]> {
     yield
     try {
       const isLong = line.length >= STEP_CHARACTERS
-      if (isLong) yield* scanningJson(line)
       const entry = isLong
-        ? entryIn(splitMembers(line))
+        ? entryIn(splitMembers(line, yield* scanningEntry(line)))
         : (exportedEntry(line) ?? entryIn(jsonMembers(line)))
       entries.push(importable(entry))
     } catch (error) {
