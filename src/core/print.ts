@@ -1,5 +1,5 @@
 import { MAX_DEPTH } from './json-scan.ts'
-import type { Steps } from './turns.ts'
+import { STEP_CHARACTERS, type Steps } from './turns.ts'
 
 /** The length of the JSON that is printed between two chances to yield to the event loop. */
 export const PIECE_CHARACTERS = 8 * 1024
@@ -13,6 +13,7 @@ export function* partsOf(value: object, sorts = false): Iterable<[name: string, 
 
 /** Serialises `value` like `JSON.stringify`, with pauses. With `sorts`, members are in the order of their names. */
 export function* printing(value: unknown, depth = 0, sorts = false): Steps<string | undefined> {
+  if (typeof value === 'string' && !isFlat(value)) return yield* quoting(value)
   // Leave deeper values to `JSON.stringify`, which detects cycles.
   if (depth === MAX_DEPTH || !isPlainContainer(value)) return JSON.stringify(value)
   // Pause only at every 16th level, since a `yield` passes through all enclosing generators.
@@ -20,12 +21,27 @@ export function* printing(value: unknown, depth = 0, sorts = false): Steps<strin
   const isArray = Array.isArray(value)
   const parts = new Parts()
   for (const [name, part] of partsOf(value, sorts)) {
-    const text =
-      typeof part === 'object' ? yield* printing(part, depth + 1, sorts) : JSON.stringify(part)
+    const text = isFlat(part) ? JSON.stringify(part) : yield* printing(part, depth + 1, sorts)
     if (!isArray && text === undefined) continue
     if (parts.add(isArray ? (text ?? 'null') : `${JSON.stringify(name)}:${text}`)) yield
   }
   return isArray ? `[${parts.text}]` : `{${parts.text}}`
+}
+
+/** True if a value prints fast enough without pauses. */
+export function isFlat(value: unknown): boolean {
+  return typeof value === 'string' ? value.length <= STEP_CHARACTERS : typeof value !== 'object'
+}
+
+function* quoting(text: string): Steps<string> {
+  let json = '"'
+  for (let from = 0, to = 0; from < text.length; from = to) {
+    // Keep a surrogate pair together, since its halves alone would be escaped.
+    to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)
+    json += JSON.stringify(text.slice(from, to)).slice(1, -1)
+    yield
+  }
+  return `${json}"`
 }
 
 /** Builds a comma-separated list. Joins short items in chunks, since many small strings slow garbage collection. */

@@ -4,10 +4,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { scanningData, scanningJson } from '../../src/core/json-scan.ts'
 import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
+import { printing } from '../../src/core/print.ts'
 import { fieldsOf, memberJson } from '../../src/core/query/fields.ts'
 import { keyOf } from '../../src/core/query/key.ts'
 import { memberOf } from '../../src/core/query/target.ts'
-import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../src/core/turns.ts'
 import { textOf } from '../../src/runtime/utf8.ts'
 import { comparingEntries, ListContents } from '../../src/state/live/contents.ts'
 import { differing } from '../../src/state/live/patch.ts'
@@ -44,6 +45,7 @@ test.each<[string, () => Steps<unknown>]>([
   ['a comparison in another order', () => comparing(`{"a":${WIDE},"b":1}`, `{"b":1,"a":${WIDE}}`)],
   ['a difference', () => differing(WIDE, WIDE.replace(/1\}$/, '2}'))],
   ['a filter’s result', () => restating(WIDE, { m0: 2 })],
+  ['a filter’s one string', () => restating(`["${'x'.repeat(200_000)}"]`, ['x'.repeat(200_000)])],
   ['parsing one string', () => parsing(`"${'x'.repeat(200_000)}"`)],
   ['a merge into many members', () => mergeData(WIDE, '{"a":1}')],
   ['a merge into many elements', () => mergeData(LONG, '{"7":1}')],
@@ -66,6 +68,19 @@ test('parsing in steps builds the same value as JSON.parse', () => {
     }),
   )
   same('{"__proto__":{"a":1},"b":1,"b":[],"__proto__":{"a":2}}')
+})
+
+test('a long string is printed as JSON.stringify prints it, whatever lies at the end of a step', () => {
+  const tail = fc.string({
+    unit: fc.constantFrom('x', '"', '\n', '😀', '\ud83d', '\ude00'),
+    minLength: 6,
+  })
+  fc.assert(
+    fc.property(fc.nat(5), tail, (before, tail) => {
+      const text = `${'x'.repeat(STEP_CHARACTERS - before)}${tail}`.repeat(2)
+      expect(atOnce(printing({ text })) === JSON.stringify({ text })).toBe(true)
+    }),
+  )
 })
 
 test('long strings, numbers and blanks are judged as JSON.parse judges them', () => {

@@ -1,5 +1,12 @@
 import { type JsonKind, jsonKind, parsing, partsIn } from '../../core/json.ts'
-import { isPlainContainer, Parts, partsOf, PIECE_CHARACTERS, printing } from '../../core/print.ts'
+import {
+  isFlat,
+  isPlainContainer,
+  Parts,
+  partsOf,
+  PIECE_CHARACTERS,
+  printing,
+} from '../../core/print.ts'
 import { STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
 /** The nesting depth to which a filter's result is compared with its input, to keep the text of unchanged parts. */
@@ -35,7 +42,7 @@ function* ofValue(text: string | undefined, value: unknown, depth: number): Rest
   if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {
     return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value))
   }
-  const json = typeof value === 'object' ? yield* printing(value) : JSON.stringify(value)
+  const json = isFlat(value) ? JSON.stringify(value) : yield* printing(value)
   return json === undefined || json === text ? json : yield* ofJson(text, json, depth)
 }
 
