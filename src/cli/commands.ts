@@ -75,7 +75,7 @@ export const commandFiles: readonly CommandFile[] = [
     names: ['bench', 'bench-bare'],
     load: async () => (await import('../../tools/bench/command.ts')).addBench,
   },
-  { names: ['sim'], load: async () => (await import('./sim.ts')).addSim },
+  { names: ['sim'], load: async () => (await import('../../tools/sim/command.ts')).addSim },
 ]
 
 const VERSION_FLAGS = ['-v', '--version']

@@ -51,7 +51,7 @@ const exceptions: Record<string, readonly string[]> = {
   // A restore lets each feature prepare its part.
   'src/features/backup/server/restore.ts': ['assembly'],
   // The command that runs it.
-  'src/cli/sim.ts': ['sim'],
+  'tools/sim/command.ts': ['sim'],
 }
 
 /** `src/core/path.ts` → `core`, `src/index.ts` → `door`, `sim/net/link.ts` → `sim`. */
