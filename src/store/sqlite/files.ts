@@ -81,11 +81,11 @@ export function makePrivateFile(path: string): void {
 }
 
 /** Gives a file that root has created to the owner of its directory. A service can then open it after `sudo skerry`. */
-function giveToOwner(path: string): void {
+export function giveToOwner(path: string): void {
   if (process.geteuid?.() !== 0) return
   const { uid, gid } = statSync(dirname(path))
   try {
-    chownSync(path, uid, gid)
+    if (uid !== 0 || gid !== process.getegid?.()) chownSync(path, uid, gid)
   } catch {
     // Root may lack that right, in a container or on NFS.
   }

@@ -2,7 +2,8 @@ import { type FileHandle, open, readdir, rename, rm, statfs } from 'node:fs/prom
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { SnapshotFiles } from '../snapshots.ts'
-import { makePrivateFile } from '../../../store/sqlite/files.ts'
+import { PRIVATE_FILE } from '../../../core/mode.ts'
+import { giveToOwner } from '../../../store/sqlite/files.ts'
 
 const NAME = /^index-[0-9a-f]+(\.new)?$/
 
@@ -40,9 +41,11 @@ export class IndexFiles implements SnapshotFiles {
 
   async write(name: string, chunks: Iterable<Uint8Array>): Promise<void> {
     const path = join(this.#dir, `index-${name}`)
-    makePrivateFile(`${path}.new`)
-    const file = await open(`${path}.new`, 'w')
+    await rm(`${path}.new`, { force: true })
+    // Create the file off the event loop, since that waits for a busy disk.
+    const file = await open(`${path}.new`, 'wx', PRIVATE_FILE)
     try {
+      giveToOwner(`${path}.new`)
       let sum = 0
       for (const chunk of chunks) {
         const { bavail, bsize } = await statfs(this.#dir)
