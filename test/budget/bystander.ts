@@ -1,8 +1,10 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { bundledProgram } from '../programs.ts'
 import type { RedisServer } from '../redis-server.ts'
+import { directory } from '../server/directory.ts'
 import type { CappedNode } from './node.ts'
 
 /** The longest times that a small read and a small write took, by the clock of their caller. */
@@ -11,6 +13,8 @@ export interface Waits {
   readonly writeMs: number
   /** The longer of both without the time for which the machine kept the node or its Redis from running. */
   readonly quietMs: number
+  /** The longest time that the disk took to sync one page of an unrelated file. */
+  readonly syncMs: number
 }
 
 /**
@@ -24,6 +28,7 @@ export async function startBystander(
   const pids = [node.pid, redis?.pid].flatMap((pid) => pid?.toString() ?? [])
   const child = fork(await bundledProgram('test/budget/processes/bystander.ts'), [
     node.url,
+    join(await directory(), 'probe'),
     ...pids,
   ])
   onTestFinished(() => void child.kill('SIGKILL'))

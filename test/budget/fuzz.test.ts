@@ -25,6 +25,8 @@ const MAX_MANY_ON_REDIS = 19_000
 /** The longest wait of another caller on a quiet machine. Other tests run beside the fuzzer in CI, so only runs by hand check it. */
 const MAX_WAIT_MS = 250
 
+const WAITS = ['readMs', 'writeMs', 'quietMs', 'syncMs'] as const
+
 /** Requests that are under way at once. */
 const AT_ONCE = 4
 
@@ -156,7 +158,7 @@ test.for(['a disk', 'Redis'])(
     const bystander = await startBystander(node, redis)
     // Lower the priority of this process and the peers, so that they take no processor time from the node.
     if (IS_BY_HAND) setPriority(constants.priority.PRIORITY_LOW)
-    const longest = { turnMs: 0, readMs: 0, writeMs: 0, quietMs: 0 }
+    const longest = { turnMs: 0, readMs: 0, writeMs: 0, quietMs: 0, syncMs: 0 }
     for (let sent = 0; sent < REQUESTS;) {
       await node.send('DELETE', 'many/*')
       await node.fill('many', requests.crowd(crowd))
@@ -167,14 +169,12 @@ test.for(['a disk', 'Redis'])(
         const at = `SKERRY_SEED=${SEED}, from ${sent}: ${what}`
         const turnsMs = [await node.assertShared(at), await peer.assertShared(`peer of ${at}`)]
         const waits = await bystander()
-        const [read, write, quiet] = [waits.readMs, waits.writeMs, waits.quietMs].map(Math.round)
-        if (env['BUDGET_SHOW'])
-          console.log(`read ${read} ms, write ${write} ms, quiet ${quiet} ms: ${at}`)
-        if (IS_BY_HAND) expect.soft(quiet, `a long wait: ${at}`).toBeLessThanOrEqual(MAX_WAIT_MS)
+        const [read, write, quiet, sync] = WAITS.map((name) => Math.round(waits[name]))
+        const shown = `read ${read} ms, write ${write} ms, quiet ${quiet} ms, sync ${sync} ms: ${at}`
+        if (env['BUDGET_SHOW']) console.log(shown)
+        if (IS_BY_HAND) expect.soft(quiet, shown).toBeLessThanOrEqual(MAX_WAIT_MS)
         longest.turnMs = Math.max(longest.turnMs, ...turnsMs)
-        for (const name of ['readMs', 'writeMs', 'quietMs'] as const) {
-          longest[name] = Math.max(longest[name], Math.round(waits[name]))
-        }
+        for (const name of WAITS) longest[name] = Math.max(longest[name], Math.round(waits[name]))
       }
       for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {
         const asks = Array.from({ length: AT_ONCE }, () => requests.next())

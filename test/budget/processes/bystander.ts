@@ -1,17 +1,18 @@
 /** Another caller of a node. It reads and writes one small entry again and again, and reports its longest waits. */
 import { existsSync, readFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { Agent, request } from 'node:http'
 import { cpus } from 'node:os'
 import type { Waits } from '../bystander.ts'
 
 const url = `${process.argv[2]}/bystander`
 const agent = new Agent({ keepAlive: true })
-const NO_WAITS: Waits = { readMs: 0, writeMs: 0, quietMs: 0 }
+const NO_WAITS: Waits = { readMs: 0, writeMs: 0, quietMs: 0, syncMs: 0 }
 let waits = { ...NO_WAITS }
 
 /** The times of the node's event loop, and of its Redis if it has one. */
 const threadTimes = process.argv
-  .slice(3)
+  .slice(4)
   .map((pid) => `/proc/${pid}/schedstat`)
   .filter(existsSync)
 const cores = cpus().length
@@ -47,12 +48,29 @@ async function measure(
     // Subtract only the longest of those times, since they may overlap.
     const lostMs = Math.max(0, ...withheldMs().map((ms, at) => ms - beforeMs[at]!))
     waits.quietMs = Math.max(waits.quietMs, tookMs - lostMs)
-    // Pace the requests, so that the bystander is no load of its own.
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    await pause()
   }
 }
 
+/** Syncs a page of the bystander's own again and again. That tells a stalled disk from a slow node. */
+async function probeDisk(): Promise<never> {
+  const [file, page] = [await open(process.argv[3]!, 'w'), Buffer.alloc(4096)]
+  for (;;) {
+    const fromMs = performance.now()
+    await file.write(page, 0, page.length, 0)
+    await file.datasync()
+    waits.syncMs = Math.max(waits.syncMs, performance.now() - fromMs)
+    await pause()
+  }
+}
+
+/** Paces the bystander, so that it is no load of its own. */
+function pause(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, 20))
+}
+
 await send('POST', '0')
+void probeDisk()
 void measure('readMs', () => send('GET'))
 void measure('writeMs', (count) => send('POST', String(count)))
 process.on('message', () => {
