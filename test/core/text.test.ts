@@ -5,7 +5,7 @@ import { authorMembers } from '../../src/core/author.ts'
 import { crc32, crc32OfAscii } from '../../src/core/crc32.ts'
 import { excerpt, naming, quoted } from '../../src/core/errors/excerpt.ts'
 import { skerryError } from '../../src/core/errors.ts'
-import { counted, countOf, followerWords, listed, spanOf } from '../../src/core/fleet/words.ts'
+import { counted, countOf, listed, spanOf } from '../../src/core/fleet/words.ts'
 import { momentIn } from '../../src/core/moment.ts'
 import { encodingOf, fromLatin1 } from '../../src/core/text.ts'
 import { isBlocked, upgradeFault } from '../../src/core/upgrade.ts'
@@ -85,7 +85,6 @@ test('figures and names are written for people', () => {
     'a, b, c and d',
     'a, b, c and 2 more',
   ])
-  expect(['knows', 'later'].map(followerWords)).toEqual(['knows it', 'later'])
 })
 
 test.each([

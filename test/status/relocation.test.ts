@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { relocationRows } from '../../src/features/status/cli/relocation.ts'
+import { followerWords } from '../../src/features/status/verdict.ts'
 
 test.each([
   [1, 1, 'as 1 of 1 node knows'],
@@ -21,4 +22,8 @@ test.each([
 test('a leader has moved once the link to its new address is open', () => {
   const status = { leader: { told: 'b' }, links: [{ url: 'b', open: true }] }
   expect(relocationRows(status as never)).toEqual([['leader', 'has moved to b']])
+})
+
+test('the state of a follower is told in words, and an unknown one as it is', () => {
+  expect(['knows', 'later'].map(followerWords)).toEqual(['knows it', 'later'])
 })

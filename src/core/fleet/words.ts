@@ -38,14 +38,3 @@ export function listed(names: readonly string[], most = 3): string {
   const rest = names.length - shown.length
   return `${shown.join(', ')} and ${rest === 1 ? names.at(-1)! : `${rest} more`}`
 }
-
-const FOLLOWERS: Readonly<Record<string, string>> = {
-  knows: 'knows it',
-  unaware: 'is told once it is linked',
-  outdated: 'is too old to be told: set its --leader',
-}
-
-/** Describes to an operator whether a node has learnt the new address of its leader. */
-export function followerWords(state: string): string {
-  return FOLLOWERS[state] ?? state
-}

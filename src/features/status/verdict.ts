@@ -228,3 +228,14 @@ export function groupsOf(nodes: readonly FleetNode[]): Record<Group, readonly Fl
   for (const node of nodes) groups[groupOf(node)].push(node)
   return groups
 }
+
+const FOLLOWERS: Readonly<Record<string, string>> = {
+  knows: 'knows it',
+  unaware: 'is told once it is linked',
+  outdated: 'is too old to be told: set its --leader',
+}
+
+/** Describes to an operator whether a node has learnt the new address of its leader. */
+export function followerWords(state: string): string {
+  return FOLLOWERS[state] ?? state
+}

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../../core/errors.ts'
-import { followerWords } from '../../../core/fleet/words.ts'
+import { followerWords } from '../../status/verdict.ts'
 import { type LeaderStatus, relocationRows } from '../../status/cli/relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts'
 import { table } from '../../../cli/table.ts'
