@@ -91,6 +91,7 @@ export class Disk {
   #losses = 0
   #reopened = 0
   #begun = 0
+  #loads = 0
   #copiedEpoch: string | undefined
 
   constructor(options: DiskOptions, random: Random) {
@@ -110,6 +111,11 @@ export class Disk {
   /** The number of writes that the disk has begun. */
   get begun(): number {
     return this.#begun
+  }
+
+  /** The number of long entries that the disk has begun to load. Each takes as long as one chunk of a scan. */
+  get loads(): number {
+    return this.#loads
   }
 
   /** True if the entry at this path counts as long. */
@@ -157,10 +163,12 @@ export class Disk {
         this.#read(process, this.#contents.scan(range), ([key, value]) => {
           return whole(value, key, damaged) !== undefined
         }),
-      walk: ({ damaged, ...walk }) =>
-        this.#read(process, this.#contents.walk(walk), (held) => {
+      walk: ({ damaged, ...walk }) => {
+        if (walk.by === 'path' && this.isLong(walk.pattern)) this.#loads++
+        return this.#read(process, this.#contents.walk(walk), (held) => {
           return whole(held, heldKey(held.entry.path), damaged) !== undefined
-        }),
+        })
+      },
       watchDamage: (listener) => (watcher = listener),
       watchLoss: (listener) => {
         if (this.#loss !== undefined) listener(this.#loss)

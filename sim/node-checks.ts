@@ -19,18 +19,26 @@ const COMMITS_OF_LIGHT = 3
 
 /**
  * Starts timing a request, and returns a function to call at its end. That function fails the simulation if the request
- * took longer than the latency of the node's disk allows. A heavy write may last as long as its disk keeps writing.
- * @param writes empty for a read
+ * took longer than the latency of the node's disk allows. A request for a long entry may last as long as its disk
+ * keeps loading such entries, and a heavy write also as long as it keeps writing. Any other read takes no time.
+ * @param request the path of a read, or the writes
  */
-export function stopwatch(world: World, process: Process, disk: Disk, writes: readonly Write[]) {
-  const what = writes.length === 0 ? 'read' : 'write'
-  const isHeavy = writes.some(({ path }) => typeof path === 'string' && disk.isLong(path))
+export function stopwatch(
+  world: World,
+  process: Process,
+  disk: Disk,
+  request: string | readonly Write[],
+) {
+  const what = typeof request === 'string' ? 'read' : 'write'
+  const paths = typeof request === 'string' ? [request] : request.map(({ path }) => path)
+  const isHeavy = paths.some((path) => typeof path === 'string' && disk.isLong(path))
   const { pauses, name } = process
-  const { reopened, begun } = disk
+  const { reopened, begun, loads, options } = disk
   const startMs = world.nowMs
   return (): void => {
     const commits = Math.min(1 + disk.begun - begun, isHeavy ? Infinity : COMMITS_OF_LIGHT)
-    const limitMs = what === 'read' ? 0 : commits * disk.options.writeMs[1]
+    const loadingMs = isHeavy ? (1 + disk.loads - loads) * options.scanMs[1] : 0
+    const limitMs = loadingMs + (what === 'read' ? 0 : commits * options.writeMs[1])
     const took = world.nowMs - startMs
     if (took <= limitMs + 0.01 || process.pauses > pauses) return
     // An interrupted write waits until the disk is reopened.

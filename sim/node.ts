@@ -339,7 +339,7 @@ export class Node {
 
   read(path: string, done: (entry: Entry | undefined) => void = () => {}): void {
     const process = this.#process!
-    const checkLatency = stopwatch(this.#shared.world, process, this.disk, [])
+    const checkLatency = stopwatch(this.#shared.world, process, this.disk, path)
     this.store.read(path).then(
       (entry) => {
         if (!process.alive) return
