@@ -2,14 +2,14 @@ import { globalAgent } from 'node:http'
 import { Writable } from 'node:stream'
 import { vi } from 'vitest'
 import { runCommand } from '../../src/cli/program.ts'
-import { Line } from '../../src/server/sockets/line.ts'
+import { Shares } from '../../src/core/shares.ts'
 import { type Ending, MAIN } from './command.ts'
 
 /** Commands listen to these events of their process, and never stop listening. */
 const EVENTS = ['SIGTERM', 'SIGINT', 'disconnect']
 
 /** One command at a time has the output and the environment of this process. */
-const line = new Line()
+const line = new Shares({ total: 1, each: 1 })
 
 /**
  * Runs a command in the process of the test, which saves the start of Node. Tests of signals, of stdin and of how the
@@ -19,7 +19,7 @@ export async function run(
   args: readonly string[],
   env: Record<string, string> = {},
 ): Promise<Ending> {
-  const leave = await line.enter()
+  const leave = await line.take('', 1)
   const [stdout, stderr] = [captured('stdout'), captured('stderr')]
   const emitter: NodeJS.EventEmitter = process
   const before = new Set(EVENTS.flatMap((event) => emitter.listeners(event)))

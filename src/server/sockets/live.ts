@@ -9,6 +9,7 @@ import { separated } from '../../core/joined.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
+import { Shares } from '../../core/shares.ts'
 import type { Steps } from '../../core/turns.ts'
 import type { State } from '../../state/state.ts'
 import type { EndReason, Subscriber, Subscription } from '../../state/live/subscription.ts'
@@ -22,7 +23,6 @@ import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
 import { parseRequest, parsingRequest, perform, type LiveRequest } from './operations.ts'
-import { Line } from './line.ts'
 import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { textOf } from '../../runtime/utf8.ts'
@@ -130,7 +130,7 @@ class LiveSocket {
   /** One callback per buffered response, to free the memory reserved for that response. */
   readonly #releases: (() => void)[] = []
   /** A lock that lets this socket build only one large response at a time, to bound memory. */
-  readonly #longAnswers = new Line()
+  readonly #longAnswers = new Shares({ total: 1, each: 1 })
   #isClosed = false
   #inFlight = 0
   #costInTurn = 0
@@ -255,7 +255,7 @@ class LiveSocket {
     /** Locks and reservations to release once the response is sent. */
     const held: (() => void)[] = []
     const turn = async (): Promise<void> => {
-      if (held.length === 0) held.push(await this.#longAnswers.enter())
+      if (held.length === 0) held.push(await this.#longAnswers.take('', 1))
     }
     const room = async (characters: number): Promise<void> => {
       if (characters < SMALL_BYTES) return
