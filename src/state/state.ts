@@ -209,9 +209,9 @@ export class State extends Queries {
     return this.#writer.perform(request, options, turns)
   }
 
-  /** Estimates the size of a write in characters. That of a patch includes the stored entry, which is rewritten. */
-  weightOf(request: WriteRequest): number {
-    return this.#planner.weightOf(request)
+  /** Estimates the size of a write in characters. `weight` includes a patched or long entry; `growth` does not. */
+  loadOf(request: WriteRequest): { weight: number; growth: number } {
+    return this.#planner.loadOf(request)
   }
 
   /** Does several writes as {@link State.batch} does, and resolves once they are durable on this node. */

@@ -177,6 +177,9 @@ export class Requests {
     'GET /metrics, pipelined': () => this.#pipelined(['GET', 'metrics'], ['GET', '_skerry/status']),
     'get, burst': () => this.#burst('get', 'many/#', 'none/#'),
     'set, burst': () => this.#burst('set', 'burst/#'),
+    'add, burst': () => this.#edits('add', 'box/e', 400),
+    'add, burst on many entries': () => this.#edits('add', 'burst/#', 100),
+    'patch, burst': () => this.#edits('patch', 'box/e', 400),
     'watch, burst': () => this.#burst('watch', 'many/#', 'none/#/*', `none/#/*${OPTIONS[2]}`),
     ...Object.fromEntries([1, 2, 3].map((n) => [`GET /{path}, herd ${n}`, () => this.#herd()])),
     get: () => message('get', this.#path()),
@@ -250,6 +253,17 @@ export class Requests {
       message(op, path.replace('#', `${at}`), op === 'set' ? '1' : undefined, 2 + (at % 999))
     const messages = Array.from({ length: this.#upTo(5000) }, (_, at) => numbered(at))
     return { messages: [...messages, message('get', 'bystander')] }
+  }
+
+  /** Sets wide entries, and adds a member to one of them with each further message. No message awaits an answer. */
+  #edits(op: string, path: string, most: number): Burst {
+    const paths = Array.from({ length: 1 + this.#upTo(most) }, (_, at) =>
+      path.replace('#', `${at}`),
+    )
+    const wide = `{${many(this.#upTo(5000), (at) => `"name${at}":1`)}}`
+    const sets = [...new Set(paths)].map((each) => message('set', each, wide, 2))
+    const edits = paths.map((each, at) => message(op, each, `{"new${at}":1}`, paths.length - at))
+    return { messages: [...sets, ...edits] }
   }
 
   /** Draws a size: tiny, anywhere up to the limit, or the limit itself. */

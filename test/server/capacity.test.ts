@@ -149,14 +149,14 @@ test.each([
   ['large writes', { weight: MIB }, { weight: MIB }, 1],
   [
     'patches of one path',
-    { weight: 64 * KIB, patched: 'a' },
-    { weight: 64 * KIB, patched: 'a' },
+    { weight: 64 * KIB, path: 'a', isPatch: true },
+    { weight: 64 * KIB, path: 'a', isPatch: true },
     1,
   ],
   [
     'patches of two paths',
-    { weight: 64 * KIB, patched: 'a' },
-    { weight: 64 * KIB, patched: 'b' },
+    { weight: 64 * KIB, path: 'a', isPatch: true },
+    { weight: 64 * KIB, path: 'b', isPatch: true },
     2,
   ],
   ['writes below a MiB', { weight: MIB - 1 }, { weight: MIB - 1 }, 2],
@@ -177,6 +177,18 @@ test.each([
     expect(capacity.answers.held).toBe(0)
   },
 )
+
+test("a caller's sliced patches of many entries run a few at a time, and leave room for others", async () => {
+  const [capacity, { started, work, end }] = [new Capacity(), gates()]
+  const patch = (client: string, path: string) =>
+    capacity.write(() => client, { weight: 256 * KIB, path, isPatch: true }, work(path))
+  const all = [patch('a', 'a1'), patch('a', 'a2'), patch('a', 'a3'), patch('b', 'b1')]
+  await expect.poll(() => started, SOON).toContain('b1')
+  expect(started).toEqual(['a1', 'a2', 'b1'])
+  await end('a1')
+  await expect.poll(() => started, SOON).toContain('a3')
+  await Promise.all([...['a2', 'a3', 'b1'].map(end), ...all])
+})
 
 test('tiny writes run at once however many others do, and count for nothing', async () => {
   const capacity = new Capacity()

@@ -202,7 +202,7 @@ describe('capacity', () => {
     'takes writes of 32 KiB with the patched path %s unsliced up to %d, and again after them',
     async (patched, most) => {
       const capacity = new Capacity()
-      const load = { weight: 32 * 1024, patched }
+      const load = { weight: 32 * 1024, path: patched, isPatch: patched !== undefined }
       const write = () =>
         capacity.write(
           () => 'c',

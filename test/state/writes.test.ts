@@ -272,13 +272,13 @@ test.each<[WriteRequest, string]>([
 test('a write weighs its data, a patch also its entry, and a glob delete as much as a large write', async () => {
   const { state } = await scene()
   await state.set('a', '{"n":100}')
-  const weights = (['set', 'patch'] as const).map((op) =>
-    state.weightOf({ op, path: 'a', data: '{}' }),
-  )
-  expect([...weights, state.weightOf({ op: 'delete', path: 'a' })]).toEqual([2, 11, 0])
-  expect(state.weightOf({ op: 'patch', path: 'a', data: '{}', form: 'add' })).toBe(16 * 2 + 9)
-  expect(state.weightOf({ op: 'delete', path: '*' })).toBe(4 * 1024 * 1024)
-  expect(state.weightOf({ op: 'patch', path: 'a//b', data: '{}' })).toBe(2)
+  const patch = { op: 'patch', path: 'a', data: '{}' } as const
+  expect(state.loadOf({ ...patch, op: 'set' })).toEqual({ weight: 2, growth: 2 })
+  expect(state.loadOf(patch)).toEqual({ weight: 2 + 9, growth: 2 })
+  expect(state.loadOf({ ...patch, form: 'add' })).toEqual({ weight: 32 + 4 * 9, growth: 32 })
+  expect(state.loadOf({ ...patch, path: 'a//b' })).toEqual({ weight: 2, growth: 2 })
+  expect(state.loadOf({ op: 'delete', path: 'a' })).toEqual({ weight: 0, growth: 0 })
+  expect(state.loadOf({ op: 'delete', path: '*' })).toEqual({ weight: 4 * 1024 * 1024, growth: 0 })
 })
 
 test('a JSON Patch of a merged entry changes the members that it names, but not those that it tests', () => {

@@ -24,14 +24,19 @@ const TINY_BYTES = 1024
 
 /** The total size of the small writes that may run without yielding to the event loop. Further writes run in slices. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
+/** The total cost of the sliced writes that one caller may run at once, apart from large ones. */
+const MAX_SLICED_BYTES = 2 * 1024 * 1024
 /** The cost of a patch relative to a plain write of the same size. */
 const PATCH_COST = 4
 
 /** The estimated cost of a write or batch. `weight` is the amount of data that it processes, in characters. */
 export interface Load {
   readonly weight: number
-  /** The path of the entry to patch, if the request is a single patch; undefined for other writes and batches. */
-  readonly patched?: string | undefined
+  /** The path of a single write; undefined for a batch. */
+  readonly path?: string
+  readonly isPatch?: boolean
+  /** The weight that the write may add to later patches of its path. Default 0. */
+  readonly growth?: number
 }
 
 /** Performs a write. A large write is given the scheduler `turns`, through which it yields to the event loop. */
@@ -70,7 +75,8 @@ export class Capacity {
   readonly lists: Shares
   /** The places for exports, backups and other scans. A caller has a share for each route. */
   readonly #surveys: Shares
-  readonly #writes = new Shares({ total: 1, each: 1 })
+  readonly #largeWrites = new Shares({ total: 1, each: 1 })
+  readonly #slicedWrites = new Shares({ total: 2 * MAX_SLICED_BYTES, each: MAX_SLICED_BYTES })
   /** Maximum size, in characters, of a list of entries sent as a single message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
@@ -78,7 +84,9 @@ export class Capacity {
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
-  #unslicedBytes = 0
+  /** The growth of each path by its running writes. The stored entry doesn't show it yet. */
+  readonly #growth = new Map<string, number>()
+  #unsliced = 0
 
   /** @param heap bytes that the process may use */
   constructor(heap = getHeapStatistics().heap_size_limit) {
@@ -156,38 +164,52 @@ export class Capacity {
 
   /** True if the write is small enough to run at once, without reserving memory or yielding. */
   isLight(load: Load): boolean {
-    if (load.weight < TINY_BYTES) return true
-    return load.weight < SMALL_BYTES && this.#unslicedBytes + costOf(load) <= MAX_UNSLICED_BYTES
+    return load.weight < SMALL_BYTES && this.#unsliced + this.#costOf(load) <= MAX_UNSLICED_BYTES
   }
 
   /** Schedules a write. Small writes run at the end of this event-loop turn; large writes run in time slices. */
   write<T>(client: () => string, load: Load, perform: Perform<T>): Promise<T> {
     if (!this.isLight(load)) return this.#writeInTurns(client(), load, perform)
     const done = turnEnd().then(perform as () => Promise<T>)
-    if (load.weight < TINY_BYTES) return done
-    this.#unslicedBytes += costOf(load)
-    return done.finally(() => (this.#unslicedBytes -= costOf(load)))
+    const cost = this.#costOf(load)
+    if (cost === 0 && !load.isPatch) return done
+    this.#unsliced += cost
+    this.#grow(load, 1)
+    return done.finally(() => {
+      this.#unsliced -= cost
+      this.#grow(load, -1)
+    })
   }
 
-  async #writeInTurns<T>(
-    client: string,
-    { weight, patched }: Load,
-    perform: Perform<T>,
-  ): Promise<T> {
+  async #writeInTurns<T>(client: string, load: Load, perform: Perform<T>): Promise<T> {
     const write = async (): Promise<T> => {
-      const leave = weight < LARGE_BYTES ? undefined : await this.#writes.take(client, 1)
+      const shares = load.weight < LARGE_BYTES ? this.#slicedWrites : this.#largeWrites
+      const leave = await shares.take(client, this.#costOf(load))
+      this.#grow(load, 1)
       try {
         return await perform(await ownTurns())
       } finally {
-        leave?.()
+        this.#grow(load, -1)
+        leave()
       }
     }
-    const release = await this.answers.take(client, weight)
+    const release = await this.answers.take(client, load.weight)
     try {
-      return await (patched === undefined ? write() : this.#patches.run(patched, write, false))
+      return await (load.isPatch ? this.#patches.run(load.path!, write, false) : write())
     } finally {
       release()
     }
+  }
+
+  #grow({ path = '', growth = 0 }: Load, sign: 1 | -1): void {
+    const sum = (this.#growth.get(path) ?? 0) + sign * growth
+    if (sum === 0) this.#growth.delete(path)
+    else this.#growth.set(path, sum)
+  }
+
+  #costOf({ weight, path, isPatch }: Load): number {
+    const grown = isPatch ? weight + (this.#growth.get(path!) ?? 0) : weight
+    return grown < TINY_BYTES ? 0 : (isPatch ? PATCH_COST : 1) * grown
   }
 
   /** Reserves memory for a large WebSocket message, then runs the parsing `steps` in time slices. */
@@ -215,10 +237,6 @@ export function readQueue(client: string, { parts }: State, path: string): strin
 async function ownTurns(): Promise<Turns> {
   await nextSlice()
   return new Turns(machineEnv)
-}
-
-function costOf({ weight, patched }: Load): number {
-  return patched === undefined ? weight : PATCH_COST * weight
 }
 
 /** Takes a share for a response. Disconnects its client if that has stopped reading while others wait for a share. */

@@ -49,15 +49,13 @@ export function batchRoute(app: FastifyInstance, state: State): void {
 
 /** Estimates how many characters of data a write will process, for admission control. */
 export function loadOf(state: State, request: WriteRequest): Load {
-  return {
-    weight: state.weightOf(request),
-    patched: request.op === 'patch' ? request.path : undefined,
-  }
+  const { weight, growth } = state.loadOf(request)
+  return { weight, growth, path: request.path, isPatch: request.op === 'patch' }
 }
 
 /** Estimates the total cost of several writes in characters, for admission control. */
 export function loadOfAll(state: State, requests: readonly WriteRequest[]): Load {
-  return { weight: requests.reduce((sum, request) => sum + state.weightOf(request), 0) }
+  return { weight: requests.reduce((sum, request) => sum + state.loadOf(request).weight, 0) }
 }
 
 /**

@@ -113,22 +113,25 @@ export class Planner {
     return new Rewriting(this.#options.maxDataCharacters, characters)
   }
 
-  /** Estimates a write's size in characters. That includes the stored entry if it is patched or long. */
-  weightOf(request: WriteRequest): number {
+  /** Estimates a write's size in characters. `weight` includes a patched or long entry; `growth` does not. */
+  loadOf(request: WriteRequest): { weight: number; growth: number } {
     const { op, path } = request
-    if (op === 'delete' && isGlob(path)) return LISTED_WEIGHT
+    if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT, growth: 0 }
     const long = this.#options.store.lengthOf?.(path) ?? 0
     const held = op === 'patch' && long === 0 ? this.#heldAt(path) : undefined
-    // Count a patch 16 times if it merges by member. A burst of wide ones must not pass as small writes.
-    const times = op === 'patch' && this.#merges(request, held) ? 16 : 1
-    return times * charactersOf([request]) + long + (held?.data?.length ?? 0) + membersWeight(held)
+    const [own, stored] = [charactersOf([request]), held?.data?.length ?? 0]
+    // Count more for a merge by member. It records each changed member, and splits and joins the entry in the commit.
+    const merges = op === 'patch' && this.#merges(request, held)
+    const growth = merges ? 16 * own : own
+    return { growth, weight: growth + long + (merges ? 4 : 1) * stored + membersWeight(held) }
   }
 
   /** Estimates the CPU cost of a write, as a number of characters to process. */
   workOf(request: WriteRequest): number {
     const held = this.#heldAt(request.path)
-    if (request.op !== 'patch') return this.weightOf(request) + (held?.data?.length ?? 0)
-    return this.#merges(request, held) ? mergingWeight(request.data, held) : this.weightOf(request)
+    const { weight } = this.loadOf(request)
+    if (request.op !== 'patch') return weight + (held?.data?.length ?? 0)
+    return this.#merges(request, held) ? mergingWeight(request.data, held) : weight
   }
 
   /** Finds the lengths of stored entries that {@link Planner.workOf} leaves out, because the store is remote. */

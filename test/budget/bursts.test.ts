@@ -1,0 +1,65 @@
+import { once } from 'node:events'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
+import { members, PATIENCE } from './node.ts'
+
+type Write = readonly [op: string, path: string, data: string]
+
+const times = (count: number, make: (at: number) => Write) =>
+  Array.from({ length: count }, (_, at) => make(at))
+
+/** Starts a node. `send` sends writes at once, and resolves to the most writes that shared a commit. */
+async function scene() {
+  const node = await runningNode({ memory: false, data: await directory(), merge: ['merged'] })
+  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live`)
+  onTestFinished(() => socket.terminate())
+  await once(socket, 'open')
+  const answers: string[] = []
+  socket.on('message', (data: Buffer) => {
+    if (/^[1-9]/.test(data.toString())) answers.push(data.toString())
+  })
+  let most = 0
+  node.store.watch(({ changes }) => (most = Math.max(most, changes.length)))
+  const send = async (writes: Write[]): Promise<number> => {
+    answers.length = most = 0
+    for (const [at, [op, path, data]] of writes.entries()) {
+      socket.send(`{"id":${at + 1},"op":"${op}","path":"${path}","data":${data}}`)
+    }
+    await expect.poll(() => answers.length, PATIENCE).toBe(writes.length)
+    expect(answers.filter((answer) => !answer.includes('"result"'))).toEqual([])
+    return most
+  }
+  const read = async (path: string) => JSON.parse((await node.store.read(path))!.data!) as object
+  return { send, read }
+}
+
+test.for([
+  ['additions', 'add', 'a'],
+  ['patches that merge by member', 'patch', 'merged'],
+] as const)('%s that widen their entry share a commit with few others', async ([, op, path]) => {
+  const { send, read } = await scene()
+  await send([['set', path, '{}']])
+  expect(await send(times(200, (at) => [op, path, `{"n${at}":1}`]))).toBeLessThanOrEqual(64)
+  expect(Object.keys(await read(path))).toHaveLength(200)
+})
+
+test.for([
+  ['a wide set', 'set', 5000, 'patch', 1],
+  ['a wide addition', 'add', 400, 'add', 50],
+] as const)('patches behind %s count its size, and keep their order', async (row) => {
+  const [, first, width, op, last] = row
+  const { send, read } = await scene()
+  await send([['set', 'a', '{}']])
+  const patches = times(50, (at) => [op, 'a', `{"n":${op === 'add' ? 1 : 50 - at}}`])
+  expect(await send([[first, 'a', members(width)], ...patches])).toBeLessThanOrEqual(8)
+  expect(await read('a')).toEqual({ ...(JSON.parse(members(width)) as object), n: last })
+})
+
+test('a few additions to one small entry still share a commit', async () => {
+  const { send, read } = await scene()
+  await send([['set', 'a', '{}']])
+  expect(await send(times(32, () => ['add', 'a', '{"n":1}']))).toBeGreaterThan(1)
+  expect(await read('a')).toEqual({ n: 32 })
+})
