@@ -209,7 +209,7 @@ export class State extends Queries {
     return this.#writer.perform(request, options, turns)
   }
 
-  /** Estimates the size of a write in characters. `weight` includes a patched or long entry; `growth` does not. */
+  /** Estimates a write's cost in characters: `growth` for its own data, `weight` with the stored entry it reads. */
   loadOf(request: WriteRequest): { weight: number; growth: number } {
     return this.#planner.loadOf(request)
   }

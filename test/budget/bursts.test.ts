@@ -10,7 +10,7 @@ type Write = readonly [op: string, path: string, data: string]
 const times = (count: number, make: (at: number) => Write) =>
   Array.from({ length: count }, (_, at) => make(at))
 
-/** Starts a node. `send` sends writes at once, and resolves to the most writes that shared a commit. */
+/** Starts a node. `send` pipelines writes, and resolves to the number of writes in the largest commit. */
 async function scene() {
   const node = await runningNode({ memory: false, data: await directory(), merge: ['merged'] })
   const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live`)

@@ -255,7 +255,7 @@ export class Requests {
     return { messages: [...messages, message('get', 'bystander')] }
   }
 
-  /** Sets wide entries, and adds a member to one of them with each further message. No message awaits an answer. */
+  /** Builds pipelined messages: first writes of entries with many fields, then patches that each add one field. */
   #edits(op: string, path: string, most: number): Burst {
     const paths = Array.from({ length: 1 + this.#upTo(most) }, (_, at) =>
       path.replace('#', `${at}`),

@@ -24,7 +24,7 @@ const TINY_BYTES = 1024
 
 /** The total size of the small writes that may run without yielding to the event loop. Further writes run in slices. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
-/** The total cost of the sliced writes that one caller may run at once, apart from large ones. */
+/** Limits the total size of one caller's concurrent time-sliced writes. Writes of 1 MiB or more queue separately. */
 const MAX_SLICED_BYTES = 2 * 1024 * 1024
 /** The cost of a patch relative to a plain write of the same size. */
 const PATCH_COST = 4
@@ -32,10 +32,10 @@ const PATCH_COST = 4
 /** The estimated cost of a write or batch. `weight` is the amount of data that it processes, in characters. */
 export interface Load {
   readonly weight: number
-  /** The path of a single write; undefined for a batch. */
+  /** The path that the request writes to; undefined for a batch. */
   readonly path?: string
   readonly isPatch?: boolean
-  /** The weight that the write may add to later patches of its path. Default 0. */
+  /** Estimates how much the write enlarges its entry, in characters. Default 0. */
   readonly growth?: number
 }
 
@@ -84,7 +84,7 @@ export class Capacity {
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Serialises large patches to the same path, since each applies to the result of the previous patch. */
   readonly #patches = new WriteOrder()
-  /** The growth of each path by its running writes. The stored entry doesn't show it yet. */
+  /** Sums, for each path, how much its uncommitted writes will enlarge the entry. Later patches cost that much more. */
   readonly #growth = new Map<string, number>()
   #unsliced = 0
 

@@ -113,14 +113,14 @@ export class Planner {
     return new Rewriting(this.#options.maxDataCharacters, characters)
   }
 
-  /** Estimates a write's size in characters. `weight` includes a patched or long entry; `growth` does not. */
+  /** Estimates a write's cost in characters: `growth` for its own data, `weight` with the stored entry it reads. */
   loadOf(request: WriteRequest): { weight: number; growth: number } {
     const { op, path } = request
     if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT, growth: 0 }
     const long = this.#options.store.lengthOf?.(path) ?? 0
     const held = op === 'patch' && long === 0 ? this.#heldAt(path) : undefined
     const [own, stored] = [charactersOf([request]), held?.data?.length ?? 0]
-    // Count more for a merge by member. It records each changed member, and splits and joins the entry in the commit.
+    // Charge more for a per-field merge, since it writes metadata for each field and rebuilds the whole entry.
     const merges = op === 'patch' && this.#merges(request, held)
     const growth = merges ? 16 * own : own
     return { growth, weight: growth + long + (merges ? 4 : 1) * stored + membersWeight(held) }
