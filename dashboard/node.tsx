@@ -1,4 +1,4 @@
-import { spanOf } from '../src/core/fleet/words.ts'
+import { spanOf } from '../src/features/status/words.ts'
 import { Facts, Panel, Pill } from './parts.tsx'
 import type { Status } from './status.ts'
 

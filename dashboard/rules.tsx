@@ -1,7 +1,7 @@
 import { Facts, Failure, Panel, Pill, Table } from './parts.tsx'
 import { useLoaded } from './poll.ts'
 import type { Session } from './session.ts'
-import { counted, spanOf } from '../src/core/fleet/words.ts'
+import { counted, spanOf } from '../src/features/status/words.ts'
 import { Value } from './data/value.tsx'
 
 interface Limit {

@@ -1,5 +1,5 @@
 import { clockWords, followerWords } from '../src/features/status/verdict.ts'
-import { counted, spanOf } from '../src/core/fleet/words.ts'
+import { counted, spanOf } from '../src/features/status/words.ts'
 import { Facts, Failure, Keys, Panel, Pill, Table } from './parts.tsx'
 import { visible } from './json.ts'
 import { hashOf } from './place.ts'

@@ -1,4 +1,4 @@
-import { counted } from '../../src/core/fleet/words.ts'
+import { counted } from '../../src/features/status/words.ts'
 import { joinMembers } from '../../src/core/json.ts'
 import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { membersOf } from '../json.ts'

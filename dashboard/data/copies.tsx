@@ -1,5 +1,5 @@
 import { type FleetNode, isBehind } from '../../src/features/status/survey.ts'
-import { counted, listed } from '../../src/core/fleet/words.ts'
+import { counted, listed } from '../../src/features/status/words.ts'
 import { awayWords, pageOf, useFleet } from '../fleet-view.ts'
 import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { counted, countOf } from '../../src/core/fleet/words.ts'
+import { counted, countOf } from '../../src/features/status/words.ts'
 import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { Ask } from '../ask.tsx'
 import { visible } from '../json.ts'

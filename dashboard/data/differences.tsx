@@ -1,5 +1,5 @@
 import type { FleetNode } from '../../src/features/status/survey.ts'
-import { counted, listed } from '../../src/core/fleet/words.ts'
+import { counted, listed } from '../../src/features/status/words.ts'
 import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { awayWords, pageOf, useFleet } from '../fleet-view.ts'
 import { Failure, Pill } from '../parts.tsx'

@@ -1,5 +1,5 @@
 import { useEffect } from 'preact/hooks'
-import { counted, countOf } from '../../src/core/fleet/words.ts'
+import { counted, countOf } from '../../src/features/status/words.ts'
 import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { Failure } from '../parts.tsx'
 import { go, hashOf, type Place } from '../place.ts'

@@ -1,4 +1,4 @@
-import { countOf } from '../../src/core/fleet/words.ts'
+import { countOf } from '../../src/features/status/words.ts'
 import { useFleet } from '../fleet-view.ts'
 import { visible } from '../json.ts'
 import { hashOf, type Place } from '../place.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { countOf } from '../../src/core/fleet/words.ts'
+import { countOf } from '../../src/features/status/words.ts'
 import { Ask } from '../ask.tsx'
 import { cut, elementsOf, membersOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'

@@ -1,4 +1,4 @@
-import { counted, listed } from '../../src/core/fleet/words.ts'
+import { counted, listed } from '../../src/features/status/words.ts'
 import { hashOf } from '../place.ts'
 import { useRights } from '../rights.ts'
 import { dayAndTime } from '../time.ts'

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { FleetNode } from '../../src/features/status/survey.ts'
 import type { Verdict } from '../../src/features/status/verdict.ts'
-import { spanOf } from '../../src/core/fleet/words.ts'
+import { spanOf } from '../../src/features/status/words.ts'
 import { Ask } from '../ask.tsx'
 import { clockOf, pageOf, useFleet } from '../fleet-view.ts'
 import { hashOf } from '../place.ts'

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { Item, Urgency } from '../../src/features/status/item.ts'
-import { counted } from '../../src/core/fleet/words.ts'
+import { counted } from '../../src/features/status/words.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { Icon } from './marks.tsx'

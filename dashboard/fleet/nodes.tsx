@@ -9,7 +9,7 @@ import {
   NEARLY_FULL,
   type Verdict,
 } from '../../src/features/status/verdict.ts'
-import { countOf, spanOf } from '../../src/core/fleet/words.ts'
+import { countOf, spanOf } from '../../src/features/status/words.ts'
 import { clockOf, useFleet } from '../fleet-view.ts'
 import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'

@@ -1,5 +1,5 @@
 import type { FleetNode, Survey } from '../../src/features/status/survey.ts'
-import { counted, countOf, listed } from '../../src/core/fleet/words.ts'
+import { counted, countOf, listed } from '../../src/features/status/words.ts'
 
 /** The topology of a fleet. */
 export interface Shape {

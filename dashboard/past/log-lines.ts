@@ -1,5 +1,5 @@
 import type { Incident, JournalPage } from '../../src/features/dashboard/journal.ts'
-import { counted, listed, spanOf } from '../../src/core/fleet/words.ts'
+import { counted, listed, spanOf } from '../../src/features/status/words.ts'
 
 /** Time window for grouping write conflicts into one log line. A reconnecting node causes many at once. */
 const CONFLICTS_APART_MS = 60_000

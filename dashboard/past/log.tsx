@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { countOf } from '../../src/core/fleet/words.ts'
+import { countOf } from '../../src/features/status/words.ts'
 import { visible } from '../json.ts'
 import { hashOf } from '../place.ts'
 import { useRights } from '../rights.ts'

@@ -67,7 +67,7 @@ function folderOf(path: string): string {
 function plugsInto(path: string): readonly string[] {
   if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door']
   if (/^src\/features\/\w+\/client\//.test(path)) return ['client']
-  if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['page', 'dashboard']
+  if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['page', 'dashboard', 'status']
   return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server'] : []
 }
 

@@ -12,6 +12,7 @@ export const NEEDS: Record<string, readonly string[]> = {
   events: ['cluster'],
   metrics: ['status'],
   operator: ['status'],
+  rollouts: ['status'],
 }
 
 /** Files that serve one feature alone, besides those that are named after it. */

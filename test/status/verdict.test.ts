@@ -10,7 +10,7 @@ import {
   LONG_AWAY_MS,
   verdictOf,
 } from '../../src/features/status/verdict.ts'
-import { listed, spanOf } from '../../src/core/fleet/words.ts'
+import { listed, spanOf } from '../../src/features/status/words.ts'
 
 const NOW = 1_767_225_600_000
 const MINUTE = 60_000

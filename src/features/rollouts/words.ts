@@ -1,6 +1,6 @@
 import { APP_PATH } from '../../core/rollout.ts'
 import { hasApplied, type Rollout, type RolloutNode, type Trial } from './rollout.ts'
-import { counted, listed, spanOf } from '../../core/fleet/words.ts'
+import { counted, listed, spanOf } from '../status/words.ts'
 
 const MAX_NAMED = 5
 

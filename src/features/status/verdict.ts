@@ -1,7 +1,7 @@
 import { type Item, ITEM_KINDS } from './item.ts'
 import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } from './survey.ts'
 import { troublesOf } from './troubles.ts'
-import { counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
+import { counted, countOf, listed, spanOf } from './words.ts'
 
 /** A node is reported as a problem once it has been disconnected for this long. Most nodes return sooner. */
 export const AWAY_MS = 300_000

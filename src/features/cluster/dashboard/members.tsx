@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { counted } from '../../../core/fleet/words.ts'
+import { counted } from '../../status/words.ts'
 import { Ask } from '../../../../dashboard/ask.tsx'
 import { Icon, type Mark } from '../../../../dashboard/fleet/marks.tsx'
 import { Failure, Table } from '../../../../dashboard/parts.tsx'

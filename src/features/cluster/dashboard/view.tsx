@@ -1,4 +1,4 @@
-import { countOf, counted, listed } from '../../../core/fleet/words.ts'
+import { countOf, counted, listed } from '../../status/words.ts'
 import { Failure } from '../../../../dashboard/parts.tsx'
 import { RequestError } from '../../../../dashboard/session.ts'
 import type { FeatureView, ViewProps } from '../../../../dashboard/status.ts'

@@ -1,5 +1,5 @@
 import { SAMPLE_MS } from '../../dashboard/journal.ts'
-import { counted, spanOf } from '../../../core/fleet/words.ts'
+import { counted, spanOf } from '../../status/words.ts'
 import { Preview } from '../../../../dashboard/data/preview.tsx'
 import { Failure, Panel } from '../../../../dashboard/parts.tsx'
 import { Axis, Curve, type Point } from '../../../../dashboard/past/charts.tsx'

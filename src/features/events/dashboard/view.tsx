@@ -1,6 +1,6 @@
 import { useRef } from 'preact/hooks'
 import type { Member } from '../../cluster/dashboard/status.ts'
-import { countOf, counted } from '../../../core/fleet/words.ts'
+import { countOf, counted } from '../../status/words.ts'
 import { CopyEvents } from '../../../../dashboard/fleet/items.tsx'
 import { Facts, Failure, Panel, Table } from '../../../../dashboard/parts.tsx'
 import { useLoaded } from '../../../../dashboard/poll.ts'
