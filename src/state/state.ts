@@ -11,6 +11,7 @@ import {
 } from './writes/commitment.ts'
 import { announcer } from './announcer.ts'
 import { Live } from './live/live.ts'
+import type { Load } from './writes/batch.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
 import type { RunningEvictor, StateOptions } from './options.ts'
@@ -209,8 +210,7 @@ export class State extends Queries {
     return this.#writer.perform(request, options, turns)
   }
 
-  /** Estimates a write's cost in characters: `growth` for its own data, `weight` with the stored entry it reads. */
-  loadOf(request: WriteRequest): { weight: number; growth: number } {
+  loadOf(request: WriteRequest): Load {
     return this.#planner.loadOf(request)
   }
 

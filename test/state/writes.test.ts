@@ -273,12 +273,13 @@ test('a write weighs its data, a patch also its entry, and a glob delete as much
   const { state } = await scene()
   await state.set('a', '{"n":100}')
   const patch = { op: 'patch', path: 'a', data: '{}' } as const
-  expect(state.loadOf({ ...patch, op: 'set' })).toEqual({ weight: 2, growth: 2 })
-  expect(state.loadOf(patch)).toEqual({ weight: 2 + 9, growth: 2 })
-  expect(state.loadOf({ ...patch, form: 'add' })).toEqual({ weight: 32 + 4 * 9, growth: 32 })
-  expect(state.loadOf({ ...patch, path: 'a//b' })).toEqual({ weight: 2, growth: 2 })
-  expect(state.loadOf({ op: 'delete', path: 'a' })).toEqual({ weight: 0, growth: 0 })
-  expect(state.loadOf({ op: 'delete', path: '*' })).toEqual({ weight: 4 * 1024 * 1024, growth: 0 })
+  const loadOf = (change: object) => state.loadOf({ ...patch, ...change })
+  expect(loadOf({ op: 'set' })).toEqual({ weight: 2, growth: 2, path: 'a', isPatch: false })
+  expect(loadOf({})).toEqual({ weight: 2 + 9, growth: 2, path: 'a', isPatch: true })
+  expect(loadOf({ form: 'add' })).toMatchObject({ weight: 32 + 4 * 9, growth: 32 })
+  expect(loadOf({ path: 'a//b' })).toMatchObject({ weight: 2, growth: 2 })
+  expect(state.loadOf({ op: 'delete', path: 'a' })).toMatchObject({ weight: 0, growth: 0 })
+  expect(state.loadOf({ op: 'delete', path: '*' })).toEqual({ weight: 4 * 1024 * 1024 })
 })
 
 test('a JSON Patch of a merged entry changes the members that it names, but not those that it tests', () => {

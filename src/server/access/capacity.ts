@@ -7,6 +7,7 @@ import { type Entry, sizeOf } from '../../core/entry.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
+import type { Load } from '../../state/writes/batch.ts'
 import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { machineEnv } from '../machine/env.ts'
@@ -28,16 +29,6 @@ const MAX_UNSLICED_BYTES = 1024 * 1024
 const MAX_SLICED_BYTES = 2 * 1024 * 1024
 /** The cost of a patch relative to a plain write of the same size. */
 const PATCH_COST = 4
-
-/** The estimated cost of a write or batch. `weight` is the amount of data that it processes, in characters. */
-export interface Load {
-  readonly weight: number
-  /** The path that the request writes to; undefined for a batch. */
-  readonly path?: string
-  readonly isPatch?: boolean
-  /** Estimates how much the write enlarges its entry, in characters. Default 0. */
-  readonly growth?: number
-}
 
 /** Performs a write. A large write is given the scheduler `turns`, through which it yields to the event loop. */
 type Perform<T> = (turns?: Turns) => Promise<T>

@@ -4,11 +4,10 @@ import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
 import { findingEnds, scanningRequest } from '../../core/json-scan.ts'
 import { lastSegment } from '../../core/path.ts'
 import type { Steps } from '../../core/turns.ts'
-import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
+import { type Load, MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
 import type { State } from '../../state/state.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal } from '../access/access.ts'
-import type { Load } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { writerIn } from '../access/policy.ts'
 import { redactedBatchError } from '../access/redaction.ts'
@@ -45,12 +44,6 @@ export function batchRoute(app: FastifyInstance, state: State): void {
     const results = done.result.map((result, item) => resultOf(state, result, requests[item]!))
     return JSON.stringify(short === undefined ? results : { results, ...short })
   })
-}
-
-/** Estimates how many characters of data a write will process, for admission control. */
-export function loadOf(state: State, request: WriteRequest): Load {
-  const { weight, growth } = state.loadOf(request)
-  return { weight, growth, path: request.path, isPatch: request.op === 'patch' }
 }
 
 /** Estimates the total cost of several writes in characters, for admission control. */

@@ -15,7 +15,7 @@ import { redactedError } from '../access/redaction.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { turnEnd } from '../http/turn.ts'
 import { Answers } from './answers.ts'
-import { assertMayTest, batchRoute, loadOf } from './batch.ts'
+import { assertMayTest, batchRoute } from './batch.ts'
 import { readBodiesAsJson, bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
@@ -169,7 +169,7 @@ function performed(
     // A plain delete by glob needs no memory reservation: the store removes a glob's entries a few at a time.
     asked.op === 'delete' && isGlob(asked.path) && options?.commit === undefined
       ? { weight: 0 }
-      : loadOf(state, asked),
+      : state.loadOf(asked),
     (turns) => state.perform(asked, options, turns),
   )
   if (principal === EVERYONE) return done

@@ -25,7 +25,7 @@ import { writerIn } from '../access/policy.ts'
 import { redactedBatchError, redactedError } from '../access/redaction.ts'
 import type { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
-import { allowedBatch, loadOf, loadOfAll } from '../rest/batch.ts'
+import { allowedBatch, loadOfAll } from '../rest/batch.ts'
 import { charactersOf, listJson, listPieces } from '../rest/lists.ts'
 
 export const OPERATIONS = [
@@ -182,7 +182,7 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       const asked = { op, path, by }
       const perform = (turns?: Turns) => state.perform(asked, commit, turns)
       const isLight =
-        isPlain(request) && (isGlob(path) || performer.capacity.isLight(loadOf(state, asked)))
+        isPlain(request) && (isGlob(path) || performer.capacity.isLight(state.loadOf(asked)))
       const remove = () =>
         isLight ? turnEnd().then(() => perform()) : writeAll(performer, [asked], perform)
       const done = isGlob(path) ? order.runAlone(remove) : order.run(path, remove, isLight)
@@ -209,13 +209,13 @@ async function write(
   const by = writerIn(performer)
   const asked = op === 'push' ? { op, path, data, by } : requestOf({ kind: op, path, data, by })
   const commit = commitOf(request, performer)
-  const load = loadOf(state, asked)
+  const load = state.loadOf(asked)
   let hasWaited = false
   const start = () =>
     capacity.write(
       () => connection.caller,
       // The writes before it may have changed the size of the entry.
-      hasWaited ? loadOf(state, asked) : load,
+      hasWaited ? state.loadOf(asked) : load,
       (turns) => state.perform(asked, commit, turns),
     )
   const running = order.run(path, start, capacity.isLight(load) && isPlain(request))

@@ -7,7 +7,7 @@ import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
 import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
-import { charactersOf, DELETE } from './batch.ts'
+import { charactersOf, DELETE, type Load } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes.ts'
@@ -19,6 +19,7 @@ import {
   applyAddition,
   checkEdit,
   membersWeight,
+  MERGE_FACTORS,
   mergeEdit,
   mergingWeight,
   operationsEdit,
@@ -113,25 +114,23 @@ export class Planner {
     return new Rewriting(this.#options.maxDataCharacters, characters)
   }
 
-  /** Estimates a write's cost in characters: `growth` for its own data, `weight` with the stored entry it reads. */
-  loadOf(request: WriteRequest): { weight: number; growth: number } {
+  loadOf(request: WriteRequest): Load {
     const { op, path } = request
-    if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT, growth: 0 }
-    const long = this.#options.store.lengthOf?.(path) ?? 0
-    const held = op === 'patch' && long === 0 ? this.#heldAt(path) : undefined
-    const [own, stored] = [charactersOf([request]), held?.data?.length ?? 0]
-    // Charge more for a per-field merge, since it writes metadata for each field and rebuilds the whole entry.
-    const merges = op === 'patch' && this.#merges(request, held)
-    const growth = merges ? 16 * own : own
-    return { growth, weight: growth + long + (merges ? 4 : 1) * stored + membersWeight(held) }
+    if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT }
+    const [isPatch, long] = [op === 'patch', this.#options.store.lengthOf?.(path) ?? 0]
+    const held = isPatch && long === 0 ? this.#heldAt(path) : undefined
+    const factors = op === 'patch' && this.#merges(request, held) ? MERGE_FACTORS : undefined
+    const growth = (factors?.patch ?? 1) * charactersOf([request])
+    const stored = (factors?.stored ?? 1) * (held?.data?.length ?? 0) + membersWeight(held)
+    return { weight: growth + long + stored, growth, path, isPatch }
   }
 
   /** Estimates the CPU cost of a write, as a number of characters to process. */
   workOf(request: WriteRequest): number {
     const held = this.#heldAt(request.path)
-    const { weight } = this.loadOf(request)
-    if (request.op !== 'patch') return weight + (held?.data?.length ?? 0)
-    return this.#merges(request, held) ? mergingWeight(request.data, held) : weight
+    if (request.op !== 'patch') return this.loadOf(request).weight + (held?.data?.length ?? 0)
+    if (this.#merges(request, held)) return mergingWeight(request.data, held)
+    return this.loadOf(request).weight
   }
 
   /** Finds the lengths of stored entries that {@link Planner.workOf} leaves out, because the store is remote. */
