@@ -20,17 +20,15 @@ export class Feed {
   readonly #recent = new Array<SequencedEntry | undefined>(RECENT_CHANGES)
   /** The newest buffered sequence number of each path. Updated lazily, when the feed is read. */
   readonly #newest = new Map<string, number>()
-  #indexedTo: number
+  #indexedTo = 0
   /** The oldest and newest sequence numbers in the buffer, which is empty if `#first > #last`. */
-  #first: number
-  #last: number
+  #first = 1
+  #last = 0
   #characters = 0
 
   constructor(env: Pick<Env, 'setTimer'>, seq: number) {
     this.#env = env
-    this.#first = seq + 1
-    this.#last = seq
-    this.#indexedTo = seq
+    this.restart(seq)
   }
 
   /** The oldest sequence number in the buffer; the next sequence number if the buffer is empty. */

@@ -1,3 +1,4 @@
+import { concatBytes } from '@noble/hashes/utils.js'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import type { Message } from '../protocol/messages.ts'
 
@@ -68,8 +69,5 @@ export class Compression {
 function nextDictionary(before: Uint8Array, frame: Uint8Array): Uint8Array {
   const added = frame.subarray(-DICTIONARY_BYTES)
   const kept = before.subarray(Math.max(0, before.length + added.length - DICTIONARY_BYTES))
-  const dictionary = new Uint8Array(kept.length + added.length)
-  dictionary.set(kept)
-  dictionary.set(added, kept.length)
-  return dictionary
+  return concatBytes(kept, added)
 }
