@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { PING_INTERVAL_MS } from '../../src/sync/link/wire.ts'
@@ -50,6 +50,28 @@ test("an acknowledgement is settled once the peer's own changes up to that momen
   await peer.say({ kind: 'changes', since: 4, upTo: 5, entries: [older] })
   await tick()
   expect(settled()).toBe(1)
+})
+
+test('an acknowledgement that settles during the last save of a repair is saved too', async () => {
+  const loop = new Loop()
+  const node = await loopNode(loop, 'node')
+  const peer = new HandPeer(loop, node)
+  await peer.shakeHands()
+  await put(node, 'users/1', 1)
+  await peer.say(acknowledged(0))
+  const tick = async (): Promise<void> => {
+    node.env.advance(PING_INTERVAL_MS)
+    await loop.settled()
+  }
+  const save = node.store.saveAcknowledgements.bind(node.store)
+  vi.spyOn(node.store, 'saveAcknowledgements').mockImplementationOnce(async (acks) => {
+    await tick()
+    return save(acks)
+  })
+  await peer.say({ kind: 'repaired', key: 0 })
+  await expect.poll(() => peer.all('settled')).toHaveLength(1)
+  await tick()
+  expect(node.store.acknowledged('peer', 'users/*')?.seq).toBe(1)
 })
 
 test('nothing is settled while a repair brings older versions, nor ever if the disk did not take them', async () => {

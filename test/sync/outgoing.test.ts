@@ -22,9 +22,14 @@ async function streaming(greeting: Partial<Hello> = {}) {
   const { node, loop } = scene
   const peer = await scene.inStep({ parts: true, ...greeting })
   /** Tells the node that all of the value on its way has arrived. */
+  let answered = 0
+  /** Answers each new part as a peer that has the whole value. */
   const takeParts = () => {
-    const { id, total } = peer.all('part').at(-1)!
-    return peer.say({ kind: 'part-received', id, upTo: total })
+    const parts = peer.all('part').slice(answered)
+    answered += parts.length
+    return peer.say(
+      ...parts.map(({ id, total }) => ({ kind: 'part-received' as const, id, upTo: total })),
+    )
   }
   /** Overwrites the paths at the peer, and returns those that the node takes for conflicts. */
   const overwrite = async (...paths: string[]) => {
@@ -126,7 +131,8 @@ test('an acknowledgement is settled as far as the changes of its peer have arriv
   for (const merged of [9, 9, 10, 19, 20]) {
     acknowledged.settle(merged)
     if (!acknowledged.isUnsaved) continue
-    await acknowledged.save({ store: { saveAcknowledgements }, peer: {} } as never, ['a'])
+    const link = { store: { saveAcknowledgements }, peer: {}, sharing: { keys: ['a'] } }
+    await acknowledged.save(link as never, ['a'])
   }
   expect(saved.map(String)).toEqual(['1,4', '2,4', '4,4'])
 })
