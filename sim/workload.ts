@@ -84,8 +84,8 @@ export class Workload {
   }
 
   #push(): Write {
-    const data = `{"n":${this.#number++}}`
-    return { path: (stamp) => `log/${stamp.toString(16)}`, decide: () => data }
+    // Push equal data each time, since a value that travels in parts is named by its hash.
+    return { path: (stamp) => `log/${stamp.toString(16)}`, decide: () => '{"door":"open"}' }
   }
 
   #deleteGlob(node: Node): void {

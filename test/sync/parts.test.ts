@@ -56,6 +56,27 @@ test('a part that has arrived is not sent again after the link broke', async () 
   expect(again.filter(({ at }) => at > 0 && at < 400).length).toBeLessThan(4)
 })
 
+test('entries with equal large data travel without a break of the link', async () => {
+  const loop = new Loop()
+  const leader = await loopNode(loop, 'leader')
+  const line = await loop.dial('leader')
+  const node = await loopNode(loop, 'node', {
+    leader: 'leader',
+    transport: { dial: async () => line },
+  })
+  await loop.settled()
+  const heard = listening(loop)
+  // Delay each answer until the leader has sent all that it can.
+  const [send, answers] = [line.send.bind(line), [] as Uint8Array[]]
+  line.send = (frame) => void answers.push(frame)
+  // Exceed twice the largest window, so that a late answer could make the next upload skip parts.
+  const photo = 'x'.repeat(3_000_000)
+  for (const path of ['photos/1', 'photos/2']) await put(leader, path, photo)
+  for (await loop.settled(); answers.length > 0; await loop.settled()) send(answers.shift()!)
+  expect(heard.filter(({ kind }) => kind === 'bye')).toEqual([])
+  expect(await rootOf(node)).toBe(await rootOf(leader))
+})
+
 test('what a peer has of a text another one goes on with', async () => {
   const loop = new Loop()
   const node = await loopNode(loop, 'node', { partsFrom: 100 })

@@ -2,6 +2,7 @@ import { pack } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { type SkerryError } from '../../core/errors.ts'
+import { Shares } from '../../core/shares.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import { SendWindow } from '../protocol/window.ts'
 
@@ -21,6 +22,10 @@ interface Transfer {
   readonly bytes: Uint8Array
   sent: number
   acknowledged: number
+  /** Counts the answers still due to earlier uploads. They say nothing of this one, even if its value is the same. */
+  outdated: number
+  /** The part that measures the round-trip time: its end offset, and the time at which it was sent. */
+  timedPart?: { readonly upTo: number; readonly atMs: number } | undefined
   readonly done: () => void
   readonly failed: (error: SkerryError) => void
 }
@@ -30,8 +35,6 @@ interface Uploaded {
   readonly bytes: number
 }
 
-const NONE: ReadonlyMap<string, Uploaded> = new Map()
-
 /**
  * Uploads large entry values to a peer in chunks, before the message that refers to those values. Interrupted uploads
  * resume where they stopped. A flow-control window leaves bandwidth for other messages.
@@ -39,16 +42,16 @@ const NONE: ReadonlyMap<string, Uploaded> = new Map()
 export class PartSender {
   /** The size threshold, in characters, from which an entry's value is uploaded in chunks. */
   readonly partsFrom: number
+  /** Counts the parts without an answer. The peer answers each part once, in order. */
+  unanswered = 0
   readonly #partBytes: number
   readonly #env: Env
   readonly #send: (part: Part) => void
   readonly #window: SendWindow
-  /** The upload chunk used to measure the round-trip time: its end offset, and the time at which it was sent. */
-  #timedPart: { readonly upTo: number; readonly atMs: number } | undefined
   #transfer: Transfer | undefined
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #oneAtATime = new Shares({ total: 1, each: 1 })
   /** The large values already uploaded to the peer. The next frame may refer to them by id. */
-  #uploaded = NONE
+  #uploaded = new Map<string, Uploaded>()
   #referredBytes = 0
   #closed: SkerryError | undefined
 
@@ -69,19 +72,15 @@ export class PartSender {
     const texts = new Set<string>()
     for (const { data } of entries)
       if (data !== null && data.length >= this.partsFrom) texts.add(data)
-    if (texts.size === 0) return undefined
-    const before = this.#queue
-    let release = (): void => undefined
-    this.#queue = new Promise<void>((resolve) => {
-      release = () => {
-        this.#uploaded = NONE
-        resolve()
-      }
-    })
-    return before.then(() => this.#uploadAll(texts, release))
+    return texts.size === 0 ? undefined : this.#uploadAll(texts)
   }
 
-  async #uploadAll(texts: Iterable<string>, release: () => void): Promise<() => void> {
+  async #uploadAll(texts: Iterable<string>): Promise<() => void> {
+    const leave = await this.#oneAtATime.take('', 1)
+    const release = (): void => {
+      this.#uploaded.clear()
+      leave()
+    }
     try {
       const uploaded = new Map<string, Uploaded>()
       for (const text of texts) uploaded.set(text, await this.#uploadText(text))
@@ -96,7 +95,7 @@ export class PartSender {
   /** Returns the id under which `data` was uploaded, for a frame to send in its place. Undefined if not uploaded. */
   refer(data: string): string | undefined {
     // Skip the lookup, which hashes the whole text.
-    if (this.#uploaded === NONE) return undefined
+    if (this.#uploaded.size === 0) return undefined
     const uploaded = this.#uploaded.get(data)
     this.#referredBytes += uploaded?.bytes ?? 0
     return uploaded?.id
@@ -111,10 +110,12 @@ export class PartSender {
 
   received({ id, upTo }: PartReceived): void {
     const transfer = this.#transfer
-    if (transfer?.id !== id || upTo > transfer.bytes.length) return
-    if (this.#timedPart !== undefined && upTo >= this.#timedPart.upTo) {
-      this.#window.adapt(this.#env.monotonicMs() - this.#timedPart.atMs)
-      this.#timedPart = undefined
+    this.unanswered--
+    if (transfer === undefined || transfer.outdated-- > 0) return
+    if (transfer.id !== id || upTo > transfer.bytes.length) return
+    if (transfer.timedPart !== undefined && upTo >= transfer.timedPart.upTo) {
+      this.#window.adapt(this.#env.monotonicMs() - transfer.timedPart.atMs)
+      transfer.timedPart = undefined
     }
     // The peer may have more from another link, or less if it dropped an abandoned transfer.
     if (upTo < transfer.acknowledged) transfer.sent = upTo
@@ -138,10 +139,9 @@ export class PartSender {
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)
       const done = (): void => resolve({ id, bytes: bytes.length })
-      const transfer = { id, bytes, sent: 0, acknowledged: 0, done, failed: reject }
-      this.#transfer = transfer
-      this.#timedPart = undefined
-      this.#fillWindow(transfer)
+      const outdated = this.unanswered
+      this.#transfer = { id, bytes, sent: 0, acknowledged: 0, outdated, done, failed: reject }
+      this.#fillWindow(this.#transfer)
     })
   }
 
@@ -156,7 +156,8 @@ export class PartSender {
       const at = transfer.sent
       const part = bytes.subarray(at, at + this.#partBytes)
       transfer.sent += part.length
-      this.#timedPart ??= { upTo: transfer.sent, atMs: this.#env.monotonicMs() }
+      transfer.timedPart ??= { upTo: transfer.sent, atMs: this.#env.monotonicMs() }
+      this.unanswered++
       this.#send({ kind: 'part', id, total, at, bytes: part })
     }
     if (transfer.sent < total) return
