@@ -10,6 +10,7 @@ import type { Channel } from '../protocol/transport.ts'
 import type { TrafficDirection } from '../peers/traffic.ts'
 import { PLAIN_TERMS } from '../protocol/terms.ts'
 import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
+import { paced } from './paced.ts'
 
 /** Interval of pings, and of saving replication progress. */
 export const PING_INTERVAL_MS = 10_000
@@ -130,10 +131,10 @@ export class Wire {
     this.#lastAliveMs = env.monotonicMs()
     this.#lastPingMs = this.#lastAliveMs
     this.#cancelTick = this.#scheduleTick()
-    channel.listen({
-      frame: (bytes) => this.#receive(bytes),
-      closed: (reason) => this.#end(skerryError('LINK_CLOSED', reason)),
-    })
+    const frame = (bytes: Uint8Array) => this.#receive(bytes)
+    const closed = (reason: string) => this.#end(skerryError('LINK_CLOSED', reason))
+    const hasTransfer = () => this.uploads.unanswered > 0 || this.#receiver.isUnderWay
+    channel.listen(paced(env, hasTransfer, { frame, closed }))
   }
 
   get compresses(): boolean {

@@ -14,6 +14,8 @@ const MIN_COMPLETE_TEXTS = 4
 
 /** Receives large values in chunks. Keeps each value until a later message brings the entry that it belongs to. */
 export class PartReceiver implements PartListener {
+  /** True while the latest value lacks parts. */
+  isUnderWay = false
   readonly #partials: Partials
   readonly #completeTexts = new Map<string, { readonly text: string; readonly bytes: number }>()
   #referredBytes = 0
@@ -29,6 +31,7 @@ export class PartReceiver implements PartListener {
   take(part: Part): PartReceived {
     const { id } = part
     const upTo = this.#completeTexts.get(id)?.bytes ?? this.#partials.take(part, this)
+    this.isUnderWay = upTo < part.total
     return { kind: 'part-received', id, upTo }
   }
 

@@ -1,5 +1,4 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { isUtf8 } from 'node:buffer'
 import { skerryError } from '../../../core/errors.ts'
 import { parseInt64 } from '../../../core/json.ts'
 import { type Caller, isSkerryAgent, ORIGINATOR_HEADER } from '../protocol/http.ts'
@@ -10,6 +9,7 @@ import type { Verb } from '../../../server/access/access.ts'
 import { clientOf } from '../../../server/access/client.ts'
 import { type Access, MONITORS, writerIn } from '../../../server/access/policy.ts'
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
+import { bodyText, JSON_TYPE, readBodiesAsJson } from '../../../server/rest/body.ts'
 import { sendText } from '../../../server/rest/compression.ts'
 import type { PivotGate } from './gate.ts'
 import { Pieces } from './pieces.ts'
@@ -23,7 +23,6 @@ export interface PivotRoutesOptions {
   readonly offersLink: boolean
 }
 
-const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
 /**
@@ -35,8 +34,7 @@ const PULL_ANSWER_MS = 4000
 /** Adds the routes of the pivot protocol, below `/_pivot`. Go servers treat any status but 200 as failure. */
 export function pivotRoutes(options: PivotRoutesOptions) {
   return async function pivot(app: FastifyInstance): Promise<void> {
-    app.removeAllContentTypeParsers()
-    app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
+    readBodiesAsJson(app)
     app.addHook('onRequest', (request) => options.gate.enter(request))
     controlRoutes(app, options)
     readRoutes(app, options)
@@ -178,10 +176,4 @@ function deletionOf(request: FastifyRequest): { path: string; time: string } {
   const target = pathOf(request)
   const slash = target.lastIndexOf('/')
   return { path: target.slice(0, Math.max(slash, 0)), time: target.slice(slash + 1) }
-}
-
-function bodyText(body: Buffer | undefined): string {
-  if (body === undefined) throw skerryError('JSON_INVALID', 'it is empty')
-  if (!isUtf8(body)) throw skerryError('JSON_INVALID', 'it is not UTF-8')
-  return body.toString('utf8')
 }

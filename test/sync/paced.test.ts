@@ -1,0 +1,81 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { paced } from '../../src/sync/link/paced.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
+import { Loop, loopNode, put } from './loop.ts'
+
+/** Gives an env time slices that begin only when the test says so. */
+function sliced(env: VirtualEnv) {
+  const waiting: (() => void)[] = []
+  Object.assign(env, { nextSlice: () => new Promise<void>((resume) => waiting.push(resume)) })
+  return async (): Promise<void> => {
+    for (const resume of waiting.splice(0)) resume()
+    await nextTurn()
+  }
+}
+
+/** A paced listener whose frames take 5 ms each. It notes their lengths. */
+function scene() {
+  const [env, heard, link] = [new VirtualEnv(), [] as (number | string)[], { isBusy: true }]
+  const slice = sliced(env)
+  const listener = paced(env, () => link.isBusy, {
+    frame({ length }) {
+      heard.push(length)
+      env.advance(5)
+    },
+    closed: (reason) => heard.push(reason),
+  })
+  const send = (...lengths: number[]) => lengths.forEach((n) => listener.frame(new Uint8Array(n)))
+  return { heard, link, slice, listener, send }
+}
+
+test('frames of a busy link go on in slices, and later ones do not overtake them', async () => {
+  const { heard, link, slice, send } = scene()
+  send(1, 2)
+  link.isBusy = false
+  send(3)
+  expect(heard).toEqual([])
+  await slice()
+  expect(heard).toEqual([1, 2])
+  await slice()
+  send(4)
+  expect(heard).toEqual([1, 2, 3, 4])
+})
+
+test('frames that wait are passed on before the end of their channel', () => {
+  const { heard, listener, send } = scene()
+  send(1, 2)
+  listener.closed('gone')
+  expect(heard).toEqual([1, 2, 'gone'])
+})
+
+test.each([
+  [1024, 1],
+  [4, 1024 * 1024],
+])('at most %d frames of %d bytes wait', (count, length) => {
+  const { heard, send } = scene()
+  send(...Array<number>(count).fill(length))
+  expect(heard).toEqual([])
+  send(7)
+  expect(heard).toEqual([length])
+})
+
+test.each(['leader', 'node'] as const)(
+  'a value in parts goes on only in the slices of the %s, and small changes need none',
+  async (side) => {
+    const loop = new Loop()
+    const leader = await loopNode(loop, 'leader', { partsFrom: 100 })
+    const node = await loopNode(loop, 'node', { leader: 'leader' })
+    await loop.settled()
+    const slice = sliced({ leader, node }[side].env)
+    await put(leader, 'stock', 3).then(() => loop.settled())
+    expect((await node.store.read('stock'))?.data).toBe('3')
+    await put(leader, 'photo', 'x'.repeat(1000)).then(() => loop.settled())
+    let slices = 0
+    for (; slices < 100 && !(await node.store.read('photo')); slices++)
+      await slice().then(() => loop.settled())
+    // The sender takes two slices to encode and hash the value.
+    expect(slices).toBeGreaterThan(2)
+    expect(slices).toBeLessThan(100)
+  },
+)
