@@ -1,8 +1,9 @@
 import { type Command, Option } from 'commander'
-import { existsSync, readFileSync } from 'node:fs'
-import { createSecureContext, rootCertificates } from 'node:tls'
+import { readFileSync } from 'node:fs'
+import { createSecureContext } from 'node:tls'
 import { skerryError } from '../core/errors.ts'
 import { encodingOf } from '../core/text.ts'
+import { trustedByNode } from '../runtime/certificates.ts'
 
 export interface TlsFlags {
   readonly tlsCert?: string
@@ -47,14 +48,6 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
     ...(cert !== undefined && key !== undefined && { cert, key }),
     ...(ca !== undefined && { ca: [...trustedByNode(), ca] }),
   }
-}
-
-/** Returns Node.js's trusted CAs, including NODE_EXTRA_CA_CERTS, so that custom CAs can be added to them. */
-function trustedByNode(): string[] {
-  const extra = process.env['NODE_EXTRA_CA_CERTS']
-  // Node has already warned if the file is missing.
-  const isThere = extra !== undefined && existsSync(extra)
-  return [...rootCertificates, ...(isThere ? [readFileSync(extra, 'utf8')] : [])]
 }
 
 /** Reads a PEM file, and validates it by making a TLS context. */

@@ -19,7 +19,7 @@ const arrows: Record<string, readonly string[]> = {
   testing: ['cluster', 'store', 'core'],
   door: ['testing', 'assembly', 'server', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
   // A door brings a whole part of the product along; a command that asks a node needs none.
-  cli: ['door', 'core'],
+  cli: ['door', 'runtime', 'core'],
   tools: ['cli', 'testing', 'core'],
   sim: ['testing', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
   examples: ['door'],

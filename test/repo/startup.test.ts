@@ -56,7 +56,7 @@ test('a command that asks a node never loads one', { tags: ['all-features'] }, (
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
     const folders = files.filter(
       (file) =>
-        !/^src\/(cli|core|features\/(transfer|events|status|history|operator|cluster\/(cli|ring)))\//.test(
+        !/^src\/(cli|core|runtime|features\/(transfer|events|status|history|operator|cluster\/(cli|ring)))\//.test(
           file,
         ),
     )

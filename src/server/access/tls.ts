@@ -1,10 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import type { Server } from 'node:https'
-import { createSecureContext, rootCertificates, type SecureContextOptions } from 'node:tls'
+import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import type { Env } from '../../core/env.ts'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import { encodingOf } from '../../core/text.ts'
+import { trustedByNode } from '../../runtime/certificates.ts'
 import type { Logger } from '../log.ts'
 import { WatchedFiles } from './watch.ts'
 
@@ -83,14 +83,6 @@ export class Certificates extends WatchedFiles {
     this.#context = context
     this.#server?.setSecureContext(context)
   }
-}
-
-/** Node's default CAs, including NODE_EXTRA_CA_CERTS. Setting `ca` would replace them. */
-function trustedByNode(): string[] {
-  const extra = process.env['NODE_EXTRA_CA_CERTS']
-  // Skip a missing file: Node has already warned about it.
-  const isThere = extra !== undefined && existsSync(extra)
-  return [...rootCertificates, ...(isThere ? [readFileSync(extra, 'utf8')] : [])]
 }
 
 /** Reads a PEM file and drops its byte order mark, which OpenSSL rejects. */

@@ -1,4 +1,5 @@
-import { act, JSON_BODY, look, NDJSON, type Operation, ref } from '../../../server/operation.ts'
+import { JSON_BODY, NDJSON, type Operation, ref } from '../../../server/operation.ts'
+import { act, look } from '../../cluster/server/operations.ts'
 
 export const operations: Record<string, Operation> = {
   'POST /_skerry/events': {
