@@ -11,7 +11,7 @@ import {
 } from './writes/commitment.ts'
 import { announcer } from './announcer.ts'
 import { Live } from './live/live.ts'
-import type { Load } from './writes/batch.ts'
+import type { Load } from './writes/weights.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
 import type { RunningEvictor, StateOptions } from './options.ts'

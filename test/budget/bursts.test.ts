@@ -1,4 +1,6 @@
 import { once } from 'node:events'
+import { connect } from 'node:net'
+import { text as readAll } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { directory } from '../server/directory.ts'
@@ -12,7 +14,12 @@ const times = (count: number, make: (at: number) => Write) =>
 
 /** Starts a node. `send` pipelines writes, and resolves to the number of writes in the largest commit. */
 async function scene() {
-  const node = await runningNode({ memory: false, data: await directory(), merge: ['merged'] })
+  const node = await runningNode({
+    memory: false,
+    data: await directory(),
+    merge: ['merged'],
+    filters: { 'checked/*': { schema: { type: 'object' } } },
+  })
   const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live`)
   onTestFinished(() => socket.terminate())
   await once(socket, 'open')
@@ -32,7 +39,28 @@ async function scene() {
     return most
   }
   const read = async (path: string) => JSON.parse((await node.store.read(path))!.data!) as object
-  return { send, read }
+  /** Sends requests on a connection each, and resolves to the number of writes in the largest commit. */
+  const herd = async (
+    path: (at: number) => string,
+    body: (at: number) => string,
+    count: number,
+  ) => {
+    const sockets = Array.from({ length: count }, () =>
+      connect(Number(new URL(node.url).port), '127.0.0.1'),
+    )
+    // Let the node accept all connections first, since it takes only one in each turn.
+    for (const one of sockets) one.write('HEAD /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n')
+    await Promise.all(sockets.map((one) => once(one, 'data')))
+    most = 0
+    const answered = sockets.map((one, at) => {
+      const headers = `host: localhost\r\nconnection: close\r\ncontent-length: ${body(at).length}`
+      one.write(`POST /${path(at)} HTTP/1.1\r\n${headers}\r\n\r\n${body(at)}`)
+      return readAll(one)
+    })
+    for (const answer of await Promise.all(answered)) expect(answer).toMatch(/^HTTP\/1.1 200/)
+    return most
+  }
+  return { send, herd, read }
 }
 
 test.for([
@@ -55,6 +83,26 @@ test.for([
   const patches = times(50, (at) => [op, 'a', `{"n":${op === 'add' ? 1 : 50 - at}}`])
   expect(await send([[first, 'a', members(width)], ...patches])).toBeLessThanOrEqual(8)
   expect(await read('a')).toEqual({ ...(JSON.parse(members(width)) as object), n: last })
+})
+
+test('batches that widen one entry share a commit with few others', async () => {
+  const { send, herd, read } = await scene()
+  await send([['set', 'a', '{}']])
+  const batch = (at: number) => `[{"op":"patch","form":"add","path":"a","data":{"n${at}":1}}]`
+  expect(await herd(() => '_skerry/batch', batch, 200)).toBeLessThanOrEqual(64)
+  expect(Object.keys(await read('a'))).toHaveLength(200)
+})
+
+test('writes that a schema checks share a commit with few others', async () => {
+  const { herd } = await scene()
+  const data = members(3000)
+  expect(
+    await herd(
+      (at) => `checked/${at}`,
+      () => data,
+      30,
+    ),
+  ).toBeLessThanOrEqual(8)
 })
 
 test('a few additions to one small entry still share a commit', async () => {

@@ -282,6 +282,19 @@ test('a write weighs its data, a patch also its entry, and a glob delete as much
   expect(state.loadOf({ op: 'delete', path: '*' })).toEqual({ weight: 4 * 1024 * 1024 })
 })
 
+test.each([[{ schema: { type: 'object' } }], [{ write: (_: string, data: unknown) => data }]])(
+  'a write weighs nine times its data under %o',
+  async (filter) => {
+    const { state } = await scene({
+      filters: { 'a/*': filter, 'b/*': { onChange: () => undefined } },
+    })
+    const weights = ['a/1', 'b/1'].map(
+      (path) => state.loadOf({ op: 'set', path, data: '{}' }).weight,
+    )
+    expect(weights).toEqual([18, 2])
+  },
+)
+
 test('a JSON Patch of a merged entry changes the members that it names, but not those that it tests', () => {
   const edit = operationsEdit(
     '[{"op":"test","path":"/a","value":1},{"op":"remove","path":"/b~1~01/c"}]',

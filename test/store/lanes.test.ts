@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
+import { State } from '../../src/state/state.ts'
 import { indexKey, unpackIndex } from '../../src/store/archive/record.ts'
 import type { TroubleListener } from '../../src/store/engine.ts'
 import { KIND, recordsAt } from '../../src/store/layout.ts'
@@ -82,6 +83,24 @@ test('a large merge takes several commits, and only other senders go between the
   await store.merge(entries, { peer: 'peer' })
   await Promise.all(later)
   expect(commits).toEqual(['a', 'other', 'b', 'c', 'same', 'checkpoint'])
+})
+
+test("a peer's entries with many counters take several commits, though they are short", async () => {
+  const [peer, { store, commits }] = [await scene(), await scene()]
+  const state = new State({ store: peer.store, env: peer.env })
+  const amounts = JSON.stringify(
+    Object.fromEntries(Array.from({ length: 400 }, (_, at) => [`n${at}`, 1])),
+  )
+  const paths = Array.from({ length: 40 }, (_, at) => `stock/${at}`)
+  for (const path of paths) {
+    await state.set(path, '{}')
+    await state.perform({ op: 'patch', form: 'add', path, data: amounts })
+  }
+  await store.merge(
+    paths.map((path) => peer.store.readNow(path)!),
+    { peer: 'peer' },
+  )
+  expect([commits.length > 1, commits.join()]).toEqual([true, paths.join()])
 })
 
 test.each<[string, (store: LocalStore) => Promise<unknown>]>([

@@ -7,7 +7,7 @@ import { type Entry, sizeOf } from '../../core/entry.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
-import type { Load } from '../../state/writes/batch.ts'
+import type { Load } from '../../state/writes/weights.ts'
 import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { machineEnv } from '../machine/env.ts'
@@ -192,13 +192,15 @@ export class Capacity {
     }
   }
 
-  #grow({ path = '', growth = 0 }: Load, sign: 1 | -1): void {
+  #grow({ path = '', growth = 0, parts }: Load, sign: 1 | -1): void {
+    if (parts) return parts.forEach((part) => this.#grow(part, sign))
     const sum = (this.#growth.get(path) ?? 0) + sign * growth
     if (sum === 0) this.#growth.delete(path)
     else this.#growth.set(path, sum)
   }
 
-  #costOf({ weight, path, isPatch }: Load): number {
+  #costOf({ weight, path, isPatch, parts }: Load): number {
+    if (parts) return [{ weight }, ...parts].reduce((sum, part) => sum + this.#costOf(part), 0)
     const grown = isPatch ? weight + (this.#growth.get(path!) ?? 0) : weight
     return grown < TINY_BYTES ? 0 : (isPatch ? PATCH_COST : 1) * grown
   }
@@ -213,9 +215,9 @@ export class Capacity {
     }
   }
 
-  /** Runs `steps` at once if the input size `bytes` is small, else in time slices that free the event loop. */
+  /** Runs `steps` in time slices, unless their input is so small that many such inputs fit into one turn. */
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
-    return bytes < SMALL_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
+    return bytes < 8 * TINY_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
   }
 }
 

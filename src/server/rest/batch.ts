@@ -4,7 +4,8 @@ import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
 import { findingEnds, scanningRequest } from '../../core/json-scan.ts'
 import { lastSegment } from '../../core/path.ts'
 import type { Steps } from '../../core/turns.ts'
-import { type Load, MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
+import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
+import { type Load, WEIGHTS } from '../../state/writes/weights.ts'
 import type { State } from '../../state/state.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal } from '../access/access.ts'
@@ -48,7 +49,9 @@ export function batchRoute(app: FastifyInstance, state: State): void {
 
 /** Estimates the total cost of several writes in characters, for admission control. */
 export function loadOfAll(state: State, requests: readonly WriteRequest[]): Load {
-  return { weight: requests.reduce((sum, request) => sum + state.loadOf(request).weight, 0) }
+  const parts = requests.map((request) => state.loadOf(request))
+  const weight = parts.reduce((sum, part) => sum + WEIGHTS.batched + part.weight, 0)
+  return { ...parts.find(({ isPatch }) => isPatch), weight, parts }
 }
 
 /**

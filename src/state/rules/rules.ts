@@ -133,6 +133,11 @@ export class Rules {
     return this.#of('write').of(path)?.filter.write !== undefined
   }
 
+  /** True if a write filter or a schema applies, which must parse the data. */
+  judges(path: string): boolean {
+    return this.#rules.length > 0 && (this.hasWriteFilter(path) || !!this.#schemaOf(path))
+  }
+
   /** Runs the user's write filter and the schema check in steps, unless `known` has their result. */
   *judging(path: string, data: string, by: Writer | undefined, known?: Verdict): Steps<Verdict> {
     const write = this.#of('write').of(path)?.filter.write

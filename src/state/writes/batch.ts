@@ -20,17 +20,6 @@ export function ofItem(item: number, error: unknown): unknown {
   return error instanceof SkerryError ? new BatchError(item, error, error) : error
 }
 
-/** The estimated cost of a write or batch, in characters. */
-export interface Load {
-  /** Counts all the data that it processes, also the stored entry that it reads. */
-  readonly weight: number
-  /** The path that the request writes to; undefined for a batch. */
-  readonly path?: string
-  readonly isPatch?: boolean
-  /** Estimates how much the write enlarges its entry. Default 0. */
-  readonly growth?: number
-}
-
 /** Sums the lengths of the data and patches of writes. */
 export function charactersOf(writes: readonly { path: string; data?: string }[]): number {
   return writes.reduce((sum, { data = '' }) => sum + data.length, 0)

@@ -121,19 +121,6 @@ function tooManyMembers(): Error {
   return skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
 }
 
-/** Weighs a merge by member against a plain patch. It adds metadata for each member, and rebuilds the whole entry. */
-export const MERGE_FACTORS = { patch: 16, stored: 4 }
-
-/** Estimates the cost of decoding and rewriting an entry's per-field merge metadata, in characters of data. */
-export function membersWeight(entry: Entry | undefined): number {
-  return 8 * (entry?.members?.length ?? 0)
-}
-
-/** Estimates the CPU cost of merging a patch per field. The unit is the cost of writing one character. */
-export function mergingWeight(patch: string, held: Entry | undefined): number {
-  return 65_536 + 192 * patch.length + 24 * (held === undefined ? 0 : sizeOf(held))
-}
-
 function invalid(why: string): never {
   throw skerryError('PATCH_INVALID', why)
 }

@@ -7,23 +7,15 @@ import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
 import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
-import { charactersOf, DELETE, type Load } from './batch.ts'
+import { charactersOf, DELETE } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes.ts'
 import type { Rules, Verdict } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import {
-  amountsIn,
-  applyAddition,
-  checkEdit,
-  membersWeight,
-  MERGE_FACTORS,
-  mergeEdit,
-  mergingWeight,
-  operationsEdit,
-} from './members.ts'
+import { amountsIn, applyAddition, checkEdit, mergeEdit, operationsEdit } from './members.ts'
+import { type Load, membersWeight, mergingWeight, WEIGHTS } from './weights.ts'
 
 /**
  * The format of a patch: `merge`, a deep merge that removes nothing; `merge-patch`, RFC 7396; `json-patch`, RFC 6902;
@@ -119,10 +111,12 @@ export class Planner {
     if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT }
     const [isPatch, long] = [op === 'patch', this.#options.store.lengthOf?.(path) ?? 0]
     const held = isPatch && long === 0 ? this.#heldAt(path) : undefined
-    const factors = op === 'patch' && this.#merges(request, held) ? MERGE_FACTORS : undefined
-    const growth = (factors?.patch ?? 1) * charactersOf([request])
-    const stored = (factors?.stored ?? 1) * (held?.data?.length ?? 0) + membersWeight(held)
-    return { weight: growth + long + stored, growth, path, isPatch }
+    const merges = op === 'patch' && this.#merges(request, held)
+    const own = charactersOf([request])
+    const growth = (merges ? WEIGHTS.mergedPatch : 1) * own
+    const stored = (merges ? WEIGHTS.mergedEntry : 1) * (held?.data?.length ?? 0) + long
+    const judged = this.#options.rules.judges(path) ? WEIGHTS.judged * own : 0
+    return { weight: growth + stored + membersWeight(held) + judged, growth, path, isPatch }
   }
 
   /** Estimates the CPU cost of a write, as a number of characters to process. */

@@ -14,6 +14,9 @@ export const PART = 8 * HEAVY
 /** The weight of a changed path apart from its data. */
 export const ROW_WEIGHT = 4096
 
+/** The weight of each byte of a peer's metadata for merging by member, which is decoded and joined in the commit. */
+export const JOIN_WEIGHT = 32
+
 /** The number of records that a heavy request reads ahead before waiting requests may go between. */
 const READS_IN_TURN = 512
 
@@ -22,6 +25,7 @@ interface Item {
   readonly path: unknown
   readonly data?: string | null
   readonly expansion?: unknown
+  readonly members?: Uint8Array | undefined
 }
 
 /** Describes a request that lighter ones may overtake. */
@@ -100,10 +104,10 @@ export class Loads {
     return items.slice(from, Math.max(to, from + 1))
   }
 
-  #weightOf({ path, data, expansion }: Item): number {
+  #weightOf({ path, data, expansion, members }: Item): number {
     // Skip the stored size in a delete by glob. Its commit writes only a range tombstone.
     const old = typeof path === 'string' && !expansion ? this.#parts.engine.lengthOf(path) : 0
-    return ROW_WEIGHT + (data?.length ?? 0) + old
+    return ROW_WEIGHT + (data?.length ?? 0) + JOIN_WEIGHT * (members?.length ?? 0) + old
   }
 
   *#stages(items: readonly Item[], read: Map<string, Held>, own: Steps<void> | undefined): Stages {

@@ -3,9 +3,8 @@ import { atOnce, type Steps } from '../../core/turns.ts'
 import { Backlog, HEAVY } from '../../state/live/backlog.ts'
 import type { ChannelListener } from '../protocol/transport.ts'
 
-/** Bound the frames that wait for a slice. Beyond that, the oldest are passed on at once. */
-const MAX_WAITING_FRAMES = 1024
-const MAX_WAITING_BYTES = 4 * 1024 * 1024
+/** Bounds what waits for a slice. Beyond that, the oldest frames are passed on at once. */
+const MAX_WAITING = { frames: 1024, bytes: 4 * 1024 * 1024 }
 
 /**
  * Passes frames on in time slices while `isBusy` returns true, and always in order. Their work then shares the event
@@ -27,7 +26,7 @@ export function paced(env: Env, isBusy: () => boolean, listener: ChannelListener
       if (waiting.length === 0 && !(env.nextSlice && isBusy())) return listener.frame(frame)
       bytes += frame.length
       if (waiting.push(frame) === 1) slices.add(passingOn(), HEAVY)
-      while (waiting.length > MAX_WAITING_FRAMES || bytes > MAX_WAITING_BYTES) passOn()
+      while (waiting.length > MAX_WAITING.frames || bytes > MAX_WAITING.bytes) passOn()
     },
     closed(reason) {
       atOnce(passingOn())

@@ -29,9 +29,9 @@ export class PartReceiver implements PartListener {
    * @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID
    */
   take(part: Part): PartReceived {
-    const { id } = part
+    const { id, total } = part
     const upTo = this.#completeTexts.get(id)?.bytes ?? this.#partials.take(part, this)
-    this.isUnderWay = upTo < part.total
+    this.isUnderWay = upTo < total
     return { kind: 'part-received', id, upTo }
   }
 

@@ -1,4 +1,5 @@
 import { type Entry, sizeOf } from '../../../core/entry.ts'
+import { JOIN_WEIGHT } from '../../../store/commit/loads.ts'
 import type { PeerLedger } from '../../../store/epochs/peer-ledger.ts'
 import { joinMerged } from '../../../store/feed/merge.ts'
 import type { Merged, MergeSource } from '../../../store/replication.ts'
@@ -17,7 +18,10 @@ export function merging(
 ): Work<Merged> {
   const work: Work<Merged> = {
     paths: entries.map(({ path }) => path),
-    characters: entries.reduce((sum, entry) => sum + sizeOf(entry), 0),
+    characters: entries.reduce(
+      (sum, entry) => sum + sizeOf(entry) + JOIN_WEIGHT * (entry.members?.length ?? 0),
+      0,
+    ),
     // An import comes from no peer, so it needs no lease.
     fenced: source.peer !== '',
     *run(group) {
