@@ -3,6 +3,8 @@ import type { Redis } from 'ioredis'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Commit } from '../../src/store/store.ts'
 import { dataAt, put, set, version } from '../../tools/testing/store/scene.ts'
 import { aroundCommits, beforeNextCommit, code, holdNotices, sharedRedis, soon } from './scene.ts'
@@ -120,6 +122,41 @@ test('a small write waits for few of many additions to a wide entry', async () =
   expect(await dataAt(store, 'wide')).toContain('"n":21')
 })
 
+describe('a backlog of slow writes', () => {
+  /** Opens a store with ten entries of 20 kB. `slow` writes take 20 ms each. */
+  async function scene() {
+    const { store, env, commits } = await open()
+    await store.write(many(10, (path) => put(path, text(20_000))))
+    commits.length = 0
+    Object.assign(env, { nextSlice: async () => undefined })
+    const slow = (path: string) => store.write([{ path, decide: () => (env.advance(20), '1') }])
+    return { store, commits, slow }
+  }
+
+  test('takes several commits, and cheap writes go between, the lightest first', async () => {
+    const { store, commits, slow } = await scene()
+    const wider = () => store.write([put('wide/1', '1'), put('wide/2', '1')])
+    await Promise.all([...many(6, slow), wider(), set(store, 'small', '1')])
+    const all = ['many/0,many/1', 'small,wide/1,wide/2', 'many/2,many/3', 'many/4,many/5']
+    expect(pathsOf(commits)).toEqual(all)
+  })
+
+  test('on one small entry lets other paths go first, but no later write of its own', async () => {
+    const { store, commits, slow } = await scene()
+    await Promise.all([...many(9, () => slow('hot')), set(store, 'hot', '2'), set(store, 'b', '1')])
+    expect(pathsOf(commits).slice(0, 2)).toEqual(['hot,hot', 'hot,b'])
+    expect(await dataAt(store, 'hot')).toBe('2')
+  })
+
+  test('is overtaken by no push that would pass an earlier one', async () => {
+    const { store, commits, slow } = await scene()
+    const push = (name: string, characters: number) =>
+      store.write([{ path: () => name, decide: () => '1' }], characters)
+    await Promise.all([...many(4, slow), push('first', 100_000), push('second', 1)])
+    expect(pathsOf(commits).join()).toMatch(/many\/3,first,second$/)
+  })
+})
+
 test('the deliveries of one client keep their order', async () => {
   const { store, commits } = await open()
   const delivery = (path: string, stamp: bigint) => [{ path, stamp, decide: () => '1' }]
@@ -152,6 +189,23 @@ test("a peer's long batch takes several commits, and no checkpoint is saved befo
   const parts = [0, 1250, 2500, 3750].map((stored) => [stored, undefined])
   expect(seen).toEqual([...parts, [5000, 1]])
   expect([merged.changed, store.checkpoint('p', '**')?.seq]).toEqual([5000, 2])
+})
+
+test("a peer's entries with many counters take several commits, though they are short", async () => {
+  const { store, env, commits } = await open()
+  const peer = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'peer' })
+  const state = new State({ store: peer, env })
+  const amounts = JSON.stringify(Object.fromEntries(many(400, (name) => [name, 1])))
+  const paths = many(40, (path) => path)
+  for (const path of paths) {
+    await state.set(path, '{}')
+    await state.perform({ op: 'patch', form: 'add', path, data: amounts })
+  }
+  await store.merge(
+    paths.map((path) => peer.readNow(path)!),
+    { peer: 'peer' },
+  )
+  expect([commits.length > 1, pathsOf(commits).join()]).toEqual([true, paths.join()])
 })
 
 test('a checkpoint and a heavy write stay behind a merge that must be tried again', async () => {

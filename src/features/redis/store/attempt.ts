@@ -77,9 +77,11 @@ export interface AttemptContext {
   readonly seq: number
   readonly gcRevision: number
   known(path: string): Held | undefined
+  /** True once the attempt has taken so long that further requests should wait for the next commit. */
+  isOverdue(): boolean
 }
 
-/** Stages write requests into a new group commit until it is full. A request that throws is rejected. */
+/** Stages write requests into a new group commit until it is full or overdue. A request that throws is rejected. */
 export function* attempt<R extends Request>(
   requests: readonly R[],
   context: AttemptContext,
@@ -102,7 +104,8 @@ export function* attempt<R extends Request>(
   const accepted: Accepted<R>[] = []
   const postponed: R[] = []
   for (const request of requests) {
-    const ran = group.isFull ? 'postponed' : yield* run(request, group)
+    const isFull = group.isFull || (accepted.length > 0 && context.isOverdue())
+    const ran = isFull ? 'postponed' : yield* run(request, group)
     if (ran === 'postponed') postponed.push(request)
     else if (ran !== undefined) accepted.push(ran)
     yield

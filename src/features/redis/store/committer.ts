@@ -33,6 +33,9 @@ import { prepareSending } from './sending.ts'
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
 
+/** The time after which a commit takes no further request. A patch can cost far more than its size suggests. */
+export const GATHER_MS = 30
+
 /** The most changes of a large commit that listeners get in one call. Larger commits reach them in batches. */
 const CHANGES_AT_ONCE = PART / ROW_WEIGHT
 
@@ -173,7 +176,10 @@ export class Committer {
   }
 
   #attemptContext(grant: Grant | undefined): AttemptContext {
+    const { env } = this.#host
+    const endMs = env.monotonicMs() + GATHER_MS
     return {
+      isOverdue: () => env.monotonicMs() >= endMs,
       clock: this.#host.clock,
       grant,
       context: this.#host.context(),

@@ -5,7 +5,7 @@ import { skerryError } from '../../../core/errors.ts'
 import { HEAVY, PART, ROW_WEIGHT } from '../../../store/commit/loads.ts'
 import { MAX_GROUP, MAX_QUEUED } from '../../../store/commit/queue.ts'
 import type { Request, Work } from './attempt.ts'
-import type { Committer } from './committer.ts'
+import { type Committer, GATHER_MS } from './committer.ts'
 import type { Keyspace, Peeked } from './keyspace.ts'
 import { prioritized } from './priority.ts'
 
@@ -18,8 +18,14 @@ const MAX_MERGED = 128 * 1024
 /** The size up to which a merge is too cheap to count. */
 const TINY = 1024
 
+/** The size of the records that a light commit must still read, from which it takes no further request. */
+const MAX_UNLOADED = HEAVY / 2
+
+/** The weight up to which a request may overtake a backlog of light ones. */
+const CHEAP = 4 * ROW_WEIGHT
+
 /** The names of locks on things other than paths. A leading slash keeps them apart from paths. */
-const [HEAVY_LANE, LEASE, SENDER] = ['/heavy', '/lease', '/sender ']
+const [HEAVY_LANE, LEASE, SENDER, PATHLESS] = ['/heavy', '/lease', '/sender ', '/pathless']
 
 /** A barrier in the queue of small writes. It writes nothing, and completes after all earlier writes. */
 const BARRIER: Work<void> = { paths: [], isBehind: true, run: () => undefined }
@@ -141,22 +147,51 @@ export class Lanes {
   async #drain(): Promise<void> {
     // Let requests of the same event-loop turn share a group commit.
     await Promise.resolve()
-    while (this.#light.length > 0) await this.#prioritized(this.#commitGroup())
+    for (let fromMs = this.#env.monotonicMs(); this.#light.length > 0;) {
+      const hasBacklog = await this.#prioritized(this.#commitGroup(MAX_GROUP))
+      if (hasBacklog && this.#env.monotonicMs() - fromMs < GATHER_MS) continue
+      const cheap = hasBacklog ? this.#promoteCheap() : 0
+      if (cheap > 0) await this.#prioritized(this.#commitGroup(cheap))
+      fromMs = this.#env.monotonicMs()
+    }
     this.#draining = undefined
   }
 
-  async #commitGroup(): Promise<void> {
+  /** Moves the cheap requests that depend on no earlier one to the front, the lightest first. Returns their number. */
+  #promoteCheap(): number {
+    const taken = new Set<string>()
+    const [cheap, rest] = [[] as Queued[], [] as Queued[]]
+    for (const request of this.#light.splice(0)) {
+      const { work, stored } = request
+      // Keep pushes in order, although their paths are not known yet.
+      const locks = [...locksOf(work, false), ...(work.paths.length === 0 ? [PATHLESS] : [])]
+      const isFree = !work.isBehind && !work.fenced && !locks.some((lock) => taken.has(lock))
+      const lane = isFree && weightOf(work, stored) <= CHEAP ? cheap : rest
+      lane.push(request)
+      for (const lock of locks) taken.add(lock)
+    }
+    cheap.sort((a, b) => weightOf(a.work, a.stored) - weightOf(b.work, b.stored))
+    for (const request of [...cheap, ...rest]) this.#light.push(request)
+    return Math.min(cheap.length, MAX_GROUP)
+  }
+
+  /** Commits up to `most` light requests. Resolves to true if some that waited already are left. */
+  async #commitGroup(most: number): Promise<boolean> {
     let [count, unloaded] = [0, 0]
     for (const { stored, isLoaded } of this.#light) {
       if (!isLoaded) unloaded += stored
-      if (++count === MAX_GROUP || unloaded >= HEAVY) break
+      if (++count === most || unloaded >= MAX_UNLOADED) break
     }
     const group = this.#light.splice(0, count)
+    const isCut = this.#light.length > 0
     try {
       if (unloaded > 0) await this.#load(group.filter(({ isLoaded }) => !isLoaded))
-      this.#light.unshift(...(await this.#committer.commit(group)))
+      const postponed = await this.#committer.commit(group)
+      this.#light.unshift(...postponed)
+      return isCut || postponed.length > 0
     } catch (error) {
       for (const { reject } of group) reject(error)
+      return isCut
     }
   }
 
