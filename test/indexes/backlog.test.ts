@@ -33,6 +33,32 @@ test.each([
   expect([await writing, indexes.status()[0]!.entries]).toEqual([writes.length, writes.length])
 })
 
+test('a write to another path does not wait for the index, though it shares the commit', async () => {
+  const { store, giveSlices } = await sliced()
+  const answered: string[] = []
+  const write = (path: string, data: string) =>
+    store.write([put(path, data)]).then(() => answered.push(path))
+  const commits = vi.fn()
+  store.watch(commits)
+  const writing = [write('a/0', `{"text":"${'x'.repeat(300_000)}","n":0}`), write('other', '1')]
+  await expect.poll(() => answered).toEqual(['other'])
+  giveSlices()
+  await Promise.all(writing)
+  expect(commits).toHaveBeenCalledOnce()
+})
+
+test('a write waits for the index and for the work of a later listener on its path', async () => {
+  const { store, giveSlices } = await sliced()
+  store.watch((_commit, delay) => delay?.(Promise.resolve(), ['a/0']))
+  const answered = vi.fn()
+  const writing = store.write([put('a/0', `{"text":"${'x'.repeat(300_000)}"}`)]).then(answered)
+  await expect.poll(() => store.seq).toBe(1)
+  await store.write([put('other', '1')])
+  expect(answered).not.toHaveBeenCalled()
+  giveSlices()
+  await writing
+})
+
 test('queries and unique values count a commit that is not indexed yet', async () => {
   const { store, values } = await sliced()
   const write = async (from: number) => {

@@ -15,6 +15,9 @@ const MAX_NAMED = 10
 /** The number of entries that are added to an index together. */
 const BATCH = 256
 
+/** The most paths whose writers alone wait for the index. Beyond that, all writers of the commit do. */
+const MAX_DELAYED_PATHS = 2048
+
 /** The size limit, in characters, for indexing a commit's entries at once. Larger commits are indexed in slices. */
 const LONG_CHANGES = 256 * 1024
 
@@ -203,7 +206,7 @@ export class Index {
       .then(() => turns.run(steps))
       .catch((error: unknown) => throwLater(env, error))
     // Hold back the writer's answer, or its next commit would have to finish this work.
-    delay?.(work)
+    delay?.(work, changed.length > MAX_DELAYED_PATHS ? undefined : changed.map(({ path }) => path))
   }
 
   *#applying(changed: readonly Changed[], targets: ReadonlySet<Rows>): Steps<void> {

@@ -42,7 +42,7 @@ export class Staging {
   /** The principal of the current write, if known. */
   protected by: Writer | undefined
   /** The work of listeners that the answer to a write waits for, by path. The key `''` applies to all writes. */
-  readonly #delays = new Map<string, Promise<void>>()
+  readonly #delays = new Map<string, Promise<void>[]>()
   readonly #callbacks: (() => void)[] = []
   readonly #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
   readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks]
@@ -103,7 +103,7 @@ export class Staging {
   }
 
   readonly delay: Delay = (work, paths = ['']) => {
-    for (const path of paths) this.#delays.set(path, work)
+    for (const at of paths) if (!this.#delays.get(at)?.push(work)) this.#delays.set(at, [work])
   }
 
   /**
