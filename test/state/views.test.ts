@@ -66,6 +66,21 @@ test('versions rise when the clock steps back', async () => {
   expect(watcher.versions[1]! > watcher.versions[0]!).toBe(true)
 })
 
+test('the read filter of each new view starts in a slice of its own', async () => {
+  const read = vi.fn((_path: string, entry: { data: unknown }) => entry)
+  const { env, state, values, pass } = await scene({ filters: { 'a/*': { read } } })
+  await Promise.all([state.set('a/1', '1'), state.set('a/2', '2')])
+  const waiting: (() => void)[] = []
+  Object.assign(env, { nextSlice: () => new Promise<void>((resume) => waiting.push(resume)) })
+  for (const path of ['a/1', 'a/2']) values.watch(path)
+  const calls = [await pass().then(() => read.mock.calls.length)]
+  for (const resume of waiting.splice(0)) {
+    resume()
+    calls.push(await pass().then(() => read.mock.calls.length))
+  }
+  expect(calls).toEqual([0, 1, 2])
+})
+
 test('a watch waits for beforeRead, and fails with it', async () => {
   const beforeRead = async (path: string) => {
     await new Promise(setImmediate)

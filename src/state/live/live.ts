@@ -223,6 +223,8 @@ export class Live {
         entries.push(entry)
       })
       const filter = this.#filterOf(view)
+      // Start a filter in a slice, since many views may load in one turn.
+      if (filter) await this.#env.nextSlice?.(false)
       const turns = new Turns(this.#env)
       const contents = filter
         ? await contentsOf(view, await turns.run(filter.initial(entries)), turns)
