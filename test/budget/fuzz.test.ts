@@ -105,6 +105,7 @@ async function inStep(one: CappedNode, other: CappedNode): Promise<void> {
 /** Sends a request or message, and resolves to the status of its answer. */
 async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
   if (Array.isArray(ask)) return node.status(...ask)
+  if (typeof ask === 'object') for (const write of ask.before ?? []) await node.status(...write)
   if (typeof ask === 'object' && 'herd' in ask) {
     return Math.max(200, ...(await Promise.all(ask.herd.map((one) => statusOf(node, one)))))
   }

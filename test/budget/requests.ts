@@ -2,11 +2,14 @@ import { Random } from '../../sim/random.ts'
 import type { Plain } from './node.ts'
 import { many, SHAPES } from './shapes.ts'
 
+/** Lists the writes that must be answered first. */
+type Prepared = { readonly before?: Plain[] }
+
 /** Many small requests on one connection. */
-export type Burst = { readonly pipelined: Plain[] } | { readonly messages: string[] }
+export type Burst = Prepared & ({ readonly pipelined: Plain[] } | { readonly messages: string[] })
 
 /** Small requests of one kind, each on a connection of its own. */
-export type Herd = { readonly herd: (Plain | string)[] }
+export type Herd = Prepared & { readonly herd: (Plain | string)[] }
 
 /** A request by HTTP, a message on the socket of a client, or many of either. */
 export type Ask = Plain | string | Burst | Herd
@@ -180,6 +183,25 @@ export class Requests {
     'add, burst': () => this.#edits('add', 'box/e', 400),
     'add, burst on many entries': () => this.#edits('add', 'burst/#', 100),
     'patch, burst': () => this.#edits('patch', 'box/e', 400),
+    'patch, burst on stored entries': () =>
+      this.#onStored(this.#pick(['patch', 'add', 'set']), 'burst/#'),
+    'watch, burst on filtered entries': () => this.#onStored('watch', 'filtered/#'),
+    'POST /{path}, herd': () => {
+      const [parent, data] = [this.#pick(['listed', 'filtered', 'box']), this.#medium()]
+      return this.#flock(100, (at) => ['POST', `${parent}/herd${at % 10}`, data])
+    },
+    'POST /_skerry/batch, herd': () => {
+      const add = (at: number) => `{"op":"patch","form":"add","path":"box/f","data":{"n${at}":1}}`
+      const sets = many(1 + this.#upTo(999), (at) => `{"op":"set","path":"burst/s${at}","data":1}`)
+      const batches = this.#random.chance(0.5)
+        ? this.#flock(200, (at) => ['POST', '_skerry/batch', `[${add(at)}]`])
+        : this.#flock(20, () => ['POST', '_skerry/batch', `[${sets}]`])
+      return { ...batches, before: [['POST', 'box/f', '{}']] }
+    },
+    'deliver, herd': () => {
+      const adds = () => many(10, (at) => this.#offline('add', `{"n${at}":1}`, 'box/g'))
+      return { ...this.#flock(40, () => this.#delivery(adds())), before: [['POST', 'box/g', '{}']] }
+    },
     'watch, burst': () => this.#burst('watch', 'many/#', 'none/#/*', `none/#/*${OPTIONS[2]}`),
     ...Object.fromEntries([1, 2, 3].map((n) => [`GET /{path}, herd ${n}`, () => this.#herd()])),
     get: () => message('get', this.#path()),
@@ -264,6 +286,29 @@ export class Requests {
     const sets = [...new Set(paths)].map((each) => message('set', each, wide, 2))
     const edits = paths.map((each, at) => message(op, each, `{"new${at}":1}`, paths.length - at))
     return { messages: [...sets, ...edits] }
+  }
+
+  /** Builds a burst of small messages, each for an entry that is stored already. */
+  #onStored(op: string, path: string): Burst {
+    const paths = Array.from({ length: 1 + this.#upTo(60) }, (_, at) => path.replace('#', `${at}`))
+    const [stored, data] = [this.#medium(), op === 'watch' ? undefined : '{"new":1}']
+    return {
+      before: paths.map((each) => ['POST', each, stored]),
+      messages: [
+        ...paths.map((each, at) => message(op, each, data, at + 2)),
+        message('get', paths.at(-1)!),
+      ],
+    }
+  }
+
+  /** Builds up to `most` requests that are sent at once. */
+  #flock(most: number, make: (at: number) => Plain | string): Herd {
+    return { herd: Array.from({ length: 1 + this.#upTo(most - 1) }, (_, at) => make(at)) }
+  }
+
+  /** An object that is just too short to count as large. */
+  #medium(): string {
+    return `{${many(this.#upTo(4500), (at) => `"name${at + 9}":1`)}}`
   }
 
   /** Draws a size: tiny, anywhere up to the limit, or the limit itself. */
