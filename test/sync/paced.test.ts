@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { paced } from '../../src/sync/link/paced.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
@@ -10,7 +9,7 @@ function sliced(env: VirtualEnv) {
   Object.assign(env, { nextSlice: () => new Promise<void>((resume) => waiting.push(resume)) })
   return async (): Promise<void> => {
     for (const resume of waiting.splice(0)) resume()
-    await nextTurn()
+    await new Promise(setImmediate)
   }
 }
 

@@ -1,4 +1,4 @@
-import { type Entry, sizeOf } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { countMembers, joinMembers, membersIn } from '../../core/json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, plus } from '../../core/members/amount.ts'
