@@ -39,7 +39,7 @@ async function scene() {
     return most
   }
   const read = async (path: string) => JSON.parse((await node.store.read(path))!.data!) as object
-  /** Sends requests on a connection each, and resolves to the number of writes in the largest commit. */
+  /** Sends concurrent POSTs on separate connections. Resolves to the most writes in one commit. */
   const herd = async (
     path: (at: number) => string,
     body: (at: number) => string,

@@ -2,7 +2,7 @@ import { Random } from '../../sim/random.ts'
 import type { Plain } from './node.ts'
 import { many, SHAPES } from './shapes.ts'
 
-/** Lists the writes that must be answered first. */
+/** Lists setup writes. The fuzzer awaits them before it sends the burst or herd. */
 type Prepared = { readonly before?: Plain[] }
 
 /** Many small requests on one connection. */
@@ -306,7 +306,7 @@ export class Requests {
     return { herd: Array.from({ length: 1 + this.#upTo(most - 1) }, (_, at) => make(at)) }
   }
 
-  /** An object that is just too short to count as large. */
+  /** Builds an object of under 64 KiB, the size from which a request needs a memory reservation. */
   #medium(): string {
     return `{${many(this.#upTo(4500), (at) => `"name${at + 9}":1`)}}`
   }

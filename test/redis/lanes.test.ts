@@ -123,7 +123,7 @@ test('a small write waits for few of many additions to a wide entry', async () =
 })
 
 describe('a backlog of slow writes', () => {
-  /** Opens a store with ten entries of 20 kB. `slow` writes take 20 ms each. */
+  /** Opens a store with ten entries of 20 kB. Each write by `slow` advances the virtual clock by 20 ms. */
   async function scene() {
     const { store, env, commits } = await open()
     await store.write(many(10, (path) => put(path, text(20_000))))

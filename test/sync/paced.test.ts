@@ -13,7 +13,7 @@ function sliced(env: VirtualEnv) {
   }
 }
 
-/** A paced listener whose frames take 5 ms each. It notes their lengths. */
+/** Makes a paced listener that records the length of each frame. A frame takes 5 ms of virtual time. */
 function scene() {
   const [env, heard, link] = [new VirtualEnv(), [] as (number | string)[], { isBusy: true }]
   const slice = sliced(env)

@@ -15,7 +15,7 @@ const MAX_NAMED = 10
 /** The number of entries that are added to an index together. */
 const BATCH = 256
 
-/** The most paths whose writers alone wait for the index. Beyond that, all writers of the commit do. */
+/** Limits per-path waiting for the index. If more paths change, all writes of the commit wait for it. */
 const MAX_DELAYED_PATHS = 2048
 
 /** The size limit, in characters, for indexing a commit's entries at once. Larger commits are indexed in slices. */

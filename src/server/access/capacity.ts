@@ -215,7 +215,7 @@ export class Capacity {
     }
   }
 
-  /** Runs `steps` in time slices, unless their input is so small that many such inputs fit into one turn. */
+  /** Runs `steps` in time slices, or at once if their input has less than 8 KiB. */
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
     return bytes < 8 * TINY_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
   }

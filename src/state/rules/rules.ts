@@ -133,7 +133,7 @@ export class Rules {
     return this.#of('write').of(path)?.filter.write !== undefined
   }
 
-  /** True if a write filter or a schema applies, which must parse the data. */
+  /** Returns true if writes to `path` are parsed for a write filter or a schema. */
   judges(path: string): boolean {
     return this.#rules.length > 0 && (this.hasWriteFilter(path) || !!this.#schemaOf(path))
   }

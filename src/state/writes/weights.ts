@@ -10,7 +10,7 @@ export const WEIGHTS = { mergedPatch: 16, mergedEntry: 4, judged: 8, batched: 25
 export interface Load {
   /** Counts all the data that it processes, also the stored entry that it reads. */
   readonly weight: number
-  /** The path that the request writes to. For a batch, that of its first patch. */
+  /** Names the written path. A batch names the path of its first patch, and queues with other patches of it. */
   readonly path?: string
   readonly isPatch?: boolean
   /** Estimates how much the write enlarges its entry. Default 0. */

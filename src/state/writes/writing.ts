@@ -106,6 +106,7 @@ export class Planner {
     return new Rewriting(this.#options.maxDataCharacters, characters)
   }
 
+  /** Estimates the cost of a write before it runs, for admission control. */
   loadOf(request: WriteRequest): Load {
     const { op, path } = request
     if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT }

@@ -14,7 +14,7 @@ export const PART = 8 * HEAVY
 /** The weight of a changed path apart from its data. */
 export const ROW_WEIGHT = 4096
 
-/** The weight of each byte of a peer's metadata for merging by member, which is decoded and joined in the commit. */
+/** Weighs each byte of a replicated entry's merge metadata, since the commit must decode and merge it. */
 export const JOIN_WEIGHT = 32
 
 /** The number of records that a heavy request reads ahead before waiting requests may go between. */

@@ -3,7 +3,7 @@ import { atOnce, type Steps } from '../../core/turns.ts'
 import { Backlog, HEAVY } from '../../state/live/backlog.ts'
 import type { ChannelListener } from '../protocol/transport.ts'
 
-/** Bounds what waits for a slice. Beyond that, the oldest frames are passed on at once. */
+/** Limits the queue of received frames. Beyond it, the oldest frames are handled at once. */
 const MAX_WAITING = { frames: 1024, bytes: 4 * 1024 * 1024 }
 
 /**

@@ -14,7 +14,7 @@ const MIN_COMPLETE_TEXTS = 4
 
 /** Receives large values in chunks. Keeps each value until a later message brings the entry that it belongs to. */
 export class PartReceiver implements PartListener {
-  /** True while the latest value lacks parts. */
+  /** Stays true from the first part of an upload until its last part has arrived. */
   isUnderWay = false
   readonly #partials: Partials
   readonly #completeTexts = new Map<string, { readonly text: string; readonly bytes: number }>()

@@ -22,9 +22,9 @@ interface Transfer {
   readonly bytes: Uint8Array
   sent: number
   acknowledged: number
-  /** Counts the answers still due to earlier uploads. They say nothing of this one, even if its value is the same. */
+  /** Counts the pending acknowledgements of earlier uploads. Ignore them: an equal value has the same id. */
   outdated: number
-  /** The part that measures the round-trip time: its end offset, and the time at which it was sent. */
+  /** Records one part's end offset and send time, to measure the round trip. */
   timedPart?: { readonly upTo: number; readonly atMs: number } | undefined
   readonly done: () => void
   readonly failed: (error: SkerryError) => void
@@ -42,7 +42,7 @@ interface Uploaded {
 export class PartSender {
   /** The size threshold, in characters, from which an entry's value is uploaded in chunks. */
   readonly partsFrom: number
-  /** Counts the parts without an answer. The peer answers each part once, in order. */
+  /** Counts the unacknowledged parts. The peer acknowledges each part once, in order. */
   unanswered = 0
   readonly #partBytes: number
   readonly #env: Env

@@ -77,7 +77,7 @@ export interface AttemptContext {
   readonly seq: number
   readonly gcRevision: number
   known(path: string): Held | undefined
-  /** True once the attempt has taken so long that further requests should wait for the next commit. */
+  /** Returns true once the time for filling this group commit has run out. */
   isOverdue(): boolean
 }
 

@@ -33,7 +33,7 @@ import { prepareSending } from './sending.ts'
 /** The number of extra timestamps that a commit reserves for a retry, in case the retry needs more. */
 const SPARE_STAMPS = 16
 
-/** The time after which a commit takes no further request. A patch can cost far more than its size suggests. */
+/** Limits the time for filling a group commit, since the size of a patch does not show its CPU cost. */
 export const GATHER_MS = 30
 
 /** The most changes of a large commit that listeners get in one call. Larger commits reach them in batches. */

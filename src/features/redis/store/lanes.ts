@@ -18,10 +18,10 @@ const MAX_MERGED = 128 * 1024
 /** The size up to which a merge is too cheap to count. */
 const TINY = 1024
 
-/** The size of the records that a light commit must still read, from which it takes no further request. */
+/** Limits the bytes of stored records that one group commit fetches. The last request may exceed it. */
 const MAX_UNLOADED = HEAVY / 2
 
-/** The weight up to which a request may overtake a backlog of light ones. */
+/** Limits the estimated size, in characters, of a write that may jump the queue. */
 const CHEAP = 4 * ROW_WEIGHT
 
 /** The names of locks on things other than paths. A leading slash keeps them apart from paths. */
@@ -157,13 +157,13 @@ export class Lanes {
     this.#draining = undefined
   }
 
-  /** Moves the cheap requests that depend on no earlier one to the front, the lightest first. Returns their number. */
+  /** Moves small writes to the head of the queue, unless they depend on an earlier write. Returns their number. */
   #promoteCheap(): number {
     const taken = new Set<string>()
     const [cheap, rest] = [[] as Queued[], [] as Queued[]]
     for (const request of this.#light.splice(0)) {
       const { work, stored } = request
-      // Keep pushes in order, although their paths are not known yet.
+      // Give all pushes one lock, so that they keep their order. Their paths are generated only in the commit.
       const locks = [...locksOf(work, false), ...(work.paths.length === 0 ? [PATHLESS] : [])]
       const isFree = !work.isBehind && !work.fenced && !locks.some((lock) => taken.has(lock))
       const lane = isFree && weightOf(work, stored) <= CHEAP ? cheap : rest
@@ -175,7 +175,7 @@ export class Lanes {
     return Math.min(cheap.length, MAX_GROUP)
   }
 
-  /** Commits up to `most` light requests. Resolves to true if some that waited already are left. */
+  /** Commits at most `most` queued writes as a group. Resolves to true if the group had no room for all of them. */
   async #commitGroup(most: number): Promise<boolean> {
     let [count, unloaded] = [0, 0]
     for (const { stored, isLoaded } of this.#light) {
