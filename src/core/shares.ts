@@ -39,10 +39,11 @@ export class Shares {
 
   /**
    * Acquires part of the shared resource for the caller `name`. Resolves to a function that releases that part.
-   * @param asked the amount wanted; capped at the per-caller quota
+   * @param asked the amount wanted; rounded up to a whole number from 1, and capped at the per-caller quota
    */
   take(name: string, asked: number): Promise<() => void> {
-    const amount = Math.min(asked, this.#options.each)
+    // Keep sums exact and above 0, since a caller whose sum is 0 is forgotten.
+    const amount = Math.min(Math.ceil(asked) || 1, this.#options.each)
     let caller = this.#callers.get(name)
     if (caller === undefined) this.#callers.set(name, (caller = { held: 0, waiting: [] }))
     const { waiting } = caller

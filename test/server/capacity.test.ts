@@ -190,6 +190,17 @@ test("a caller's sliced patches of many entries run a few at a time, and leave r
   await Promise.all([...['a2', 'a3', 'b1'].map(end), ...all])
 })
 
+test.each([[[0, 0]], [[0, 5]], [[0.1, 0.2, 0.3]]])(
+  'the shares %j are given back in full, and the whole quota is free again',
+  async (amounts) => {
+    const shares = new Shares({ total: 10, each: 10 })
+    const releases = await Promise.all(amounts.map((amount) => shares.take('c', amount)))
+    for (const release of releases.reverse()) release()
+    expect(shares.held).toBe(0)
+    await shares.take('c', 10)
+  },
+)
+
 test('tiny writes run at once however many others do, and count for nothing', async () => {
   const capacity = new Capacity()
   const write = (weight: number) =>
