@@ -2,6 +2,7 @@ import type { Author } from './author.ts'
 import { parseInt64 } from './json.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
+import { detached } from './text.ts'
 
 export const NODE_ID = /^[A-Za-z0-9_.-]{1,64}$/
 
@@ -101,5 +102,5 @@ export function entryOf(
   if (data === undefined) throw skerryError('JSON_INVALID', 'an entry needs data')
   const created = parseInt64(members.get('created') ?? '0')
   const updated = parseInt64(members.get('updated') ?? '0')
-  return { path: at, created, updated, origin, data }
+  return { path: detached(at), created, updated, origin, data: detached(data) }
 }

@@ -14,3 +14,11 @@ const HIGH = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’�
 export function fromLatin1(text: string): string {
   return text.replace(/[\x80-\x9f]/g, (sign) => HIGH[sign.charCodeAt(0) - 0x80]!)
 }
+
+/** The length from which a text is at least a quarter of any request, so a copy would free little. */
+const MAX_DETACHED = 4 * 1024 * 1024
+
+/** Copies a text that will be kept. A substring of 13 or more characters keeps its whole source in V8's heap. */
+export function detached(text: string): string {
+  return text.length < 13 || text.length >= MAX_DETACHED ? text : [text[0], text.slice(1)].join('')
+}

@@ -16,7 +16,6 @@ import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
 import type { RunningEvictor, StateOptions } from './options.ts'
 import { queryOf, type Range } from './reads/range.ts'
-import { storedEntry } from './rules/read-filter.ts'
 import { Queries } from './reads/queries.ts'
 import { Search } from './reads/search.ts'
 import { type HistoryOptions, HistoryReader, type PathVersions } from './reads/history-reader.ts'
@@ -160,12 +159,12 @@ export class State extends Queries {
 
   /** The version id of an entry, which is the same on every node. */
   versionOf(entry: Entry): string {
-    return this.parts.versions.of(storedEntry(entry))
+    return this.parts.versions.of(entry)
   }
 
   /** True if the entry has one of the versions; `*` matches any. */
   isVersion(entry: Entry, versions: string | readonly string[]): boolean {
-    return this.parts.versions.names(versions, storedEntry(entry))
+    return this.parts.versions.names(versions, entry)
   }
 
   /** Creates or overwrites the entry at `path` with the JSON text `data`, and returns the written entry. */

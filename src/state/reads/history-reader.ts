@@ -7,7 +7,6 @@ import { assertPattern, isGlob } from '../../core/path.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { HistoryStore } from '../../store/history.ts'
 import type { HistoryPage } from '../../store/store.ts'
-import { storedEntry } from '../rules/read-filter.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Versions } from '../writes/version.ts'
 
@@ -67,6 +66,8 @@ export class HistoryReader {
   readonly #store: EntryStore & HistoryStore
   readonly #rules: Rules
   readonly #versions: Versions
+  /** The stored version of each one that a read filter has changed. */
+  readonly #stored = new WeakMap<Entry, Entry>()
   readonly #clearHooks: ((pattern: string) => Promise<void>)[] = []
 
   constructor(store: EntryStore & HistoryStore, rules: Rules, versions: Versions) {
@@ -105,7 +106,7 @@ export class HistoryReader {
       const page = await this.read(path, options)
       for (const { entry } of page.versions.filter((each) => each.version === version)) {
         // An eviction has the same version id as the entry that it deleted.
-        const { data } = storedEntry(entry)
+        const { data } = this.#stored.get(entry) ?? entry
         if (data !== null) return data
         deleted = true
       }
@@ -137,8 +138,11 @@ export class HistoryReader {
     first: boolean,
   ): Promise<PathVersion[] | undefined> {
     const reader = this.#rules.reader(path)
-    const show = async (entry: Entry): Promise<Entry | undefined> =>
-      entry.data === null || reader === undefined ? entry : (await reader.all([entry]))[0]
+    const show = async (entry: Entry): Promise<Entry | undefined> => {
+      const [shown] = entry.data === null || !reader ? [entry] : await reader.all([entry])
+      if (shown && shown !== entry) this.#stored.set(shown, entry)
+      return shown
+    }
     const present = current && (await show(current))
     if (current !== undefined && present === undefined) return undefined
     const shown: PathVersion[] = []
@@ -152,7 +156,7 @@ export class HistoryReader {
   }
 
   #version(entry: Entry, kind: PathVersion['kind'], keptAt: bigint | undefined): PathVersion {
-    const stored = storedEntry(entry)
+    const stored = this.#stored.get(entry) ?? entry
     const writer = this.#versions.writerOf(stored)
     const members = stored.members === undefined ? [] : this.#members(stored, entry)
     const version = { version: this.#versions.of(stored), kind, entry, writer, keptAt }

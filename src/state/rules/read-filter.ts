@@ -1,4 +1,5 @@
-import { type Entry, sizeOf } from '../../core/entry.ts'
+import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
+import { detached } from '../../core/text.ts'
 import type { Steps } from '../../core/turns.ts'
 import { restating } from './exact.ts'
 import type { StateEntry } from '../../core/value.ts'
@@ -6,13 +7,8 @@ import { parsingEntry } from './filters.ts'
 import type { Hooks } from '../hooks.ts'
 import type { Rule, RuleMatcher } from './rule.ts'
 
-/** Maps each entry that a read filter has modified to the original, stored entry. */
-const stored = new WeakMap<Entry, Entry>()
-
-/** Returns an entry as it is stored, without the changes that read filters made to it. */
-export function storedEntry(entry: Entry): Entry {
-  return stored.get(entry) ?? entry
-}
+/** The hash of the stored data of each filtered entry from a pivot peer. Its version id is made of that hash. */
+export const storedHashes = new WeakMap<object, string>()
 
 /** Applies the user's read filters, which hide entries or change their data, to the reads of one path or glob. */
 export class ReadFilter {
@@ -20,6 +16,7 @@ export class ReadFilter {
   readonly #read: RuleMatcher
   readonly #readList: RuleMatcher
   readonly #hooks: Hooks
+  readonly #hash: Hash
   /** True if a `readList` filter overlaps the pattern. An entry's visibility may then depend on other entries. */
   readonly comparesEntries: boolean
 
@@ -27,11 +24,13 @@ export class ReadFilter {
     pattern: string,
     reads: { read: RuleMatcher; readList: RuleMatcher; comparesEntries: boolean },
     hooks: Hooks,
+    hash: Hash,
   ) {
     this.#pattern = pattern
     this.#read = reads.read
     this.#readList = reads.readList
     this.#hooks = hooks
+    this.#hash = hash
     this.comparesEntries = reads.comparesEntries
   }
 
@@ -137,8 +136,10 @@ export class ReadFilter {
   *#shown(hook: string, entry: Entry, { data }: { readonly data: unknown }): Steps<Entry> {
     const text = yield* this.#hooks.guard(hook, entry.path, restating(entry.data!, data))
     if (text === entry.data) return entry
-    const changed = { ...entry, data: text }
-    stored.set(changed, storedEntry(entry))
+    // Keep no reference to the stored data, since lists and views count only what is shown.
+    const changed = { ...entry, data: detached(text) }
+    if (entry.origin === '')
+      storedHashes.set(changed, storedHashes.get(entry) ?? this.#hash(entry.data!))
     return changed
   }
 }

@@ -66,6 +66,7 @@ export class Rules {
   readonly #static: boolean
   readonly #readOnly: readonly string[]
   readonly #hooks: Hooks
+  readonly #hash: Env['hash']
   readonly #matchers = new Map<Kind, RuleMatcher>()
   readonly #schemas = new Map<Rule, Schema>()
 
@@ -78,6 +79,7 @@ export class Rules {
     this.#readOnly = readOnly
     this.#static = isStatic
     this.#hooks = new Hooks(env, report)
+    this.#hash = env.hash
     for (const rule of this.#rules) {
       const { pattern, filter } = rule
       if (filter.schema === undefined) continue
@@ -186,7 +188,7 @@ export class Rules {
       )
     const comparesEntries = touches(readList, 'readList')
     if (!comparesEntries && !touches(read, 'read')) return undefined
-    return new ReadFilter(pattern, { read, readList, comparesEntries }, this.#hooks)
+    return new ReadFilter(pattern, { read, readList, comparesEntries }, this.#hooks, this.#hash)
   }
 
   /**

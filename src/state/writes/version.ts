@@ -2,6 +2,7 @@ import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { versionIn } from '../../core/members/entries.ts'
 import { lastWrite } from '../../core/members/version.ts'
+import { storedHashes } from '../rules/read-filter.ts'
 
 /** The prefix that marks a write's origin (its writer id) as a client. Other writers' ids never have it. */
 export const CLIENT_ORIGIN = 'client.'
@@ -61,9 +62,10 @@ export class Versions {
     return typeof versions === 'string' ? versions === version : versions.includes(version)
   }
 
-  #digest({ origin, data }: Pick<Entry, 'origin' | 'data'>): string {
+  #digest(entry: Pick<Entry, 'origin' | 'data'>): string {
+    const { origin, data } = entry
     // Hash the data too: a pivot peer has no origin, and may use a stamp twice.
-    if (origin === '') return this.#hash(data ?? '').slice(0, 8)
+    if (origin === '') return (storedHashes.get(entry) ?? this.#hash(data ?? '')).slice(0, 8)
     let digest = this.#digests.get(origin)
     if (digest === undefined) {
       if (this.#digests.size === MAX_ORIGINS) this.#digests = new Map()

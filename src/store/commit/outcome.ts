@@ -2,6 +2,7 @@ import { type AuthorFields, withAuthor } from '../../core/author.ts'
 import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { HybridClock } from '../../core/hlc.ts'
+import { detached } from '../../core/text.ts'
 import type { Held } from '../held.ts'
 import type { Written } from '../store.ts'
 
@@ -30,14 +31,15 @@ export interface Hand extends AuthorFields {
 /** A local write that is ready to commit: its final data, and its proposed timestamp (`next`). */
 export type Decided = Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { readonly next: bigint }
 
-/** Builds the version that replaces the current entry, `seen`. If `data` is null, builds a tombstone. */
+/** Builds the version that replaces the current entry, `seen`. If `text` is null, builds a tombstone. */
 export function versionOf(
-  path: string,
+  at: string,
   seen: Pick<Entry, 'created'> | undefined,
-  data: string | null,
+  text: string | null,
   hand: Hand,
 ): Entry {
   const { stamp, origin } = hand
+  const [path, data] = [detached(at), text && detached(text)]
   if (data === null) return withAuthor(tombstone(path, stamp, origin), hand)
   const updated = seen === undefined ? 0n : stamp
   return withAuthor({ path, created: seen?.created ?? stamp, updated, origin, data }, hand)

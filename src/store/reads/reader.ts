@@ -54,7 +54,7 @@ export class Reader implements OrderedReads, CreationIndex {
     const cached = this.#cached(path)
     if (cached !== undefined) return cached
     const held = this.#engine.held(path)
-    if (held !== undefined) this.#keep(path, held)
+    if (held !== undefined) this.#keep(held)
     return held
   }
 
@@ -70,7 +70,7 @@ export class Reader implements OrderedReads, CreationIndex {
       if (!isDue()) return
       this.#loading = path
       const [held] = await allOf(this.#engine.walk({ by: 'path', pattern: path, limit: 1 }))
-      if (held?.entry.path === this.#loading) this.#keep(path, held)
+      if (held?.entry.path === this.#loading) this.#keep(held)
     }
     // Take turns, since each record is held in memory between its slices.
     return this.#inTurn(load).catch(() => undefined)
@@ -104,7 +104,7 @@ export class Reader implements OrderedReads, CreationIndex {
     if (records.has(this.#loading) || collected.has(this.#loading)) this.#loading = ''
     const isCopy = records.size >= COPY_RECORDS
     for (const [path, held] of records) {
-      if (!isCopy || group.replaced(path) !== undefined) this.#keep(path, held)
+      if (!isCopy || group.replaced(path) !== undefined) this.#keep(held)
     }
     for (const path of collected.keys())
       for (const kept of [this.#cache, this.#long]) kept.delete(path)
@@ -211,8 +211,8 @@ export class Reader implements OrderedReads, CreationIndex {
     return this.#cache.get(path) ?? this.#long.get(path)?.deref()
   }
 
-  #keep(path: string, held: Held): void {
-    const size = sizeOf(held.entry)
+  #keep(held: Held): void {
+    const [{ path }, size] = [held.entry, sizeOf(held.entry)]
     this.#cache.set(path, held, size + OVERHEAD)
     if (size >= LONG_CHARACTERS) this.#long.set(path, new WeakRef(held))
     else this.#long.delete(path)

@@ -1,3 +1,4 @@
+import { detached } from '../../../core/text.ts'
 import type { CancelTimer, Env } from '../../../core/env.ts'
 import { skerryError, type SkerryError } from '../../../core/errors.ts'
 import { serial } from '../../../core/serial.ts'
@@ -217,8 +218,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       if (found.length === 0) break
       below = found.at(-1)![0]
       for (const [key, text] of found) {
-        // Copy the prefix: V8 would keep the whole event in memory for a substring of it.
-        const cut = text.length > characters ? text.slice(0, characters).split('').join('') : text
+        const cut = text.length > characters ? detached(text.slice(0, characters)) : text
         latest.push([key.slice(EVENTS.length), cut])
       }
     }
