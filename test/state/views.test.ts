@@ -129,6 +129,7 @@ test.each([
 ])('the memory of the view %s %j is free again after deletes', async (pattern, range) => {
   const { values, fill, watch, pass } = await watched({ maxWatchedCharacters: 1000 })
   const watcher = watch(pattern, range)
+  await watcher.frames(1)
   for (let round = 0; round < 3; round++) {
     await fill(9)
     await values.delete('a/0')

@@ -20,10 +20,49 @@ export class WatchBudget {
   /** Charges memory to a caller; negative `bytes` refund it. */
   add(caller: string | undefined, bytes: number): void {
     this.#bytes += bytes
-    const own = (this.#byCaller.get(caller) ?? 0) + bytes
-    if (own === 0) this.#byCaller.delete(caller)
-    else this.#byCaller.set(caller, own)
+    addTo(this.#byCaller, caller, bytes)
   }
+}
+
+/** Counts the entries that all views hold, in characters. */
+export class WatchedEntries {
+  readonly maxCharacters: number
+  readonly #byView = new Map<View, number>()
+  readonly #byCaller = new Map<string | undefined, number>()
+  #characters = 0
+
+  constructor(maxCharacters = Infinity) {
+    this.maxCharacters = maxCharacters
+  }
+
+  get isOverfull(): boolean {
+    return this.#characters > this.maxCharacters
+  }
+
+  set(view: View, characters: number): void {
+    const more = characters - (this.#byView.get(view) ?? 0)
+    this.#characters += more
+    addTo(this.#byView, view, more)
+    addTo(this.#byCaller, view.caller, more)
+  }
+
+  /** Finds the largest view of the caller that holds most. */
+  largest(): View {
+    const caller = keyOfMost(this.#byCaller, () => true)
+    return keyOfMost(this.#byView, (view) => view.caller === caller)
+  }
+}
+
+function addTo<Key>(sums: Map<Key, number>, key: Key, more: number): void {
+  const sum = (sums.get(key) ?? 0) + more
+  if (sum === 0) sums.delete(key)
+  else sums.set(key, sum)
+}
+
+function keyOfMost<Key>(sums: ReadonlyMap<Key, number>, counts: (key: Key) => boolean): Key {
+  let [found, most] = [undefined as Key, 0]
+  for (const [key, sum] of sums) if (sum >= most && counts(key)) [found, most] = [key, sum]
+  return found
 }
 
 /** Estimates the memory of a view without its contents. The router keeps a set for each value of a condition. */

@@ -1,14 +1,11 @@
 import { type Entry, entryJson, MISSING_ENTRY_JSON } from '../../core/entry.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
 import type { Steps } from '../../core/turns.ts'
-import { Timeline } from '../reads/timeline.ts'
+import { lengthOf, Timeline } from '../reads/timeline.ts'
 import { type Difference, differing, entryPatch, operation, removal } from './patch.ts'
 
 /** The size of the chunks in which a long list is sent to a subscriber. */
 const PART_CHARACTERS = 256 * 1024
-
-/** The estimated characters that an entry's field names, timestamps and punctuation add to its JSON text. */
-const FRAME_CHARACTERS = 90
 
 /** Data shorter than this is replaced whole, since a diff would save little. */
 const SMALL_DATA = 256
@@ -42,6 +39,8 @@ export class ReloadNeeded extends Error {}
 export interface Contents {
   /** The approximate length of the watched data as JSON text, in characters. */
   readonly characters: number
+  /** The length of the entries that are held, but not shown. Default 0. */
+  readonly spareCharacters?: number
   get(path: string): Entry | undefined
   /**
    * Applies a non-empty set of changes to the watched data.
@@ -93,12 +92,14 @@ export class EntryContents implements Contents {
 
 /** The entries of a watched list, in order. */
 export class ListContents implements Contents {
-  characters = 0
-  protected timeline!: Timeline
+  protected timeline: Timeline
 
-  /** Wraps a sorted list of entries. `characters` is their length as JSON; it is computed if omitted. */
-  constructor(timeline: Timeline, characters?: number) {
-    this.reset(timeline, characters)
+  constructor(timeline: Timeline) {
+    this.timeline = timeline
+  }
+
+  get characters(): number {
+    return this.timeline.characters
   }
 
   get(path: string): Entry | undefined {
@@ -112,7 +113,6 @@ export class ListContents implements Contents {
     const replaced: { before: Entry; after: Entry }[] = []
     for (const [path, after] of changes) {
       const before = timeline.get(path)
-      this.characters += lengthOf(after) - lengthOf(before)
       if (before && after && timeline.order(before, after) === 0) {
         replaced.push({ before, after })
         continue
@@ -134,8 +134,8 @@ export class ListContents implements Contents {
 
   delete(glob: string): boolean {
     const { size } = this.timeline
-    if (glob === EVERYTHING) this.reset(new Timeline([]))
-    else this.characters -= totalLength(this.timeline.drop(glob))
+    if (glob === EVERYTHING) this.timeline = new Timeline([])
+    else this.timeline.drop(glob)
     return this.timeline.size < size
   }
 
@@ -159,21 +159,4 @@ export class ListContents implements Contents {
       (text, at) => `${at === 0 ? '[' : ','}${text}${at === parts.length - 1 ? ']' : ''}`,
     )
   }
-
-  protected reset(timeline: Timeline, characters = totalLength(timeline.slice())): void {
-    this.timeline = timeline
-    this.characters = characters
-  }
-}
-
-function totalLength(entries: readonly Entry[]): number {
-  return entries.reduce((characters, entry) => characters + lengthOf(entry), 0)
-}
-
-/** The approximate length of an entry's JSON in a list. */
-export function lengthOf(entry: Entry | undefined): number {
-  if (entry === undefined) return 0
-  const { path, data } = entry
-  const indexLength = path.length - path.lastIndexOf('/') - 1
-  return path.length + indexLength + data!.length + FRAME_CHARACTERS
 }

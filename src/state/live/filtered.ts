@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Steps } from '../../core/turns.ts'
-import { newestFirst } from '../reads/timeline.ts'
+import { lengthOf, newestFirst } from '../reads/timeline.ts'
 import { looksLike } from '../rules/filters.ts'
 import type { ReadFilter } from '../rules/read-filter.ts'
 import type { Changes } from './contents.ts'
@@ -8,6 +8,8 @@ import type { Changes } from './contents.ts'
 /** Applies the user's read filters to the initial entries of a live view, and to its changes. */
 export class ViewFilter {
   readonly reader: ReadFilter
+  /** The length of the unfiltered entries that are kept, except those that are shown unchanged. */
+  spareCharacters = 0
   /** The unfiltered entries, by path. Kept only for a filter that works on the whole list (`readList`). */
   readonly #stored = new Map<string, Entry>()
   #shown = new Map<string, Entry>()
@@ -21,7 +23,7 @@ export class ViewFilter {
     const shown = yield* this.reader.showingAll(sorted)
     if (!this.reader.comparesEntries) return shown
     for (const entry of sorted) yield void this.#stored.set(entry.path, entry)
-    this.#shown = byPath(shown)
+    this.#show(byPath(shown))
     return shown
   }
 
@@ -40,8 +42,15 @@ export class ViewFilter {
     for (const path of this.#shown.keys()) if (!now.has(path)) seen.set(path, undefined)
     for (const [path, entry] of now)
       if (!looksLike(this.#shown.get(path), entry)) seen.set(path, entry)
-    this.#shown = now
+    this.#show(now)
     return seen
+  }
+
+  #show(shown: Map<string, Entry>): void {
+    this.#shown = shown
+    this.spareCharacters = 0
+    for (const [path, entry] of this.#stored)
+      if (shown.get(path) !== entry) this.spareCharacters += lengthOf(entry)
   }
 }
 

@@ -4,17 +4,18 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
+import { Shares } from '../../core/shares.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import type { Commit, CommitListener, EntryStore } from '../../store/entry-store.ts'
 import type { StateOptions } from '../options.ts'
 import { listName } from '../reads/range.ts'
 import { caughtUp, type Search } from '../reads/search.ts'
 import { Selection } from '../reads/selection.ts'
-import { Timeline } from '../reads/timeline.ts'
+import { lengthOf, Timeline } from '../reads/timeline.ts'
 import type { Rules } from '../rules/rules.ts'
 import { Backlog, CHANGE_WEIGHT, HEAVY, stepOf, weightOf } from './backlog.ts'
-import { bytesOf, SUBSCRIPTION_BYTES, WatchBudget } from './budget.ts'
-import { type Contents, EntryContents, lengthOf, ListContents, ReloadNeeded } from './contents.ts'
+import { bytesOf, SUBSCRIPTION_BYTES, WatchBudget, WatchedEntries } from './budget.ts'
+import { type Contents, EntryContents, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
 import { Patterns } from './patterns.ts'
 import { Router } from './router.ts'
@@ -40,6 +41,9 @@ const MAX_DIRECT_GLOBS = 128
 /** Limit on queued changes, in characters. Above it, live queries are reloaded instead of being updated. */
 const MAX_BACKLOG = 8 * 1024 * 1024
 
+/** The part of the memory for watched entries up to which a new view may displace another. */
+const SMALL_VIEW = 1 / 16
+
 /** The live views of a store: one for each watched pattern and query. */
 export class Live {
   /** The number of times that a slow subscriber got a snapshot instead of patches. */
@@ -48,7 +52,9 @@ export class Live {
   readonly #env: Env
   readonly #rules: Rules
   readonly #search: Search
-  readonly #maxCharacters: number
+  readonly #entries: WatchedEntries
+  /** Limits the lists that load at once, since each scan holds entries that no view counts. */
+  readonly #scans = new Shares({ total: 16, each: 2 })
   readonly #budget: WatchBudget
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
@@ -74,7 +80,7 @@ export class Live {
 
   constructor(options: StateOptions, rules: Rules, search: Search) {
     const { store, env } = options
-    this.#maxCharacters = options.maxWatchedCharacters ?? Infinity
+    this.#entries = new WatchedEntries(options.maxWatchedCharacters)
     this.#budget = new WatchBudget(options.maxWatchBytes)
     this.#backlog = new Backlog(env)
     this.#heavy = new Backlog(env)
@@ -133,7 +139,8 @@ export class Live {
   }
 
   #isOpen(view: View): boolean {
-    return this.#mapOf(view).get(view.name) === view
+    const direct = this.#byPath.get(view.name) ?? this.#byGlob.get(view.name)
+    return (direct ?? this.#byQuery.get(view.name)) === view
   }
 
   #open(subject: Subject): View {
@@ -156,16 +163,25 @@ export class Live {
     try {
       await this.#rules.beforeRead(pattern)
       if (this.#store.lengthOf?.(pattern)) await new Turns(this.#env).next()
-      if (query === undefined) return await this.#loadWhole(view)
-      const needsAll = this.#rules.reader(pattern)?.comparesEntries === true
-      const isIndexed = this.#search.indexesFor(pattern)?.serves(pattern, query) === true
-      await this.#inQueue(`${pattern}\n${isIndexed}`, () =>
-        needsAll ? this.#loadWhole(view) : this.#loadWindow(view, query),
-      )
+      const isWhole = !query || this.#rules.reader(pattern)?.comparesEntries === true
+      const isIndexed = !!query && this.#search.indexesFor(pattern)?.serves(pattern, query) === true
+      const load = () => (isWhole ? this.#loadWhole(view) : this.#loadWindow(view, query))
+      const scan = () => this.#scan(`${view.caller}\n${isIndexed}`, load)
+      if (query) await this.#inQueue(`${pattern}\n${isIndexed}`, scan)
+      else await (isGlob(pattern) ? scan() : load())
+      this.#charge(view)
     } catch (error) {
       const isLarge = error instanceof SkerryError && error.code === 'SKERRY_WATCH_TOO_LARGE'
       this.#end(view, isLarge ? 'large' : 'failed')
     }
+  }
+
+  async #scan(caller: string, load: () => Promise<void>): Promise<void> {
+    const [place, waits] = [this.#scans.take(caller, 1), this.#scans.waiting > 0]
+    const leave = await place
+    // Start in a new slice, or a queue of short loads would run in one turn.
+    if (waits) await this.#env.nextSlice?.(false)
+    await load().finally(leave)
   }
 
   /** Loads a live query after all earlier ones in the named queue. Concurrent loads would starve the event loop. */
@@ -188,7 +204,7 @@ export class Live {
   async #loadWindow(view: View, query: Query): Promise<void> {
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const capacity = query.limit + reserve
-      const selection = new Selection(query.compare, capacity, this.#maxCharacters)
+      const selection = new Selection(query.compare, capacity, this.#entries.maxCharacters)
       await this.#search.select(view.pattern, query, selection)
       const entries = selection.entries() ?? tooLarge(view)
       const turns = new Turns(this.#env)
@@ -197,9 +213,7 @@ export class Live {
       const held = await Timeline.inTurns(placed, turns, query.compare)
       await caughtUp(this.#store, this.#env)
       const window = new Window(query, held, capacity, selection.last)
-      // Summing the sizes of all views is slow. Skip it for a list far below its share of the limit.
-      const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
-      if (!isSmall && window.characters > this.#roomFor(view)) tooLarge(view)
+      this.#chargeLoad(view, held.characters)
       try {
         if (await this.#backlog.run(view.fill(0, window, this.#filterOf(view)))) return
       } catch (error) {
@@ -212,24 +226,19 @@ export class Live {
 
   /** Loads all entries of a subscribed pattern. Restarts if a concurrent bulk delete makes the result stale. */
   async #loadWhole(view: View): Promise<void> {
-    for (let isFilled = false; !isFilled;) {
+    for (let isFilled = false; !isFilled && this.#isOpen(view);) {
       const entries: Entry[] = []
       let characters = 0
-      // Most lists are short; only a long one needs the sum over all views.
-      let room = this.#maxCharacters / 16
       const seq = await this.#store.visit(view.pattern, (entry) => {
-        characters += lengthOf(entry)
-        if (characters > room && characters > (room = this.#roomFor(view))) tooLarge(view)
+        this.#chargeLoad(view, (characters += lengthOf(entry)))
         entries.push(entry)
       })
       const filter = this.#filterOf(view)
       // Start a filter in a slice, since many views may load in one turn.
       if (filter) await this.#env.nextSlice?.(false)
       const turns = new Turns(this.#env)
-      const contents = filter
-        ? await contentsOf(view, await turns.run(filter.initial(entries)), turns)
-        : await contentsOf(view, entries, turns, characters)
-      const filling = view.fill(seq, contents, filter)
+      const shown = filter ? await turns.run(filter.initial(entries)) : entries
+      const filling = view.fill(seq, await contentsOf(view, shown, turns), filter)
       isFilled = await (this.#byQuery.get(view.name) === view
         ? this.#backlog.run(filling)
         : this.#inOrder(view, filling, CHANGE_WEIGHT * Math.max(0, this.#store.seq - seq)))
@@ -241,13 +250,23 @@ export class Live {
     return reader && new ViewFilter(reader)
   }
 
-  /** Returns the memory available to `view`, in characters: the shared limit minus the size of all other views. */
-  #roomFor(view: View): number {
-    let room = this.#maxCharacters + view.characters
-    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
-      for (const other of views.values()) room -= other.characters
+  /** Counts the entries that a load has read so far. Throws if its view has ended. */
+  #chargeLoad(view: View, characters: number): void {
+    view.loadedCharacters = characters
+    this.#charge(view, characters > this.#entries.maxCharacters * SMALL_VIEW)
+    if (!this.#isOpen(view)) tooLarge(view)
+  }
+
+  /**
+   * Counts a view's entries, and ends views until all fit. Those without subscribers go first.
+   * @param yields true ends this view next, and false the largest of the caller that holds most
+   */
+  #charge(view: View, yields = false): void {
+    if (this.#isOpen(view)) this.#entries.set(view, view.heldCharacters)
+    while (this.#entries.isOverfull) {
+      const [unwatched] = this.#lingering.keys()
+      this.#end(unwatched ?? (yields && this.#isOpen(view) ? view : this.#entries.largest()), 'large')
     }
-    return room
   }
 
   #linger(view: View): void {
@@ -263,6 +282,7 @@ export class Live {
     this.#lingering.delete(view)
     this.#router.delete(view)
     this.#direct.delete(view)
+    this.#entries.set(view, 0)
     if (!this.#isOpen(view)) return
     this.#mapOf(view).delete(view.name)
     this.#budget.add(view.caller, -bytesOf(view))
@@ -355,7 +375,7 @@ export class Live {
   *#update(view: View, update: Steps<void>): Steps<void> {
     try {
       yield* update
-      if (view.characters > this.#maxCharacters) this.#end(view, 'large')
+      this.#charge(view)
     } catch (error) {
       if (error instanceof ReloadNeeded) this.#reload(view)
       else this.#end(view, 'failed')
@@ -389,15 +409,14 @@ export function assertWatchable(pattern: string, { options: { limit = 0 } }: Que
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)
 }
 
-/** Builds a live view's contents from its entries. `characters` is their total size, if already known. */
+/** Builds a live view's contents from its entries. */
 async function contentsOf(
   { pattern, query }: View,
   entries: readonly Entry[],
   turns: Turns,
-  characters?: number,
 ): Promise<Contents> {
   if (!isGlob(pattern)) return new EntryContents(entries[0])
-  if (!query) return new ListContents(await Timeline.inTurns(entries, turns), characters)
+  if (!query) return new ListContents(await Timeline.inTurns(entries, turns))
   const matching = entries.flatMap((entry) => admitted(query, entry) ?? [])
   return new Window(query, await Timeline.inTurns(matching, turns, query.compare))
 }

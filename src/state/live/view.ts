@@ -3,6 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
+import { lengthOf } from '../reads/timeline.ts'
 import { type Changes, comparingEntries, type Contents, ReloadNeeded } from './contents.ts'
 import type { ViewFilter } from './filtered.ts'
 import { ReplayBuffer } from './replay.ts'
@@ -32,6 +33,9 @@ export class View {
   /** The caller that opened the view. It is charged for the view's memory. */
   readonly caller?: string | undefined
   readonly subscriptions = new Set<Subscription>()
+  /** The length of the entries that the running load has read. */
+  loadedCharacters = 0
+  #changedCharacters = 0
   readonly #env: Env
   readonly #nextVersion: () => string
   /** The view's current entries; undefined until they are first loaded. */
@@ -66,6 +70,12 @@ export class View {
     return this.#contents?.characters ?? 0
   }
 
+  /** The length of all entries that the view keeps in memory. A reload counts in place of what it replaces. */
+  get heldCharacters(): number {
+    const spare = (this.#contents?.spareCharacters ?? 0) + (this.#filter?.spareCharacters ?? 0)
+    return Math.max(this.characters + spare, this.loadedCharacters, this.#changedCharacters)
+  }
+
   /**
    * Fills the view with entries read at the sequence number `seq`, and applies the changes made during that read.
    * @returns false if the entries are outdated and must be read again
@@ -83,6 +93,7 @@ export class View {
       yield void contents.apply(new Map(rest.splice(0, REPLAYED_AT_ONCE)))
     }
     this.#changesDuringLoad.clear()
+    this.loadedCharacters = this.#changedCharacters = 0
     this.#load = 'done'
     const isFirst = this.#contents === undefined
     this.#contents = contents
@@ -97,6 +108,7 @@ export class View {
   /** Marks the view as outdated. Returns true if the caller must start a reload, false if one is running. */
   invalidate(): boolean {
     this.#changesDuringLoad.clear()
+    this.#changedCharacters = 0
     this.#load = this.#load === 'done' ? 'running' : 'stale'
     return this.#load === 'running'
   }
@@ -116,7 +128,11 @@ export class View {
   /** Applies a commit's changes to the view. The caller must finish these steps before passing the next commit. */
   *change(seq: number, changes: Changes): Steps<void> {
     if (this.#load !== 'done') {
-      for (const [path, entry] of changes) this.#changesDuringLoad.set(path, { seq, entry })
+      for (const [path, entry] of changes) {
+        const before = this.#changesDuringLoad.get(path)?.entry
+        this.#changedCharacters += lengthOf(entry) - lengthOf(before)
+        this.#changesDuringLoad.set(path, { seq, entry })
+      }
       return
     }
     // An equal number must pass: a deferred version becomes visible without a new sequence number.

@@ -24,6 +24,10 @@ export class Window extends ListContents {
     this.#last = last
   }
 
+  get spareCharacters(): number {
+    return this.#held.characters - this.characters
+  }
+
   override apply(changes: Changes, compared?: Compared): string[] {
     const { limit, compare } = this.#query
     const taken = new Map<string, Entry | undefined>()
@@ -37,7 +41,7 @@ export class Window extends ListContents {
   override delete(glob: string): boolean {
     if (this.#held.drop(glob).length === 0) return false
     this.#assertFilled()
-    this.reset(visiblePart(this.#query, this.#held))
+    this.timeline = visiblePart(this.#query, this.#held)
     return true
   }
 

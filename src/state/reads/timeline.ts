@@ -9,6 +9,17 @@ export function newestFirst(a: Place, b: Place): number {
   return a.path < b.path ? -1 : a.path > b.path ? 1 : 0
 }
 
+/** The estimated characters that an entry's field names, timestamps and punctuation add to its JSON text. */
+const FRAME_CHARACTERS = 90
+
+/** The approximate length of an entry's JSON in a list. */
+export function lengthOf(entry: Entry | undefined): number {
+  if (entry === undefined) return 0
+  const { path, data } = entry
+  const indexLength = path.length - path.lastIndexOf('/') - 1
+  return path.length + indexLength + data!.length + FRAME_CHARACTERS
+}
+
 /** Up to this many entries are inserted or removed one by one; more are handled in one pass over the list. */
 const FEW = 8
 
@@ -18,16 +29,18 @@ const RUN = 1024
 /** A sorted list of entries, with lookup by path. Live views use its positions for their JSON patches. */
 export class Timeline {
   readonly order: PlaceOrder
+  /** The approximate length of the list as JSON. */
+  characters = 0
   /** The entries in reverse order, so that inserting the newest entry is an append. */
   #entries: Entry[]
-  #byPath: Map<string, Entry>
+  #byPath = new Map<string, Entry>()
   readonly #reversed: PlaceOrder
 
   constructor(entries: readonly Entry[], order: PlaceOrder = newestFirst) {
     this.order = order
     this.#reversed = (a, b) => order(b, a)
     this.#entries = [...entries].sort(this.#reversed)
-    this.#byPath = new Map(entries.map((entry) => [entry.path, entry]))
+    for (const entry of entries) this.#note(entry)
   }
 
   /** Builds a sorted list of many entries, using a merge sort that yields to the event loop. */
@@ -40,7 +53,7 @@ export class Timeline {
     let runs: Entry[][] = []
     for (let from = 0; from < entries.length; from += RUN) {
       const run = entries.slice(from, from + RUN)
-      for (const entry of run) timeline.#byPath.set(entry.path, entry)
+      for (const entry of run) timeline.#note(entry)
       runs.push(run.sort(timeline.#reversed))
       if (turns.isOver) await turns.next()
     }
@@ -74,6 +87,7 @@ export class Timeline {
     const [dropped, kept]: [Entry[], Entry[]] = [[], []]
     for (const entry of this.#entries) (matches(glob, entry.path) ? dropped : kept).push(entry)
     this.#entries = kept
+    for (const entry of dropped) this.characters -= lengthOf(entry)
     if (kept.length < dropped.length)
       this.#byPath = new Map(kept.map((entry) => [entry.path, entry]))
     else for (const { path } of dropped) this.#byPath.delete(path)
@@ -87,7 +101,8 @@ export class Timeline {
   /** Replaces the listed version of an entry with `entry`. Both versions must sort to the same position. */
   replace(entry: Entry): void {
     this.#entries[this.#search(entry)] = entry
-    this.#byPath.set(entry.path, entry)
+    this.characters -= lengthOf(this.get(entry.path))
+    this.#note(entry)
   }
 
   /** Removes entries. Returns their positions highest first, so that a patch can remove them one after another. */
@@ -96,6 +111,7 @@ export class Timeline {
     const places = entries.map((entry) => this.#search(entry)).sort((a, b) => a - b)
     const positions = places.map((at) => list.length - 1 - at)
     for (const { path } of entries) this.#byPath.delete(path)
+    for (const entry of entries) this.characters -= lengthOf(entry)
     if (places.length <= FEW) for (const at of places.toReversed()) list.splice(at, 1)
     else {
       for (let at = places[0]!, gone = 0; at < list.length; at++) {
@@ -112,7 +128,7 @@ export class Timeline {
     const list = this.#entries
     const sorted = entries.toSorted(this.#reversed)
     const places = sorted.map((entry, before) => this.#search(entry) + before)
-    for (const entry of sorted) this.#byPath.set(entry.path, entry)
+    for (const entry of sorted) this.#note(entry)
     if (sorted.length <= FEW) places.forEach((at, n) => list.splice(at, 0, sorted[n]!))
     else {
       for (const entry of sorted) list.push(entry)
@@ -121,6 +137,11 @@ export class Timeline {
       }
     }
     return sorted.map((entry, n) => ({ entry, position: list.length - 1 - places[n]! })).reverse()
+  }
+
+  #note(entry: Entry): void {
+    this.#byPath.set(entry.path, entry)
+    this.characters += lengthOf(entry)
   }
 
   /** Finds the array index of the entry, or its insertion point, by binary search. */
