@@ -160,13 +160,16 @@ export function stampOrigin(entry: Entry): string {
   return stamp === stampOf(entry) ? author.origin : entry.origin
 }
 
+/** The entries whose merge metadata is known to be valid. */
+const checked = new WeakSet<Entry>()
+
 /** Returns why a received entry's per-field merge metadata is invalid; undefined if it is valid. */
 export function membersFault(entry: Entry): string | undefined {
-  if (entry.members === undefined) return undefined
+  if (entry.members === undefined || checked.has(entry)) return undefined
   if (entry.members.length > MAX_COUNTED_BYTES) return 'its members are too large'
   try {
-    const version = versionIn(entry)
-    return dataOf(version) === entry.data ? undefined : 'its members do not add up to its data'
+    if (dataOf(versionIn(entry)) !== entry.data) return 'its members do not add up to its data'
+    return void checked.add(entry)
   } catch (error) {
     return messageOf(error)
   }
