@@ -1,6 +1,9 @@
-import { EventEmitter } from 'node:events'
+import { EventEmitter, once } from 'node:events'
+import { request } from 'node:http'
+import type { Duplex } from 'node:stream'
 import type { FastifyReply } from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import type { Entry } from '../../src/core/entry.ts'
 import { nextSlice } from '../../src/runtime/event-loop.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
@@ -9,6 +12,7 @@ import { Shares } from '../../src/core/shares.ts'
 import { WriteOrder } from '../../src/server/http/order.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 import { listJson, listPieces } from '../../src/server/rest/lists.ts'
+import { Inbox } from '../../src/server/sockets/inbox.ts'
 import { runningNode } from './running.ts'
 
 const [KIB, MIB] = [1024, 1024 * 1024]
@@ -139,7 +143,7 @@ test('a large entry waits for room, and a small or missing one does not', async 
   const reading = Promise.resolve(capacity.entry('c', async () => large, room)).then(got)
   for (let turns = 0; turns < 5; turns++) await turnEnd()
   expect([started, got.mock.calls]).toEqual([['room'], []])
-  expect(room).toHaveBeenCalledWith(expect.closeTo(MIB, -3))
+  expect(room).toHaveBeenCalledWith(2 * MIB)
   await end('room')
   await reading
   expect([got.mock.calls, capacity.entry('c', () => small, room)]).toEqual([[[large]], small])
@@ -214,14 +218,49 @@ test('tiny writes run at once however many others do, and count for nothing', as
   expect(atOnce.indexOf(false)).toBe(weights.length + 1)
 })
 
-test('a large message holds three times its size while it is parsed, also if that fails', async () => {
-  const capacity = new Capacity()
-  function* steps() {
-    yield
-    throw new Error(`${capacity.requests.held}`)
-  }
-  await expect(capacity.read('c', MIB, steps())).rejects.toThrow(`${3 * MIB}`)
-  expect(capacity.requests.held).toBe(0)
+test('a message holds three times its size until its last request ends, except the first 64 KiB of a socket', async () => {
+  const [capacity, refused] = [new Capacity(), vi.fn()]
+  const inbox = new Inbox(capacity, 'c', { joined() {}, changed() {}, refused })
+  const ping = (size: number) => '{"id":1,"op":"ping"}'.padEnd(size)
+  const joined = `${MIB} ${MIB}\n${ping(MIB)}${ping(MIB)}`
+  for (const text of ['{'.repeat(MIB), ping(40 * KIB), ping(30 * KIB), joined, ping(20 * KIB)])
+    inbox.receive(Buffer.from(text))
+  await expect.poll(() => inbox.waiting.length, SOON).toBe(5)
+  expect(refused).toHaveBeenCalledOnce()
+  const held = inbox.waiting.map(([, done]) => (done(), capacity.requests.held / 3))
+  expect(held).toEqual([joined.length + 30 * KIB, joined.length, joined.length, 0, 0])
+})
+
+test('a socket that closes gives back the memory of its messages, and leaves no watch', async () => {
+  const node = await runningNode()
+  const { requests } = node.app.capacity
+  const releases = await Promise.all(['a', 'b'].map((name) => requests.take(name, Infinity)))
+  const streams: Duplex[] = []
+  node.app.server.on('upgrade', (_request, stream) => streams.push(stream))
+  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/_skerry/live`)
+  await once(socket, 'message')
+  socket.send('{"id":1,"op":"watch","path":"a"}'.padEnd(100 * KIB))
+  await expect.poll(() => requests.waiting, SOON).toBe(1)
+  streams[0]!.destroy()
+  await once(socket, 'close')
+  for (const release of releases) release()
+  await expect.poll(() => requests.held, SOON).toBe(0)
+  expect(node.state.text.subscribers).toBe(0)
+})
+
+test('a large body keeps its memory while its write waits, even if its client has gone', async () => {
+  const node = await runningNode()
+  const { requests, answers } = node.app.capacity
+  const releases = await Promise.all(['a', 'b'].map((name) => answers.take(name, Infinity)))
+  const received = once(node.app.server, 'request')
+  const sent = request(`${node.url}/a`, { method: 'POST' }).end('1'.padEnd(MIB))
+  const [, response] = (await received) as [unknown, EventEmitter]
+  await expect.poll(() => answers.waiting, SOON).toBe(1)
+  await Promise.all([once(sent.destroy(), 'error'), once(response, 'close')])
+  await turnEnd()
+  expect(requests.held).toBe(3 * MIB)
+  for (const release of releases) release()
+  await expect.poll(() => requests.held, SOON).toBe(0)
 })
 
 test('a large body holds three times its size until it is answered; one in chunks counts as the largest', async () => {

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 import { type Entry, sizeOf } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import type { State } from '../../state/state.ts'
@@ -22,6 +23,9 @@ const LARGE_BYTES = 1024 * 1024
 
 /** The size below which a write always runs at once. Even a burst of such writes can't block the event loop. */
 const TINY_BYTES = 1024
+
+/** The size below which a batch or message is parsed at once. */
+const UNSLICED_INPUT_BYTES = 8 * 1024
 
 /** The total size of the small writes that may run without yielding to the event loop. Further writes run in slices. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
@@ -93,6 +97,8 @@ export class Capacity {
   /** Delays reading a large request body until memory is reserved for it. */
   guard(app: FastifyInstance): void {
     app.decorate('capacity', { getter: (): Capacity => this })
+    // Track the work on each large body, since it holds the body even after its client has gone.
+    const work = new WeakMap<object, unknown>()
     app.addHook('preParsing', (request, reply, payload, done) => {
       const { headers } = request
       const isChunked = headers['transfer-encoding'] !== undefined
@@ -100,11 +106,19 @@ export class Capacity {
       const bytes = isChunked ? limit() : Number(headers['content-length'] ?? 0)
       // A body above the limit is refused before it is read.
       if (!(bytes > SMALL_BYTES) || bytes > limit()) return done(null, payload)
-      const client = clientOf(request.principal, request.ip)
-      void this.requests.take(client, COPIES * bytes).then((release) => {
-        whenOver(reply.raw, release)
+      void this.receive(clientOf(request.principal, request.ip), bytes).then((release) => {
+        work.set(request, undefined)
+        whenOver(reply.raw, () => void Promise.allSettled([work.get(request)]).then(release))
         done(null, payload)
       })
+    })
+    app.addHook('onRoute', (route) => {
+      const { handler } = route
+      route.handler = function (request, reply) {
+        if (!work.has(request)) return handler.call(this, request, reply)
+        if (reply.raw.destroyed) throw skerryError('REQUEST_INVALID', 'its client has gone')
+        return work.set(request, handler.call(this, request, reply)).get(request)
+      }
     })
   }
 
@@ -130,7 +144,8 @@ export class Capacity {
       this.#pauses.set(queue, resumed)
       // Hold the entry weakly: those of all waiting requests together may not fit into the heap.
       const kept = new WeakRef(entry)
-      return room(sizeOf(entry))
+      // Count the entry, and its copy in the response.
+      return room(2 * sizeOf(entry))
         .then(() => nextSlice())
         .then(() => kept.deref() ?? read())
     }
@@ -205,19 +220,14 @@ export class Capacity {
     return grown < TINY_BYTES ? 0 : (isPatch ? PATCH_COST : 1) * grown
   }
 
-  /** Reserves memory for a large WebSocket message, then runs the parsing `steps` in time slices. */
-  async read(client: string, bytes: number, steps: Steps<void>): Promise<void> {
-    const release = await this.requests.take(client, COPIES * bytes)
-    try {
-      await this.run(bytes, steps)
-    } finally {
-      release()
-    }
+  /** Reserves memory for a body or message. Resolves to a function that releases it. */
+  receive(client: string, bytes: number): Promise<() => void> {
+    return this.requests.take(client, COPIES * bytes)
   }
 
-  /** Runs `steps` in time slices, or at once if their input has less than 8 KiB. */
+  /** Runs `steps` in time slices, or at once if their input is short. */
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
-    return bytes < 8 * TINY_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
+    return bytes < UNSLICED_INPUT_BYTES ? atOnce(steps) : (await ownTurns()).run(steps)
   }
 }
 

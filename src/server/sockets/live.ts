@@ -5,12 +5,11 @@ import type { Connection } from '../../core/commitment.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
 import { CommitError } from '../../state/writes/commitment.ts'
-import { separated } from '../../core/joined.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import { Shares } from '../../core/shares.ts'
-import type { Steps } from '../../core/turns.ts'
+import { detached } from '../../core/text.ts'
 import type { State } from '../../state/state.ts'
 import type { EndReason, Subscriber, Subscription } from '../../state/live/subscription.ts'
 import type { Store } from '../../store/store.ts'
@@ -22,10 +21,10 @@ import type { LeaderStanding } from '../../core/fleet/report.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
-import { parseRequest, parsingRequest, perform, type LiveRequest } from './operations.ts'
+import { perform, type LiveRequest } from './operations.ts'
 import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
-import { textOf } from '../../runtime/utf8.ts'
+import { Inbox } from './inbox.ts'
 import { Outbox } from './outbox.ts'
 import { closeReason } from './reason.ts'
 import type { RefusedWrites } from './refused.ts'
@@ -115,6 +114,7 @@ interface Peer {
 class LiveSocket {
   readonly #context: LiveContext
   readonly #peer: Peer
+  readonly #inbox: Inbox
   readonly #outbox: Outbox
   readonly #order: WriteOrder
   readonly #subscriptions = new Map<number, Subscription>()
@@ -123,10 +123,6 @@ class LiveSocket {
   readonly #connection: Connection
   /** The status of replication from this node's leader, as last sent to this client in JSON. */
   #sentLeader: string | undefined
-  /** Messages waiting to be parsed; the first is in progress. */
-  readonly #received: Buffer[] = []
-  /** Parsed requests that have not started. */
-  readonly #waiting: LiveRequest[] = []
   /** One callback per buffered response, to free the memory reserved for that response. */
   readonly #releases: (() => void)[] = []
   /** A lock that lets this socket build only one large response at a time, to bound memory. */
@@ -147,10 +143,19 @@ class LiveSocket {
     })
     this.#greet()
     this.#connection = { caller: clientOf(peer.principal, this.#remote), ended: new Set() }
+    this.#inbox = new Inbox(context.capacity, this.#connection.caller, {
+      joined: () => (this.#outbox.joins = true),
+      // Close the socket, since no error response is possible without the request's id.
+      refused: (error) => socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error))),
+      changed: () => {
+        this.#begin()
+        this.#applyBackpressure()
+      },
+    })
     // `binaryType` is left at 'nodebuffer', so each message is one Buffer.
     socket.on('message', (data, isBinary) => {
       if (socket.readyState !== socket.OPEN) return
-      if (renewalIn(data as Buffer, isBinary) === undefined) this.#receive(data as Buffer)
+      if (renewalIn(data as Buffer, isBinary) === undefined) this.#inbox.receive(data as Buffer)
     })
     socket.once('close', () => this.#closed())
   }
@@ -180,69 +185,14 @@ class LiveSocket {
     this.#send(0, `{"hello":${JSON.stringify(hello)},"time":${store.time()}}`)
   }
 
-  /** Parses messages in their order of arrival. */
-  #receive(message: Buffer): void {
-    if (this.#received.length === 0 && message.length < SMALL_BYTES) return this.#read(message)
-    this.#received.push(message)
-    if (this.#received.length === 1) void this.#readReceived()
-  }
-
-  /** Parses the queued messages in order. A large message first waits for a memory reservation. */
-  async #readReceived(): Promise<void> {
-    this.#applyBackpressure()
-    for (let [message] = this.#received; message !== undefined; [message] = this.#received) {
-      const { length } = message
-      if (length < SMALL_BYTES) this.#read(message)
-      else
-        await this.#context.capacity.read(this.#connection.caller, length, this.#reading(message))
-      this.#received.shift()
-    }
-    this.#applyBackpressure()
-  }
-
-  #read(message: Buffer): void {
-    try {
-      for (const text of this.#separated(message)) this.#waiting.push(parseRequest(text))
-    } catch (error) {
-      this.#refuse(error)
-    }
-    this.#begin()
-    this.#applyBackpressure()
-  }
-
-  *#reading(message: Buffer): Steps<void> {
-    try {
-      for (const text of this.#separated(message)) {
-        yield
-        const request = yield* parsingRequest(text)
-        this.#waiting.push(request)
-      }
-    } catch (error) {
-      this.#refuse(error)
-    }
-    yield
-    this.#begin()
-  }
-
-  #separated(message: Buffer): string[] {
-    const texts = separated(textOf(message))
-    if (texts.length > 1) this.#outbox.joins = true
-    return texts
-  }
-
-  /** Closes the socket after a malformed request: without its id, no error response is possible. */
-  #refuse(error: unknown): void {
-    this.#peer.socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error)))
-  }
-
   /** Starts queued requests in order, until the socket has used its turn, or too much is in flight or unsent. */
   #begin(): void {
-    while (this.#waiting.length > 0 && !this.#isFull) {
-      const request = this.#waiting.shift()!
+    while (this.#inbox.waiting.length > 0 && !this.#isFull) {
+      const [request, done] = this.#inbox.waiting.shift()!
       if (this.#costInTurn === 0) void turnEnd().then(() => this.#endTurn())
       this.#costInTurn += request.op === 'watch' ? WATCH_COST : 1
       this.#inFlight++
-      void this.#handle(request)
+      void this.#handle(request, done)
     }
   }
 
@@ -251,7 +201,7 @@ class LiveSocket {
     this.#applyBackpressure()
   }
 
-  async #handle(request: LiveRequest): Promise<void> {
+  async #handle(request: LiveRequest, done: () => void): Promise<void> {
     /** Locks and reservations to release once the response is sent. */
     const held: (() => void)[] = []
     const turn = async (): Promise<void> => {
@@ -275,6 +225,7 @@ class LiveSocket {
       }
       this.#sendError(request.id, failure)
     } finally {
+      done()
       this.#inFlight--
       this.#releases.push(...held)
       this.#applyBackpressure()
@@ -317,8 +268,10 @@ class LiveSocket {
 
   /** Starts a subscription, replacing any with the same id. */
   #watch({ id, path: target, version }: LiveRequest): string {
-    const path = patternOf(target)
+    const path = detached(patternOf(target))
     assertMay(this.#peer.principal, 'read', path)
+    // Skip a watch that is parsed after its socket has closed, since nothing would end it.
+    if (this.#isClosed) return 'null'
     this.#unwatch(id)
     if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
       throw skerryError('SUBSCRIPTIONS_FULL', MAX_SUBSCRIPTIONS)
@@ -370,11 +323,12 @@ class LiveSocket {
     if (socket.readyState !== socket.OPEN) {
       // Resume, or the socket would miss the client's close frame and wait 30 s for it.
       socket.resume()
+      if (this.#isClosed) for (const [, done] of this.#inbox.waiting.splice(0)) done()
       return this.#releaseReservations()
     }
     if (this.#outbox.bufferedBytes <= MAX_BUFFERED_BYTES) this.#releaseReservations()
     this.#begin()
-    const isBusy = this.#isFull || this.#waiting.length > 0 || this.#received.length > 0
+    const isBusy = this.#isFull || !this.#inbox.isEmpty
     if (isBusy && !socket.isPaused) socket.pause()
     else if (!isBusy && socket.isPaused) socket.resume()
   }
@@ -393,8 +347,7 @@ class LiveSocket {
     this.#context.refused.forget(this)
     this.#isClosed = true
     endConnection(this.#connection.ended)
-    this.#waiting.length = 0
-    this.#releaseReservations()
+    this.#applyBackpressure()
     for (const subscription of this.#subscriptions.values()) subscription.close()
     this.#subscriptions.clear()
   }

@@ -265,7 +265,10 @@ export class Live {
     if (this.#isOpen(view)) this.#entries.set(view, view.heldCharacters)
     while (this.#entries.isOverfull) {
       const [unwatched] = this.#lingering.keys()
-      this.#end(unwatched ?? (yields && this.#isOpen(view) ? view : this.#entries.largest()), 'large')
+      this.#end(
+        unwatched ?? (yields && this.#isOpen(view) ? view : this.#entries.largest()),
+        'large',
+      )
     }
   }
 

@@ -1,0 +1,83 @@
+import { separated } from '../../core/joined.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
+import { textOf } from '../../runtime/utf8.ts'
+import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
+import { type LiveRequest, parseRequest, parsingRequest } from './operations.ts'
+
+export interface InboxListener {
+  /** Called for each message that joins several requests. */
+  joined(): void
+  /** Called for a malformed request. The rest of its message is dropped. */
+  refused(error: unknown): void
+  /** Called when a message begins to wait for memory, and when it is parsed. */
+  changed(): void
+}
+
+/** Parses the messages of a client's socket in order, and counts their memory until their requests have ended. */
+export class Inbox {
+  /** The requests that have not started. Call `done` once a request is answered or dropped. */
+  readonly waiting: [request: LiveRequest, done: () => void][] = []
+  readonly #capacity: Capacity
+  readonly #caller: string
+  readonly #listener: InboxListener
+  /** The messages that wait for memory; the first may be in progress. */
+  readonly #received: Buffer[] = []
+  /** The size of the unfinished messages that took no reservation. */
+  #unreservedBytes = 0
+
+  constructor(capacity: Capacity, caller: string, listener: InboxListener) {
+    this.#capacity = capacity
+    this.#caller = caller
+    this.#listener = listener
+  }
+
+  get isEmpty(): boolean {
+    return this.waiting.length + this.#received.length === 0
+  }
+
+  receive(message: Buffer): void {
+    if (this.#received.push(message) === 1) void this.#readAll()
+  }
+
+  async #readAll(): Promise<void> {
+    for (let [message] = this.#received; message !== undefined; [message] = this.#received) {
+      const { length } = message
+      const release = this.#takeUnreserved(length) ?? (await this.#reserve(length))
+      const steps = this.#parsing(message)
+      const requests =
+        length < SMALL_BYTES ? atOnce(steps) : await this.#capacity.run(length, steps)
+      let unfinished = requests.length
+      const done = () => void (--unfinished === 0 && release())
+      if (unfinished === 0) release()
+      for (const request of requests) this.waiting.push([request, done])
+      this.#received.shift()
+      this.#listener.changed()
+    }
+  }
+
+  #takeUnreserved(bytes: number): (() => void) | undefined {
+    if (this.#unreservedBytes + bytes >= SMALL_BYTES) return undefined
+    this.#unreservedBytes += bytes
+    return () => (this.#unreservedBytes -= bytes)
+  }
+
+  #reserve(bytes: number): Promise<() => void> {
+    this.#listener.changed()
+    return this.#capacity.receive(this.#caller, bytes)
+  }
+
+  *#parsing(message: Buffer): Steps<LiveRequest[]> {
+    const requests: LiveRequest[] = []
+    try {
+      const texts = separated(textOf(message))
+      if (texts.length > 1) this.#listener.joined()
+      for (const text of texts) {
+        yield
+        requests.push(text.length < SMALL_BYTES ? parseRequest(text) : yield* parsingRequest(text))
+      }
+    } catch (error) {
+      this.#listener.refused(error)
+    }
+    return requests
+  }
+}
