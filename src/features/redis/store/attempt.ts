@@ -22,6 +22,8 @@ export interface Work<T> {
   readonly fenced?: boolean
   /** The size of the new data. Default 0. */
   readonly characters?: number | undefined
+  /** True if the operation patches entries, which takes far longer than replacing them. */
+  readonly patches?: boolean
   /** The id of an offline client. Requests with the same id commit in order. */
   readonly sender?: string
   /** The metadata records in the operation's read set. Redis rejects the commit if any of them has changed. */

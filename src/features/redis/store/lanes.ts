@@ -15,6 +15,9 @@ const MAX_LOADED = Math.floor(getHeapStatistics().heap_size_limit / 8)
 /** The limit on the entries that queued light requests merge by member, in characters. */
 const MAX_MERGED = 128 * 1024
 
+/** The size of the stored records from which a patch is heavy. */
+const MAX_PATCHED = 256 * 1024
+
 /** The size up to which a merge is too cheap to count. */
 const TINY = 1024
 
@@ -265,6 +268,7 @@ function weightOf({ paths, characters = 0 }: Work<unknown>, stored: number): num
 }
 
 function isHeavy(work: Work<unknown>, stored: number): boolean {
+  if (work.patches && stored >= MAX_PATCHED) return true
   return work.isHeavy === true || weightOf(work, stored) >= HEAVY
 }
 

@@ -166,6 +166,7 @@ export class RedisStore implements port.Store {
       characters,
       notes,
       sender: origin,
+      patches: deliveries.some(({ edit }) => edit),
       mayBeRefused: true,
       paths: deliveries.map(({ path }) => path),
       run: (group) => deliver(group, origin, deliveries, { engine, clock }),
@@ -344,6 +345,7 @@ function writing(writes: readonly port.Write[], characters = 0): Work<port.Writt
     // Add the weight of pushes, which have no path yet.
     characters: characters + ROW_WEIGHT * (writes.length - paths.length),
     mayBeRefused: true,
+    patches: writes.some(({ edit }) => edit),
     paths,
     run: (group) => group.writeAll(writes),
     renumbered: (written, renumber) => written.map((one) => ({ ...one, seq: renumber(one.seq) })),
