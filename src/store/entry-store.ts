@@ -212,8 +212,8 @@ export interface EntryStore {
   read(path: string): Promise<Entry | undefined>
   /** Reads an entry synchronously. Only local stores offer this. Throws while the database is being reopened. */
   readNow?(path: string): Entry | undefined
-  /** Estimates the length of a long entry without reading it. Returns 0 for a short one, and if it is not known. */
-  lengthOf?(path: string): number
+  /** Estimates an entry's length without reading it. Returns 0 if unknown, or below `least` (default: a long entry). */
+  lengthOf?(path: string, least?: number): number
   /** Estimates the lengths of entries without reading them. Remote stores offer this in place of `lengthOf`. */
   lengthsOf?(paths: readonly string[]): Promise<Map<string, number>>
   /** Lists the visible entries that match a path or glob, in no particular order. */

@@ -57,7 +57,7 @@ export class LocalStore implements port.Store {
   readonly #withheld: Opened['withheld']
   readonly #archive: Archive
   readonly creations: Reader
-  readonly lengthOf = (path: string): number => this.#engine.lengthOf(path)
+  readonly lengthOf = (path: string, least?: number): number => this.#engine.lengthOf(path, least)
   readonly #knowledge: Knowledge
   readonly #submit: Submit = (run, load) => this.#loads.submit(run, load)
   #identity: identities.Identity

@@ -54,8 +54,8 @@ export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
   readonly maxLoadedCharacters?: number | undefined
   held(path: string): Held | undefined
-  /** Estimates the length of a long entry without reading it. Returns 0 for a short one, and if it is not known. */
-  lengthOf?(path: string): number
+  /** Estimates an entry's length without reading it. Returns 0 if unknown, or below `least` (default: a long entry). */
+  lengthOf?(path: string, least?: number): number
   /** Tells the size of a record in bytes without reading it; 0 if there is none. */
   sizeOf?(key: string): number
   /** Lets `chores` schedule the engine's maintenance. Default: in the next turn of the event loop. */

@@ -85,6 +85,16 @@ test.for([
   expect(await read('a')).toEqual({ ...(JSON.parse(members(width)) as object), n: last })
 })
 
+test.for(['set', 'delete'])(
+  'a small %s of an entry with many counters shares a commit with few others',
+  async (op) => {
+    const { send } = await scene()
+    await send(times(80, (at) => ['set', `a/${at}`, '{}']))
+    await send(times(80, (at) => ['add', `a/${at}`, members(600)]))
+    expect(await send(times(80, (at) => [op, `a/${at}`, '1']))).toBeLessThanOrEqual(24)
+  },
+)
+
 test('batches that widen one entry share a commit with few others', async () => {
   const { send, herd, read } = await scene()
   await send([['set', 'a', '{}']])

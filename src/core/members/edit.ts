@@ -1,6 +1,6 @@
 import { compare } from '../entry.ts'
 import { comparing, comparingInOrder } from '../json.ts'
-import { atOnce, type Steps } from '../turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../turns.ts'
 import { plus } from './amount.ts'
 import {
   type Signature,
@@ -54,8 +54,13 @@ const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 /** The size limit for comparisons that ignore the order of members, in characters of the whole entry. */
 const MAX_PARSED_CHARACTERS = 256 * 1024
 
+/** The last result of {@link changesOf} for each edit, so that a long one can be found ahead of its commit. */
+const found = new WeakMap<Edit, readonly [before: string, after: string, Changes]>()
+
 /** Lists the fields that a write changes: those that `edit` names, and any others that differ in `after`. */
 export function* changesOf(before: string, after: string, edit: Edit): Steps<Changes> {
+  const known = found.get(edit)
+  if (known?.[0] === before && known[1] === after) return known[2]
   const old = valuesOf(before)
   yield
   const values = valuesOf(after)
@@ -70,6 +75,7 @@ export function* changesOf(before: string, after: string, edit: Edit): Steps<Cha
     if (!changes.has(name) && !isSame(old.get(name), value, after)) changes.set(name, value)
   }
   for (const name of old.keys()) if (!values.has(name)) changes.set(name, undefined)
+  if (before.length + after.length >= STEP_CHARACTERS) found.set(edit, [before, after, changes])
   return changes
 }
 

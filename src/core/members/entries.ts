@@ -54,6 +54,12 @@ export function versionIn(entry: Entry): Version {
   return version
 }
 
+/** Decodes an entry for its stamps and authors alone. Skips long data, since splitting that takes most of the time. */
+function stampsIn(entry: Entry): Version {
+  const isLong = (entry.data?.length ?? 0) > 4096 + entry.members!.length
+  return isLong ? unpackMembers({ ...entry, data: null }) : versionIn(entry)
+}
+
 /** Warms the cache of decoded merge metadata, with a pause after each entry. The merge itself can't pause. */
 export function* unpacking(...entries: Entry[]): Steps<void> {
   for (const entry of entries) if (entry.members !== undefined) yield void versionIn(entry)
@@ -145,18 +151,18 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 /** Returns the timestamp at which the entry was last written as a whole. Later changes of single fields don't count. */
 export function wholeStamp(entry: Entry): bigint {
-  return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
+  return entry.members === undefined ? stampOf(entry) : stampsIn(entry).whole.stamp
 }
 
 /** Returns the id of the node or client that last overwrote the whole entry, ignoring later field-level merges. */
 export function wholeOrigin(entry: Entry): string {
-  return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
+  return entry.members === undefined ? entry.origin : stampsIn(entry).whole.author.origin
 }
 
 /** Returns the id of the writer that set the entry's timestamp, or a synthetic `merged.…` id if a merge set it. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
-  const { stamp, author } = lastWrite(versionIn(entry))
+  const { stamp, author } = lastWrite(stampsIn(entry))
   return stamp === stampOf(entry) ? author.origin : entry.origin
 }
 

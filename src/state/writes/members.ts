@@ -2,9 +2,10 @@ import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { countMembers, joinMembers, membersIn } from '../../core/json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, plus } from '../../core/members/amount.ts'
-import type { Edit } from '../../core/members/edit.ts'
+import { changesOf, type Edit } from '../../core/members/edit.ts'
 import { MAX_CHANGED_MEMBERS, MAX_MEMBERS_BYTES, versionIn } from '../../core/members/entries.ts'
 import { isCounted, isObject } from '../../core/members/version.ts'
+import type { Steps } from '../../core/turns.ts'
 import { topNamesIn } from './operations.ts'
 
 // Finds the members named by a patch, and applies the form `add`.
@@ -18,12 +19,52 @@ const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
 
+/** The members that one patch changes. Keeps its findings for as long as the stored entry stays the same. */
+export class PatchEdit {
+  readonly #find: (held: Entry) => Edit | undefined
+  #known: { held: Entry; edit: Edit | undefined; cost?: number } | undefined
+
+  /** @throws SKERRY_PATCH_INVALID now, since {@link PatchEdit.of} must not throw */
+  constructor({ data, form }: { data: string; form?: string }, merges: (held: Entry) => boolean) {
+    const amounts = form === 'add' ? amountsIn(data) : undefined
+    const find = form === 'json-patch' ? operationsEdit : mergeEdit
+    this.#find = (held) => amounts ?? (merges(held) ? find(data, held) : undefined)
+  }
+
+  /** Returns undefined if the patch counts as a write of the whole entry. */
+  readonly of = (held: Entry): Edit | undefined => {
+    const known = this.#known?.held
+    if (known?.data !== held.data || known.members !== held.members)
+      this.#known = { held, edit: this.#find(held) }
+    return this.#known!.edit
+  }
+
+  /** See {@link checkEdit}. */
+  check(held: Entry, patched: string): number {
+    const edit = this.of(held)
+    return edit === undefined ? 0 : (this.#known!.cost ??= checkEdit(held, patched, edit))
+  }
+
+  /** Does the slow parts of the merge ahead of its commit. `admitted` is the patched data after any write filter. */
+  *preparing(held: Entry, patched: string, admitted = patched): Steps<void> {
+    const edit = this.of(held)
+    if (edit === undefined) return
+    try {
+      yield
+      yield void this.check(held, patched)
+      yield* changesOf(held.data!, admitted, edit)
+    } catch {
+      // Leave the error to the commit, which reports a failed precondition first.
+    }
+  }
+}
+
 /**
  * Parses an increment such as `{"left":-1}` into the amount to add to each field.
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID
  */
-export function amountsIn(patch: string): Map<string, bigint> {
+function amountsIn(patch: string): Map<string, bigint> {
   if (!isObject(patch)) invalid('add takes an object of numbers, such as {"left":-1}')
   const members = membersIn(patch, MAX_CHANGED_MEMBERS + 1)
   if (members.size > MAX_CHANGED_MEMBERS)
@@ -59,7 +100,7 @@ export function applyAddition(data: string, patch: string): string {
  * no object, or sets too many fields. Entries with counted fields are exempt from that limit, since a whole write would
  * lose concurrent increments.
  */
-export function mergeEdit(patch: string, held: Entry): Edit | undefined {
+function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
   const isTooWide = countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS
   if (isTooWide && !isCounted(versionIn(held))) return undefined
@@ -83,7 +124,7 @@ function editSetting(names: readonly string[]): Edit {
  * @returns the cost of the patch, as a weighted count of JSON fields
  * @throws SKERRY_DATA_TOO_COMPLEX
  */
-export function checkEdit(held: Entry, patched: string, edit: Edit): number {
+function checkEdit(held: Entry, patched: string, edit: Edit): number {
   const members = Math.max(topMembers(held.data!), topMembers(patched))
   if (edit.size > MAX_TOP_MEMBERS) throw tooManyMembers()
   const version = versionIn(held)

@@ -4,9 +4,9 @@ import { skerryError } from '../../core/errors.ts'
 import { MAX_DEPTH, scanData, scanningData } from '../../core/json-scan.ts'
 import { assertWritable, isGlob, matches, MAX_PATH_LENGTH, pathFault } from '../../core/path.ts'
 import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
-import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
+import { LONG_CHARACTERS } from '../../store/store-engine.ts'
 import { charactersOf, DELETE } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
@@ -14,7 +14,7 @@ import type { Uniqueness } from '../indexes.ts'
 import type { Rules, Verdict } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import { amountsIn, applyAddition, checkEdit, mergeEdit, operationsEdit } from './members.ts'
+import { applyAddition, PatchEdit } from './members.ts'
 import { type Load, membersWeight, mergingWeight, WEIGHTS } from './weights.ts'
 
 /**
@@ -72,6 +72,7 @@ interface Patched {
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
+  readonly edit?: PatchEdit
   /** Makes the write filter run before the commit, even for short data. */
   readonly isEarly?: boolean
 }
@@ -110,12 +111,13 @@ export class Planner {
   loadOf(request: WriteRequest): Load {
     const { op, path } = request
     if (op === 'delete' && isGlob(path)) return { weight: LISTED_WEIGHT }
-    const [isPatch, long] = [op === 'patch', this.#options.store.lengthOf?.(path) ?? 0]
-    const held = isPatch && long === 0 ? this.#heldAt(path) : undefined
+    const [isPatch, length] = [op === 'patch', this.#options.store.lengthOf?.(path, 0) ?? 0]
+    const long = length < LONG_CHARACTERS ? 0 : length
+    const held = (isPatch || length > 0) && long === 0 ? this.#heldAt(path) : undefined
     const merges = op === 'patch' && this.#merges(request, held)
     const own = charactersOf([request])
     const growth = (merges ? WEIGHTS.mergedPatch : 1) * own
-    const stored = (merges ? WEIGHTS.mergedEntry : 1) * (held?.data?.length ?? 0) + long
+    const stored = (merges ? WEIGHTS.mergedEntry : 1) * (held?.data?.length ?? long)
     const judged = this.#options.rules.judges(path) ? WEIGHTS.judged * own : 0
     return { weight: growth + stored + membersWeight(held) + judged, growth, path, isPatch }
   }
@@ -185,7 +187,13 @@ export class Planner {
     const precomputed = yield* this.#precomputing(request, at, base, { isEarly })
     const text = precomputed.verdict?.text ?? (op === 'set' ? data : precomputed.patched?.text)
     if (op !== 'push' && text !== undefined) batch?.sets(path, text)
-    return precomputed
+    const { patched } = precomputed
+    if (op !== 'patch' || patched?.text === undefined) return precomputed
+    const seen = patched.base.length + data.length >= STEP_CHARACTERS && this.#heldAt(path)
+    if (!seen || seen.data !== base) return precomputed
+    const edit = this.#editOf(request)
+    yield* edit.preparing(seen, patched.text, text)
+    return { edit, ...precomputed }
   }
 
   /** Precomputes a write's patch result and its filter and schema checks. `known` holds earlier results to reuse. */
@@ -266,12 +274,9 @@ export class Planner {
     known: () => Precomputed,
     batch?: Rewriting,
   ): Write {
-    const { path, data, form = 'merge' } = request
+    const { path } = request
     const count = batch?.counter(path)
-    // Read the amounts now, since the store may ask for the edit first, which must not throw.
-    const amounts = form === 'add' ? amountsIn(data) : undefined
-    const edit = (seen: Entry) =>
-      form === 'add' || !this.#merges(request, seen) ? amounts : edits[form](data, seen)
+    const { edit = this.#editOf(request) } = known()
     const decide: Decide = (held, isDamaged) => {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
@@ -280,12 +285,15 @@ export class Planner {
       const { text: patched, error } =
         early?.base === held.data ? early : atOnce(this.#patching(held.data!, request))
       if (patched === undefined) throw error
-      const changes = edit(held)
-      const members = changes === undefined ? 0 : checkEdit(held, patched, changes)
+      const members = edit.check(held, patched)
       count?.(patched.length + membersWeight(held), members)
       return this.#admitted(path, patched, request.by, verdict)
     }
-    return { path, edit, decide }
+    return { path, edit: edit.of, decide }
+  }
+
+  #editOf(request: WriteRequest & { op: 'patch' }): PatchEdit {
+    return new PatchEdit(request, (held) => this.#merges(request, held))
   }
 
   /** True if the patch must be merged by field. With merge metadata, a whole write would lose concurrent additions. */
@@ -428,12 +436,6 @@ const patches: Record<Exclude<PatchForm, 'add'>, Patch> = {
   merge: mergeData,
   'merge-patch': applyMergePatch,
   'json-patch': applyOperations,
-}
-
-const edits: Record<keyof typeof patches, (patch: string, held: Entry) => Edit | undefined> = {
-  merge: mergeEdit,
-  'merge-patch': mergeEdit,
-  'json-patch': operationsEdit,
 }
 
 /** JSON up to this length is too short to exceed the nesting limit, so the check of its complexity is skipped. */

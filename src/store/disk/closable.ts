@@ -17,7 +17,7 @@ export function closable(engine: StoreEngine): ClosableEngine {
     assertOpen: open,
     get: (key) => open().get(key),
     sizeOf: (key) => open().sizeOf?.(key) ?? engine.get(key)?.length ?? 0,
-    lengthOf: (path) => engine.lengthOf?.(path) ?? 0,
+    lengthOf: (path, least) => engine.lengthOf?.(path, least) ?? 0,
     held: (path) => open().held(path),
     scan: (range) => open().scan(range),
     walk: (walk) => open().walk(walk),

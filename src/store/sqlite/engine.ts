@@ -20,13 +20,16 @@ import { rowsBy, SELECT } from './walks.ts'
 /** Size limit of a chunk of scan results: characters for entries, bytes for metadata. */
 const CHUNK_SIZE = 256 * 1024
 
+/** The least data or merge metadata of an entry that is slow to replace in a burst, and the most such entries noted. */
+const MEDIUM = { characters: 32 * 1024, membersBytes: 4 * 1024, count: 50_000 }
+
 const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`
 
 /** The SQLite storage engine. Implements reads, which run on the main thread; the base class does the writes. */
 export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   readonly durable = true
   readonly maxLoadedCharacters = Math.floor(getHeapStatistics().heap_size_limit / 8)
-  /** The lengths of long entries by path. The scan for damage after each start finds all of them. */
+  /** The lengths of long and medium entries by path. The scan for damage after each start finds them. */
   readonly #lengths = new Map<string, number>()
   #onDamage: DamageListener = () => undefined
 
@@ -53,8 +56,9 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     }
   }
 
-  lengthOf(path: string): number {
-    return this.#lengths.get(path) ?? 0
+  lengthOf(path: string, least = LONG_CHARACTERS): number {
+    const length = this.#lengths.get(path) ?? 0
+    return length < least ? 0 : length
   }
 
   override write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
@@ -111,8 +115,11 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   }
 
   #measure(held: Held | undefined): void {
-    const length = held === undefined ? 0 : sizeOf(held.entry)
-    if (length >= LONG_CHARACTERS) this.#lengths.set(held!.entry.path, length)
+    if (held === undefined) return
+    const [{ path, members }, length] = [held.entry, sizeOf(held.entry)]
+    const isMedium = length >= MEDIUM.characters || (members?.length ?? 0) >= MEDIUM.membersBytes
+    if (length >= LONG_CHARACTERS || (isMedium && this.#lengths.size < MEDIUM.count))
+      this.#lengths.set(path, length)
   }
 
   #reportDamage(key: string, reader?: DamageListener): undefined {
