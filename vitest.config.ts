@@ -21,7 +21,7 @@ export const COSTLY = [
   'test/reporter.test.ts',
   'test/cli/sim.test.ts',
   // Full sizes.
-  'test/budget/{bulk,commits,events,fuzz,groups,large-entries,pipelined,pivot}.test.ts',
+  'test/budget/{bulk,commits,events,fuzz,groups,large-entries,memory,pipelined,pivot}.test.ts',
   'test/budget/{redis,requests,sockets,steps,turns,ways,withheld}.test.ts',
   'test/cluster/ring/{balance,vectors}.test.ts',
   'test/server/{crowd,thin}.test.ts',

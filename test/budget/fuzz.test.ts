@@ -38,6 +38,8 @@ const PEER_ENTRIES = 2000
 
 const KEYS = ['box/*', 'small/*', 'many/*', 'foreign/*']
 
+const WATCHED = ['box/*', 'filtered/*', 'many/*', 'unique/*', 'ranked/*']
+
 const OPTIONS = {
   keys: KEYS,
   // Clients on other machines get compressed messages by default.
@@ -105,7 +107,8 @@ async function inStep(one: CappedNode, other: CappedNode): Promise<void> {
 /** Sends a request or message, and resolves to the status of its answer. */
 async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
   if (Array.isArray(ask)) return node.status(...ask)
-  if (typeof ask === 'object') for (const write of ask.before ?? []) await node.status(...write)
+  for (const write of (typeof ask === 'object' && ask.before) || [])
+    expect(await node.status(...write), `the setup of ${write[1]}`).toBe(200)
   if (typeof ask === 'object' && 'herd' in ask) {
     return Math.max(200, ...(await Promise.all(ask.herd.map((one) => statusOf(node, one)))))
   }
@@ -138,10 +141,9 @@ test.for(['a disk', 'Redis'])(
     const crowd = redis ? Math.min(CROWD, MAX_MANY_ON_REDIS) : CROWD
     const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place })
     const watching = await node.socket()
-    const others = Array.from({ length: 996 }, (_, at) => `bulk/${at}/*`)
-    for (const [id, path] of ['box/*', 'filtered/*', 'many/*', ...others, 'unique/*'].entries()) {
+    const watch = (path: string, id: number) =>
       watching.send(JSON.stringify({ id, op: 'watch', path }))
-    }
+    for (let id = WATCHED.length; id < 1000; id++) watch(`bulk/${id}/*`, id)
     await node.socket('ranked/*')
     const tail = redis ? undefined : await node.stream('_skerry/events/tail')
     tail?.resume()
@@ -159,9 +161,11 @@ test.for(['a disk', 'Redis'])(
     const bystander = await startBystander(node, redis)
     // Lower the priority of this process and the peers, so that they take no processor time from the node.
     if (IS_BY_HAND) setPriority(constants.priority.PRIORITY_LOW)
-    const longest = { turnMs: 0, readMs: 0, writeMs: 0, quietMs: 0, syncMs: 0 }
+    const longest = { turnMs: 0, readMs: 0, writeMs: 0, quietMs: 0, syncMs: 0, heapMb: 0 }
     for (let sent = 0; sent < REQUESTS;) {
       await node.send('DELETE', 'many/*')
+      // Renew the watches, since the node ends those that outgrow its memory.
+      WATCHED.forEach(watch)
       await node.fill('many', requests.crowd(crowd))
       const id = (requests.peer = `peer${sent}`)
       const linking = { id, peers: [node.url], keys: KEYS }
@@ -171,10 +175,11 @@ test.for(['a disk', 'Redis'])(
         const turnsMs = [await node.assertShared(at), await peer.assertShared(`peer of ${at}`)]
         const waits = await bystander()
         const [read, write, quiet, sync] = WAITS.map((name) => Math.round(waits[name]))
-        const shown = `read ${read} ms, write ${write} ms, quiet ${quiet} ms, sync ${sync} ms: ${at}`
+        const shown = `read ${read} ms, write ${write} ms, quiet ${quiet} ms, sync ${sync} ms, heap ${node.heapMb} MB: ${at}`
         if (env['BUDGET_SHOW']) console.log(shown)
         if (IS_BY_HAND) expect.soft(quiet, shown).toBeLessThanOrEqual(MAX_WAIT_MS)
         longest.turnMs = Math.max(longest.turnMs, ...turnsMs)
+        longest.heapMb = Math.max(longest.heapMb, node.heapMb)
         for (const name of WAITS) longest[name] = Math.max(longest[name], Math.round(waits[name]))
       }
       for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {

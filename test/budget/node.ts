@@ -34,6 +34,8 @@ export interface LongestTurn {
   readonly wholeMs: number
   /** Without shared cores and garbage collection, whose helper threads starve on a busy machine. */
   readonly ownMs: number
+  /** The most heap that a full garbage collection left meanwhile; 0 if there was none. */
+  readonly heapMb: number
 }
 
 /** A request by HTTP. */
@@ -72,6 +74,8 @@ export async function startRedis(skip: (why?: string) => void): Promise<RedisSer
 /** A node in a process of its own, with a heap of 256 MB. */
 export class CappedNode {
   readonly url: string
+  /** See {@link LongestTurn.heapMb}. Each call of {@link longestTurn} renews it. */
+  heapMb = 0
   readonly #child: ChildProcess
 
   /** Use {@link start}. */
@@ -177,7 +181,8 @@ export class CappedNode {
 
   /** The longest turn of its event loop since the last call, in milliseconds of the processor. */
   async longestTurn(): Promise<number> {
-    const { wholeMs, ownMs } = (await this.#ask('report')) as LongestTurn
+    const { wholeMs, ownMs, heapMb } = (await this.#ask('report')) as LongestTurn
+    this.heapMb = heapMb
     return IS_BY_HAND ? wholeMs : ownMs
   }
 

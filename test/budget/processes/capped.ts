@@ -4,8 +4,10 @@
  */
 import { existsSync, openSync, readSync } from 'node:fs'
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
+import { GCProfiler } from 'node:v8'
 import { createServer, type Filters } from '../../../src/index.ts'
 import { redisStore } from '../../../src/redis.ts'
+import { silent } from '../../../src/server/log.ts'
 import type { CappedOptions, LongestTurn } from '../node.ts'
 
 /** Linux counts the time of each thread. The threads that collect garbage or write to the disk hold up no caller. */
@@ -27,13 +29,16 @@ const FUNCTIONS: Filters = {
     read: (_path, { data }) => ({ data: marked<unknown>(data, 'read') }),
     onChange: () => undefined,
   },
+  'brief/*': { read: (_path, { data }) => ({ data: { ...(data as object), text: undefined } }) },
   'ranked/*': { readList: (_path, entries) => entries.slice(0, 10) },
   'many/*': { delete: () => undefined, onChange: () => undefined },
 }
 
 const { entries = 0, horizon, redis, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
+// Log the cause of each 500, which its answer leaves out.
+const logger = { ...silent, error: console.error }
 const server = await createServer({
-  ...{ port: 0, memory: true, ...options, filters: { ...FUNCTIONS, ...options.filters } },
+  ...{ port: 0, memory: true, logger, ...options, filters: { ...FUNCTIONS, ...options.filters } },
   ...(redis && {
     store: redisStore(redis),
   }),
@@ -46,6 +51,8 @@ let last = { workedMs: workedMs(), atMs: performance.now() }
 let turns: { workedMs: number; fromMs: number; toMs: number }[] = []
 let collections: PerformanceEntry[] = []
 new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ type: 'gc' })
+let heap = new GCProfiler()
+heap.start()
 setInterval(endTurn, 2)
 process.on('message', (asked: 'report' | [string, number]) => {
   if (asked !== 'report') return void fill(...asked).then(() => process.send!(0))
@@ -77,7 +84,7 @@ function endTurn(): void {
 }
 
 function report(): void {
-  const longest = { wholeMs: 0, ownMs: 0 }
+  const longest = { wholeMs: 0, ownMs: 0, heapMb: fullestHeapMb() }
   for (const { workedMs, fromMs, toMs } of turns) {
     const within = collections.filter(({ startTime }) => startTime >= fromMs && startTime < toMs)
     const collectedMs = within.reduce((sum, { duration }) => sum + duration, 0)
@@ -90,6 +97,14 @@ function report(): void {
   process.send!(longest satisfies LongestTurn)
   turns = []
   collections = []
+}
+
+/** Finds the most heap that a full collection has left since the last call. */
+function fullestHeapMb(): number {
+  const full = heap.stop().statistics.filter(({ gcType }) => gcType === 'MarkSweepCompact')
+  heap = new GCProfiler()
+  heap.start()
+  return Math.max(0, ...full.map(({ afterGC }) => afterGC.heapStatistics.usedHeapSize >> 20))
 }
 
 function workedMs(): number {

@@ -1,0 +1,140 @@
+// @module-tag all-features
+import { describe, expect, test } from 'vitest'
+import { directory } from '../server/directory.ts'
+import { CappedNode, PATIENCE, startRedis } from './node.ts'
+
+/** So many long texts exceed the heap, so a node that keeps them all ends. */
+const TIMES = Array.from({ length: 32 }, (_, at) => at)
+const LONG = 'x'.repeat(9_000_000)
+const BLANK = ' '.repeat(LONG.length)
+
+/** V8 copies only substrings below 13 characters. A longer one keeps the whole text in memory. */
+const SHORT = '{"name":"longer than thirteen"}'
+const ENTRY = `{"kept":${SHORT},"text":"${LONG}"}`
+const pathOf = (at: number) => `box/longer-than-thirteen-${at}`
+
+const stamp = () => BigInt(Date.now()) * 1_000_000n
+
+type Way = (node: CappedNode, path: string) => Promise<unknown>
+
+const post = async (node: CappedNode, ...request: [string, string]) =>
+  expect(await node.status('POST', ...request)).toBe(200)
+
+const RESULT = /^1\n\{"result":(?!.*error)/
+
+const tell = async (node: CappedNode, members: string) =>
+  expect(await node.tell(`{"id":1,${members}}`)).toMatch(RESULT)
+
+/** Watches the targets on one socket, and waits until each has its snapshot or is refused. */
+async function watch(node: CappedNode, targets: string[]) {
+  const [socket, served, count] = [await node.socket(), new Set<number>(), { refused: 0 }]
+  socket.on('message', (data: Buffer) => {
+    const head = data.toString('latin1', 0, 200)
+    if (head.includes('WATCH_TOO_LARGE')) count.refused++
+    if (/"snapshot":true|WATCH_TOO_LARGE/.test(head)) served.add(parseInt(head))
+  })
+  targets.forEach((path, id) => socket.send(JSON.stringify({ id, op: 'watch', path })))
+  await expect.poll(() => served.size, { timeout: 120_000 }).toBe(targets.length)
+  return count
+}
+
+/** The ways in which a short entry arrives as a part of a long text. */
+const PARTS: Record<string, Way> = {
+  'a batch': (node, path) =>
+    post(node, '_skerry/batch', `[{"op":"set","path":"${path}","data":${SHORT}}${BLANK}]`),
+  'a message': (node, path) => tell(node, `"op":"set","path":"${path}",${BLANK}"data":${SHORT}`),
+  'an offline write': (node, path) => {
+    const write = `{"kind":"set","path":"${path}","stamp":${stamp()},"data":${SHORT}}`
+    return tell(node, `"op":"deliver","client":"${'a'.repeat(32)}","data":[${write}${BLANK}]`)
+  },
+  'an import': (node, path) => {
+    const times = `"created":${stamp()},"updated":0,"origin":"longer-than-thirteen"`
+    return post(node, '_skerry/import', `{"path":"${path}",${times},"data":${SHORT}${BLANK}}\n`)
+  },
+  'a pivot write': (node, path) =>
+    post(node, `_pivot/pivot/${path}`, `{"created":${stamp()},"data":${SHORT}${BLANK}}`),
+  'a patch that keeps one member': async (node, path) => {
+    await post(node, path, ENTRY)
+    const patch = '[{"op":"move","from":"/kept","path":""}]'
+    expect(await node.status('PATCH', path, patch, 'application/json-patch+json')).toBe(200)
+  },
+}
+
+/** The loads that keep many long texts in memory, unless the node counts them. */
+const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
+  'long messages to long paths': async (node) => {
+    for (const at of TIMES) await tell(node, `"op":"set","path":"${pathOf(at)}","data":${ENTRY}`)
+  },
+  'long messages on many sockets at once': (node) =>
+    Promise.all(TIMES.map(() => tell(node, `"op":"set","path":"filtered/a","data":${ENTRY}`))),
+  'bursts of short messages on many sockets': (node) => {
+    const set = (id: number) =>
+      `{"id":${id},"op":"set","path":"a","data":"€${LONG.slice(-60_000)}"}`
+    const burst = [...Array<string>(100).fill(set(2)), set(1)]
+    return Promise.all(TIMES.map(async () => expect(await node.tell(...burst)).toMatch(RESULT)))
+  },
+  'watched entries that grow, and new watches of their lists': async (node) => {
+    const [grown, lists] = [
+      await watch(
+        node,
+        TIMES.map((at) => `box/${at}/a`),
+      ),
+      TIMES.map((at) => `box/${at}/*`),
+    ]
+    for (const at of TIMES) await post(node, `box/${at}/a`, ENTRY)
+    await expect.poll(() => grown.refused).toBe(TIMES.length - 2)
+    expect((await watch(node, lists)).refused).toBe(TIMES.length)
+    expect(
+      (
+        await watch(
+          node,
+          lists.map((glob) => `${glob}\n{"where":{"n":1}}`),
+        )
+      ).refused,
+    ).toBe(0)
+  },
+  'the spare entries of a watch with a limit': async (node) => {
+    const newest = await watch(node, ['box/*\n{"limit":1}'])
+    for (const at of TIMES) await post(node, `box/${at}`, ENTRY)
+    await expect.poll(() => newest.refused).toBe(1)
+  },
+  'long entries that a read filter shortens': async (node) => {
+    const list = await watch(node, ['brief/*'])
+    for (const at of TIMES) {
+      await post(node, `brief/${at}`, ENTRY)
+      expect((await node.send('GET', `brief/${at}`)).text).toContain(`{"kept":${SHORT}}`)
+    }
+    expect((await node.send('GET', 'brief/*')).text.split(SHORT)).toHaveLength(TIMES.length + 1)
+    expect(list.refused).toBe(0)
+  },
+}
+
+/** The cases that reach Redis's own cache and lists. The others run the same code on both stores. */
+const ON_REDIS = /a batch|watched entries/
+
+describe.for(['a disk', 'Redis'])('on %s', (store) => {
+  const casesOf = (table: object) =>
+    Object.keys(table).filter((name) => store !== 'Redis' || ON_REDIS.test(name))
+
+  async function start(skip: (why?: string) => void) {
+    const place =
+      store === 'Redis' ? { redis: (await startRedis(skip)).url } : { data: await directory() }
+    return CappedNode.start({ memory: false, keys: ['box/*'], ...place })
+  }
+
+  test.for(casesOf(PARTS))(
+    'short entries keep nothing else of %s in memory',
+    PATIENCE,
+    async (way, { skip }) => {
+      const node = await start(skip)
+      for (const at of TIMES) await PARTS[way]!(node, pathOf(at))
+      expect((await node.send('GET', 'box/*')).text.split(SHORT)).toHaveLength(TIMES.length + 1)
+    },
+  )
+
+  test.for(casesOf(LOADS))('%s stay within the heap', PATIENCE, async (load, { skip }) => {
+    const node = await start(skip)
+    await LOADS[load]!(node)
+    expect(await node.status('GET', 'healthz')).toBe(200)
+  })
+})
