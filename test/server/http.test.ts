@@ -99,7 +99,8 @@ test('each large read and list reserves its size, and gives all back', async () 
   const { answers, lists } = app.capacity
   const take = vi.spyOn(answers, 'take')
   for (const target of ['a/1', 'a/*']) await (await fetch(`${url}/${target}`)).text()
-  expect(take.mock.calls.map(([, size]) => Math.round(size / 1000))).toEqual([100, 100])
+  // Expect twice the size for one entry: the stored text, and its copy in the answer.
+  expect(take.mock.calls.map(([, size]) => Math.round(size / 1000))).toEqual([200, 100])
   await expect.poll(() => [answers.held, lists.held], { interval: 2 }).toEqual([0, 0])
 })
 
