@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os'
 import { env } from 'node:process'
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/built.ts'
-import everyChange, { CHAOS, COSTLY } from './vitest.config.ts'
+import everyChange, { CHAOS, COSTLY, GLOBAL_SETUP } from './vitest.config.ts'
 
 /** The files of seeds with long shares, chaos, and costly tests: what `npm run test:long` runs. */
 export default defineConfig({
@@ -19,6 +19,7 @@ export default defineConfig({
       ...COSTLY,
     ],
     exclude: [],
+    globalSetup: ['./test/install.ts', ...GLOBAL_SETUP],
     // Fewer than for `npm test`, since simulations never wait.
     maxWorkers: availableParallelism() + 2,
     // Long simulations repay V8's optimising, and tests of budgets measure a process as users run it.

@@ -8,6 +8,6 @@ export default defineConfig({
   test: {
     ...everyChange.test,
     exclude: [...CHAOS, ...COSTLY],
-    globalSetup: [...GLOBAL_SETUP, './test/memory-disk.ts'],
+    globalSetup: ['./test/install.ts', ...GLOBAL_SETUP, './test/memory-disk.ts'],
   },
 })

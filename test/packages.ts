@@ -9,6 +9,7 @@ const missing = new Map<string, string | undefined>()
 
 /**
  * Looks for a command: on PATH, else in the distribution's package of the same name when run as root.
+ * Make the first call outside a test, since installing can take minutes.
  * @returns why the tests that need it must be skipped; undefined if they need not
  */
 export function whyMissing(command: string): string | undefined {

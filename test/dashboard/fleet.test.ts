@@ -11,6 +11,8 @@ import { Visitor } from './page.ts'
 
 shareChromium()
 
+const whyNoFaketime = whyMissing('faketime')
+
 function start(id: string, ...flags: string[]): Promise<Serving> {
   return serve(`--id=${id}`, `--data=${scratchDir()}`, ...flags)
 }
@@ -35,8 +37,7 @@ test(
   { tags: ['operator'], timeout: 120_000 },
   async (context) => {
     const visitor = await Visitor.open(context)
-    const why = whyMissing('faketime')
-    if (why !== undefined) return context.skip(why)
+    if (whyNoFaketime !== undefined) return context.skip(whyNoFaketime)
     const disk = smallDisk(40)
     if (disk === undefined) return context.skip('a small file system can only be mounted as root')
     const old = await start('wick-old')

@@ -194,12 +194,13 @@ const TROUBLES: readonly Trouble[] = [
   },
 ]
 
+const whyNoPrometheus = whyMissing('prometheus')
+
 test.for(TROUBLES)(
   'alerts and status --check say the same: $name',
   { timeout: 180_000 },
   async ({ cause, minutes, alert, finding }, context) => {
-    const why = whyMissing('prometheus')
-    if (why) context.skip(why)
+    if (whyNoPrometheus) context.skip(whyNoPrometheus)
     const fleet = new WatchedFleet()
     const nodes = await cause(fleet, context)
     fleet.runOnAtEnd()

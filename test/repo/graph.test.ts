@@ -117,6 +117,7 @@ function isEntry(path: string): boolean {
     /^test\/.*\/pages\//.test(path) || // bundled for a browser by a test
     path === 'test/dashboard/picture.ts' || // npm run picture
     /^test\/operation\/day\./.test(path) || // npm run day
+    path === 'test/install.ts' || // named in vitest.short.config.ts
     path === 'test/memory-disk.ts' || // named in vitest.short.config.ts
     path === 'test/reporter.ts' || // named in vitest.config.ts
     path.endsWith('.test.ts')

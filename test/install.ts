@@ -1,0 +1,9 @@
+import { whyMissing } from './packages.ts'
+
+/** Installs the programs that many tests need. Otherwise the first of them would spend its time limit on that. */
+export default function install(): void {
+  for (const command of ['redis-server', 'chromium-headless-shell']) {
+    const why = whyMissing(command)
+    if (why !== undefined) console.warn(why)
+  }
+}
