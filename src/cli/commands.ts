@@ -26,9 +26,9 @@ export const commandFiles: readonly CommandFile[] = [
   },
   {
     names: ['get', 'list', 'set', 'push', 'patch', 'add', 'delete'],
-    load: async () => (await import('./data.ts')).addData,
+    load: async () => (await import('../features/shell/cli/data.ts')).addData,
   },
-  { names: ['count'], load: async () => (await import('./count.ts')).addCount },
+  { names: ['count'], load: async () => (await import('../features/shell/cli/count.ts')).addCount },
   { names: ['sql'], load: async () => (await import('../features/transfer/cli/sql.ts')).addSql },
   {
     names: ['history'],
@@ -62,7 +62,7 @@ export const commandFiles: readonly CommandFile[] = [
     names: ['check'],
     load: async () => (await import('../features/backup/cli/check.ts')).addCheck,
   },
-  { names: ['watch'], load: async () => (await import('./watch.ts')).addWatch },
+  { names: ['watch'], load: async () => (await import('../features/shell/cli/watch.ts')).addWatch },
   {
     names: ['cluster'],
     load: async () => (await import('../features/cluster/cli/commands.ts')).addCluster,

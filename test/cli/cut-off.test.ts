@@ -1,3 +1,4 @@
+// @module-tag shell
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { createServer, request } from 'node:http'

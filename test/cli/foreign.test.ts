@@ -1,3 +1,4 @@
+// @module-tag shell
 import { Command } from 'commander'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'

@@ -37,7 +37,7 @@ test.each([...NOT_THERE, ...UNSURE])("'%s' is no date, wherever one is typed", a
 
 test(
   'sales of the first hours of a day in Tokyo are listed, and a token ends there at midnight',
-  { tags: ['history'] },
+  { tags: ['shell', 'history'] },
   async () => {
     const { url, store } = await runningNode()
     const at = (time: string): bigint => BigInt(Date.parse(time)) * 1_000_000n

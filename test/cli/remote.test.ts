@@ -1,3 +1,4 @@
+// @module-tag shell
 import { writeFileSync } from 'node:fs'
 import { createServer, request as passOn, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -1,3 +1,4 @@
+// @module-tag shell
 import { readFile, writeFile } from 'node:fs/promises'
 import { describe, expect, test } from 'vitest'
 import { failureOf } from '../../src/cli/failure.ts'

@@ -1,3 +1,4 @@
+// @module-tag shell
 import { readFile, writeFile } from 'node:fs/promises'
 import { generate } from 'selfsigned'
 import { beforeAll, expect, test } from 'vitest'

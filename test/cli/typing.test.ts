@@ -1,3 +1,4 @@
+// @module-tag shell
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'

@@ -1,5 +1,6 @@
+// @module-tag shell
 import { expect, onTestFinished, test } from 'vitest'
-import { find } from '../../src/cli/find.ts'
+import { find } from '../../src/features/shell/cli/find.ts'
 import { connected } from '../client/connected.ts'
 import { RELEASES, releasedBuild } from '../released/builds.ts'
 import { type Article, INDEXED, names, shop } from './shop.ts'

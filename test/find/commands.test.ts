@@ -1,3 +1,4 @@
+// @module-tag shell
 import { expect, test } from 'vitest'
 import { run, SkerryCommand } from '../cli/command.ts'
 import { shop } from './shop.ts'

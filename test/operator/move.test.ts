@@ -1,3 +1,4 @@
+// @module-tag shell
 // @module-tag status
 import { randomBytes } from 'node:crypto'
 import { renameSync, writeFileSync } from 'node:fs'

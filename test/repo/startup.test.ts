@@ -42,7 +42,7 @@ test('a command is known before anything heavy is loaded', () => {
 test('a command that asks a node never loads one', { tags: ['all-features'] }, () => {
   const graph = importGraph()
   for (const path of [
-    'src/cli/data.ts',
+    'src/features/shell/cli/data.ts',
     'src/features/history/cli/commands.ts',
     'src/features/operator/cli/withheld.ts',
     'src/features/events/cli/commands.ts',
@@ -56,7 +56,7 @@ test('a command that asks a node never loads one', { tags: ['all-features'] }, (
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
     const folders = files.filter(
       (file) =>
-        !/^src\/(cli|core|runtime|features\/(transfer|events|status|history|operator|cluster\/(cli|ring)))\//.test(
+        !/^src\/(cli|core|runtime|features\/(shell|transfer|events|status|history|operator|cluster\/(cli|ring)))\//.test(
           file,
         ),
     )

@@ -1,14 +1,14 @@
 import type { Command } from 'commander'
 import type { IncomingMessage } from 'node:http'
-import type { ClientError, ClientOptions, Entry, ListOptions } from '../client.ts'
-import { type SkerryError, skerryError } from '../core/errors.ts'
-import { isBlocked, upgradeFault } from '../core/upgrade.ts'
-import { Query } from '../core/query/query.ts'
-import { invalidRange, whereOf } from '../core/query/words.ts'
+import type { ClientError, ClientOptions, Entry, ListOptions } from '../../../client.ts'
+import { type SkerryError, skerryError } from '../../../core/errors.ts'
+import { isBlocked, upgradeFault } from '../../../core/upgrade.ts'
+import { Query } from '../../../core/query/query.ts'
+import { invalidRange, whereOf } from '../../../core/query/words.ts'
 import { addListFlags, type ListFlags, periodOf } from './find.ts'
-import { addRemoteFlags, plainPath, refused, Remote } from './remote.ts'
-import { stopRequest } from './stop.ts'
-import type { ClientTls } from './tls.ts'
+import { addRemoteFlags, plainPath, refused, Remote } from '../../../cli/remote.ts'
+import { stopRequest } from '../../../cli/stop.ts'
+import type { ClientTls } from '../../../cli/tls.ts'
 
 interface WatchFlags extends ListFlags {
   readonly json?: true
@@ -31,7 +31,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   const remote = new Remote(flags)
   const { url, tls, token } = remote
   const options = optionsOf(path, flags)
-  const { connect } = await import('../client.ts')
+  const { connect } = await import('../../../client.ts')
   let blocked: (why: string) => void = () => undefined
   const client = connect(url, {
     WebSocket: await socketsOver(tls, (why) => blocked(why)),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
-import { run as runProcess, scratchDir, serve, SkerryCommand } from './command.ts'
-import { run } from './in-process.ts'
+import { run as runProcess, scratchDir, serve, SkerryCommand } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 
 async function node(command = run) {
   const { url } = await runningNode()

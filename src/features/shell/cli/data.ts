@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { skerryError } from '../core/errors.ts'
-import { jsonElements, jsonMembers } from '../core/json.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
 import { addListFlags, find, type ListFlags } from './find.ts'
-import { print } from './output.ts'
+import { print } from '../../../cli/output.ts'
 import {
   addRemoteFlags,
   type Asked,
@@ -11,8 +11,8 @@ import {
   type RemoteFlags,
   targetOf,
   withQuery,
-} from './remote.ts'
-import { stdinText } from './text.ts'
+} from '../../../cli/remote.ts'
+import { stdinText } from '../../../cli/text.ts'
 
 interface DataFlags extends RemoteFlags {
   readonly json?: true

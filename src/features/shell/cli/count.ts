@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { jsonElements, jsonMembers } from '../core/json.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
 import { addMatchFlags, find, type MatchFlags } from './find.ts'
-import { print } from './output.ts'
-import { addRemoteFlags, plainPath } from './remote.ts'
+import { print } from '../../../cli/output.ts'
+import { addRemoteFlags, plainPath } from '../../../cli/remote.ts'
 
 interface CountFlags extends MatchFlags {
   readonly groupBy?: string
