@@ -89,15 +89,30 @@ test('digests change only when a large commit is durable, also one that is asked
   ])
 })
 
-test('a small write does not wait for the hashing of a large commit, and the next large one finishes it', async () => {
+/** Opens a store that gets time slices only for its commits. */
+async function starved() {
   const waiting: (() => void)[] = []
-  // Hold back all slices but those of commits.
   const nextSlice = async (isUrgent: boolean) => {
     if (!isUrgent) await new Promise<void>((resume) => waiting.push(resume))
   }
   const env = Object.assign(new HurriedEnv(), { nextSlice })
   const store = await LocalStore.open(new MemoryEngine(), env)
-  const digest = await store.digest('*')
+  return { store, waiting, digest: await store.digest('*') }
+}
+
+test('bursts of small writes do not wait for the hashing of a large commit, until four commits lag', async () => {
+  const { store, digest } = await starved()
+  await set(store, 'a', text(MEBI))
+  const hashed: number[] = []
+  for (const burst of 'bcde') {
+    await store.write(times(257, (n) => put(`${burst}${n}`, '1')))
+    hashed.push(digest.count(0, 0))
+  }
+  expect(hashed).toEqual([0, 0, 0, 1 + 3 * 257])
+})
+
+test('a small write does not wait for the hashing of a large commit, and the next large one finishes it', async () => {
+  const { store, waiting, digest } = await starved()
   await set(store, 'a', text(MEBI))
   await set(store, 'b', '1')
   expect(digest.count(0, 0)).toBe(1)

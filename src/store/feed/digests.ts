@@ -9,6 +9,9 @@ import type { StoreEngine } from '../store-engine.ts'
 const CHANGES_AT_ONCE = 256
 const CHARACTERS_AT_ONCE = 1024 * 1024
 
+/** The most commits whose hashing may lag behind. Only one of them may have long data. */
+const MAX_BEHIND = 4
+
 /**
  * In-memory Merkle trees for anti-entropy, one per replicated path or glob. Each tree is built on first use by scanning
  * the store. Commits may update a tree while it is being built, because hashes can be added in any order.
@@ -17,9 +20,8 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #env: Env
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** Adds the last large commit to the digests, in steps. `#caughtUp` resolves when these are done. */
-  #behind: Steps<void> | undefined
-  #caughtUp = Promise.resolve()
+  /** The steps that add each lagging commit to the digests, and a promise for their end. */
+  readonly #behind = new Map<Steps<void>, Promise<unknown>>()
 
   constructor(engine: Pick<StoreEngine, 'walk'>, env: Env) {
     this.#engine = engine
@@ -36,7 +38,7 @@ export class Digests {
       known.ready.catch(() => this.#digests.delete(key))
     }
     const { ready } = known
-    return this.#caughtUp.then(() => ready)
+    return Promise.all(this.#behind.values()).then(() => ready)
   }
 
   /** Discards all cached hash trees, after stored data was damaged or lost. */
@@ -46,7 +48,7 @@ export class Digests {
 
   /**
    * Writes a commit and updates the hash trees. A large commit is hashed afterwards in slices, so that small writes
-   * need not wait. The next large commit first finishes that hashing, which bounds the memory.
+   * need not wait. A commit of long data finishes the earlier hashing, which bounds the memory.
    * @param write stores the commit; it must call `apply` at the moment the commit becomes visible
    */
   async follow(
@@ -57,15 +59,16 @@ export class Digests {
     if (group.changes.length <= CHANGES_AT_ONCE && group.characters <= CHARACTERS_AT_ONCE) {
       return write(() => atOnce(hashing(group, [...this.#digests])))
     }
-    if (this.#behind) await turns.run(this.#behind)
+    const mayLag = group.characters <= CHARACTERS_AT_ONCE && this.#behind.size < MAX_BEHIND
+    const earlier = mayLag ? [] : [...this.#behind.keys()]
     const later = new Turns(this.#env)
-    return write(() => {
-      const steps = (this.#behind = hashing(group, [...this.#digests]))
-      // Drop the finished generator, or V8 would keep the whole commit in memory.
-      this.#caughtUp = later.run(steps).then(() => {
-        if (this.#behind === steps) this.#behind = undefined
-      })
+    await write(() => {
+      const steps = hashing(group, [...this.#digests])
+      const done = later.run(steps).then(() => this.#behind.delete(steps))
+      this.#behind.set(steps, done)
     })
+    // Finish after the write, since most of the hashing gets done while the disk works.
+    for (const steps of earlier) await turns.run(steps)
   }
 
   async #build(key: string, digest: Digest): Promise<Digest> {
