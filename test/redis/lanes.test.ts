@@ -37,16 +37,21 @@ describe('a light write is answered while a heavy request is prepared, which the
     ],
     ['a long record', (store, decide) => store.write([write(decide), put('long', null)])],
     [
+      'a patch of 256 KiB',
+      (store, decide) =>
+        store.write([write(decide), { ...put('wide', '1'), edit: () => undefined }]),
+    ],
+    [
       'a delivery',
       (store, decide) => store.deliver('till', [{ ...write(decide), stamp: 1n }], MEBI),
     ],
   ])('%s', async (_, submit) => {
     const { store, keyspace, commits } = await open()
-    await set(store, 'long', text(MEBI))
+    await store.write([put('long', text(MEBI)), put('wide', text(MEBI / 4))])
     beforeNextCommit(keyspace, () => set(store, 'light', '1'))
     const decide = vi.fn(() => '2')
     await submit(store, decide)
-    expect(pathsOf(commits)).toEqual(['long', 'light', expect.stringContaining('heavy')])
+    expect(pathsOf(commits)).toEqual(['long,wide', 'light', expect.stringContaining('heavy')])
     expect([decide.mock.calls.length, await dataAt(store, 'heavy')]).toEqual([1, '2'])
   })
 })

@@ -19,8 +19,8 @@ import { pathsOf, scene, type SceneOptions } from './scene.ts'
 
 async function watched(options: SceneOptions = {}) {
   const made = await scene(options)
-  const watch = (pattern: string, range?: Range) => {
-    const watcher = new Watcher()
+  const watch = (pattern: string, range?: Range, caller?: string) => {
+    const watcher = Object.assign(new Watcher(), { caller })
     return Object.assign(watcher, { own: made.state.watch(pattern, watcher, undefined, range) })
   }
   return { ...made, watch }
@@ -155,6 +155,33 @@ test.each([
   const others = [watch('a/*'), watch('a/*', { limit: 9 })]
   await pass()
   expect([first, ...others].map(({ reason }) => reason)).toEqual([undefined, 'large', 'large'])
+})
+
+test('views that outgrow their memory end: an unwatched one first, then the largest of the caller that holds most', async () => {
+  const { state, values, watch, pass } = await watched({ maxWatchedCharacters: 10_000 })
+  const watchers = [watch('a/*', {}, 'till'), watch('b/*', {}, 'shop'), watch('c/*', {}, 'shop')]
+  watch('gone/*', {}, 'till').own.close()
+  const grow = async (lengths: Record<string, number>) => {
+    for (const [path, length] of Object.entries(lengths)) await values.set(path, 'x'.repeat(length))
+    await pass()
+    return [state.watched, ...watchers.map(({ reason }) => reason ?? 'open')].join()
+  }
+  await pass()
+  const first = { 'a/1': 3000, 'b/1': 3000, 'c/1': 2500, 'gone/1': 1000 }
+  expect(await grow(first)).toBe('4,open,open,open')
+  expect(await grow({ 'a/2': 800 })).toBe('3,open,open,open')
+  expect(await grow({ 'a/3': 800 })).toBe('2,open,large,open')
+})
+
+test('a small view displaces a large one, so that no caller can keep others from watching', async () => {
+  const { values, watch, pass } = await watched({ maxWatchedCharacters: 10_000 })
+  await values.set('a/1', 'x'.repeat(9800))
+  await values.set('b/1', 'x'.repeat(300))
+  const large = watch('a/*', {}, 'shop')
+  await large.frames(1)
+  const small = watch('b/*', {}, 'till')
+  await pass()
+  expect([large.reason, small.reason, shown(small)]).toEqual(['large', undefined, 'b/1'])
 })
 
 test('a watch with a limit keeps no more spare entries than it began with', async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { amountOf } from '../../src/core/members/amount.ts'
 import { paced } from '../../src/sync/link/paced.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
 import { Loop, loopNode, put } from './loop.ts'
@@ -78,3 +79,19 @@ test.each(['leader', 'node'] as const)(
     expect(slices).toBeLessThan(100)
   },
 )
+
+test('a wide merged entry is checked in a slice of its receiver', async () => {
+  const loop = new Loop()
+  const leader = await loopNode(loop, 'leader')
+  const node = await loopNode(loop, 'node', { leader: 'leader' })
+  const note = 'x'.repeat(40_000)
+  await put(leader, 'stock', { n: 0, note }).then(() => loop.settled())
+  const slice = sliced(node.env)
+  const count = async () => JSON.parse((await node.store.read('stock'))!.data!).n
+  const edit = () => new Map([['n', amountOf('1')!]])
+  await leader.store.write([{ path: 'stock', edit, decide: () => JSON.stringify({ n: 1, note }) }])
+  await loop.settled()
+  expect(await count()).toBe(0)
+  await slice().then(() => loop.settled())
+  expect(await count()).toBe(1)
+})
