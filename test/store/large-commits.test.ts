@@ -89,6 +89,15 @@ test('digests change only when a large commit is durable, also one that is asked
   ])
 })
 
+test('a losing version of a peer makes nobody hash the winner again', async () => {
+  const { store } = await scene()
+  await set(store, 'a', text(MEBI / 2))
+  const digest = await store.digest('*')
+  const add = vi.spyOn(digest, 'add')
+  await merge(store, version('a', -1000, '1'))
+  expect([add.mock.calls.length, digest.count(0, 0)]).toEqual([0, 1])
+})
+
 /** Opens a store that gets time slices only for its commits. */
 async function starved() {
   const waiting: (() => void)[] = []

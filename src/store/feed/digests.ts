@@ -87,8 +87,9 @@ function* hashing(group: Group, trees: [key: string, { digest: Digest }][]): Ste
     yield
     for (const [path, { entry }] of group.collected) if (matches(key, path)) digest.remove(entry)
     for (const [path, { entry }] of group.records) {
-      if (!matches(key, path)) continue
       const old = group.replaced(path)
+      // Skip a record that has only noted a peer's losing version, since the commit's size leaves it out.
+      if (old?.entry === entry || !matches(key, path)) continue
       if (old !== undefined) yield digest.remove(old.entry)
       yield digest.add(entry)
     }
