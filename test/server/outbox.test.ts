@@ -110,7 +110,7 @@ test('joined answers that wait behind a long message count as buffered', () => {
 
 test('messages from 1 KiB are compressed, by default for clients on other machines', () => {
   const sizes = [1023, 1024]
-  expect(sizes.map((size) => isWorthDeflating({ text: 'x'.repeat(size) }))).toEqual([false, true])
+  expect(sizes.map(isWorthDeflating)).toEqual([false, true])
   expect(
     acceptsDeflate('auto', { headers: {}, socket: { remoteAddress: '192.0.2.1' } } as never),
   ).toBe(true)

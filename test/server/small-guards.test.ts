@@ -2,6 +2,7 @@ import { PassThrough } from 'node:stream'
 import Fastify from 'fastify'
 import { expect, test } from 'vitest'
 import { acceptsDeflate, writeDeflated } from '../../src/server/sockets/deflate.ts'
+import { Payload } from '../../src/server/sockets/fragments.ts'
 import { checkSignedBodies, ClusterPrincipal } from '../../src/server/trust/signed.ts'
 
 test('a request whose signed body was taken off is refused', async () => {
@@ -20,16 +21,12 @@ test('frames are not deflated for a client that limits the window, and a short o
   const headers = { 'sec-websocket-extensions': 'permessage-deflate; server_max_window_bits=10' }
   expect(acceptsDeflate('always', { headers } as never)).toBe(false)
   const stream = new PassThrough()
-  writeDeflated(
-    stream,
-    { text: 'a'.repeat(1024) },
-    {
-      prefix: '',
-      binary: false,
-      isFirst: true,
-      isLast: true,
-    },
-  )
+  writeDeflated(stream, new Payload('a'.repeat(1024)), {
+    prefix: '',
+    binary: false,
+    isFirst: true,
+    isLast: true,
+  })
   const bytes = stream.read() as Buffer
   expect([bytes[0], bytes[1]]).toEqual([0xc1, bytes.length - 2])
 })

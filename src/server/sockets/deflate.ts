@@ -2,9 +2,9 @@ import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { constants, deflateRawSync } from 'node:zlib'
 import type { PerMessageDeflateOptions } from 'ws'
-import type { Frame } from '../../state/live/subscription.ts'
 import type { CompressMode } from '../../sync/protocol/terms.ts'
 import { isLoopback } from '../access/host.ts'
+import type { Payload } from './fragments.ts'
 
 // Messages to clients with permessage-deflate (RFC 7692). `ws` would compress a frame anew for each subscriber. Here it
 // is compressed once, without reference to earlier messages, and the same bytes go to all.
@@ -30,7 +30,7 @@ const BINARY = 2
 /** The first byte of the empty DEFLATE block that ends a message; the receiver appends the rest (RFC 7692). */
 const END = Buffer.of(0)
 
-const deflated = new WeakMap<Frame, Buffer>()
+const deflated = new WeakMap<Payload, Buffer>()
 
 /** True if the client's offer of compression is to be accepted. */
 export function acceptsDeflate(mode: CompressMode, { headers, socket }: IncomingMessage): boolean {
@@ -41,8 +41,8 @@ export function acceptsDeflate(mode: CompressMode, { headers, socket }: Incoming
   return isProxied || !isLoopback(socket.remoteAddress ?? '')
 }
 
-export function isWorthDeflating(frame: Frame): boolean {
-  return frame.text.length >= MIN_CHARACTERS
+export function isWorthDeflating(characters: number): boolean {
+  return characters >= MIN_CHARACTERS
 }
 
 /** Describes one fragment of a WebSocket message: its type, and whether it is the first or last. */
@@ -55,11 +55,12 @@ export interface Fragment {
 }
 
 /** Compresses a payload, and writes it to the socket as one fragment of a WebSocket message. */
-export function writeDeflated(stream: Duplex, frame: Frame, fragment: Fragment): void {
+export function writeDeflated(stream: Duplex, payload: Payload, fragment: Fragment): void {
   const { prefix, binary, isFirst, isLast } = fragment
   const body =
-    deflated.get(frame) ?? deflateRawSync(frame.text, { finishFlush: constants.Z_SYNC_FLUSH })
-  deflated.set(frame, body)
+    deflated.get(payload) ??
+    deflateRawSync(payload.encoded(), { finishFlush: constants.Z_SYNC_FLUSH })
+  deflated.set(payload, body)
   const pieces = [...(prefix === '' ? [] : [storedBlock(prefix)]), body, ...(isLast ? [END] : [])]
   const bits = (isLast ? FINAL : 0) | (isFirst ? COMPRESSED | (binary ? BINARY : TEXT) : 0)
   const length = pieces.reduce((sum, piece) => sum + piece.length, 0)

@@ -4,16 +4,12 @@ import type { Frame } from '../../state/live/subscription.ts'
 import { Joining } from '../../core/joined.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
+import { isShort, type Payload, payloadsOf } from './fragments.ts'
 
 /** The number of buffered bytes at which a socket is flushed without waiting for the event-loop turn to end. */
 const MAX_CORKED_BYTES = 64 * 1024
 
-/** A message of over `MAX_WHOLE` characters is split into fragments of `MAX_FRAGMENT` characters. */
-const [MAX_WHOLE, MAX_FRAGMENT] = [512 * 1024, 128 * 1024]
-
-/** Caches the bytes and fragments of each frame, since many sockets send the same one. */
-const encoded = new WeakMap<Frame, Buffer>()
-const fragmented = new WeakMap<Frame, readonly Frame[]>()
+type Message = [payloads: readonly Payload[], binary: boolean, prefix: string]
 
 /** The outboxes to flush at the end of this turn of the event loop. */
 let waiting: Outbox[] = []
@@ -28,7 +24,7 @@ export class Outbox {
   readonly #deflates: boolean
   #corked = false
   /** The messages that wait while a long one is sent in fragments. WebSocket forbids interleaving them. */
-  #queued: [write: () => void, frame: Frame | undefined][] | undefined
+  #queued: Message[] | undefined
   /** The number of characters not yet passed to the socket: the remaining fragments, and the messages behind them. */
   #queuedCharacters = 0
   /** True if several responses may share one WebSocket message. Set once the client batches its requests. */
@@ -52,7 +48,7 @@ export class Outbox {
 
   /** Sends a frame, unless the socket is closing. */
   send(frame: Frame): void {
-    this.#write(() => this.#put(frame, true), frame)
+    this.#put(payloadsOf(frame), true)
   }
 
   /** Sends a response. Responses of one event-loop turn share a message if the client supports batching. */
@@ -67,37 +63,43 @@ export class Outbox {
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()
-    this.#write(() => this.#put(frame, false, `${id}\n`), frame)
+    this.#put(payloadsOf(frame), false, `${id}\n`)
   }
 
   #putAnswer(text: string): void {
-    const frame = { text }
-    const isPlain = !this.#deflates && text.length <= MAX_WHOLE
-    this.#write(() => (isPlain ? this.#socket.send(text) : this.#put(frame, false)), frame)
+    const isPlain = !this.#deflates && isShort(text) && this.#queued === undefined
+    if (isPlain) this.#write(() => this.#socket.send(text))
+    else this.#put(payloadsOf({ text }), false)
   }
 
   /** Sends a WebSocket message. A long message is sent in fragments, at the pace at which the client reads. */
-  #put(frame: Frame, binary: boolean, prefix = ''): void {
+  #put(payloads: readonly Payload[], binary: boolean, prefix = ''): void {
+    if (this.#socket.readyState !== this.#socket.OPEN) return
+    const characters = payloads.reduce((sum, payload) => sum + payload.characters, 0)
     const whole = { prefix, binary, isFirst: true, isLast: true }
-    if (frame.parts === undefined && frame.text.length <= MAX_WHOLE) {
-      return this.#putFragment(frame, whole, this.#deflates && isWorthDeflating(frame))
+    if (this.#queued !== undefined) {
+      this.#queued.push([payloads, binary, prefix])
+      this.#queuedCharacters += characters
+    } else if (payloads.length === 1) {
+      const isDeflated = this.#deflates && isWorthDeflating(characters)
+      this.#write(() => this.#putFragment(payloads[0]!, whole, isDeflated))
+    } else {
+      this.#queued = []
+      this.#queuedCharacters = characters
+      this.#write(() => this.#putParts(payloads, whole))
     }
-    this.#queued = []
-    this.#queuedCharacters = lengthOf(frame)
-    if (!fragmented.has(frame)) fragmented.set(frame, (frame.parts ?? [frame]).flatMap(fragmentsOf))
-    this.#putParts(fragmented.get(frame)!, whole)
   }
 
-  #putFragment(frame: Frame, fragment: Fragment, isDeflated: boolean): void {
-    if (isDeflated) return writeDeflated(this.#stream, frame, fragment)
+  #putFragment(payload: Payload, fragment: Fragment, isDeflated: boolean): void {
+    if (isDeflated) return writeDeflated(this.#stream, payload, fragment)
     const { prefix, binary, isLast } = fragment
     if (prefix !== '') this.#socket.send(prefix, { binary, fin: false })
-    this.#socket.send(bytesOf(frame), { binary, fin: isLast })
+    this.#socket.send(payload.encoded(), { binary, fin: isLast })
   }
 
-  #putParts([part, ...rest]: readonly Frame[], fragment: Fragment): void {
+  #putParts([part, ...rest]: readonly Payload[], fragment: Fragment): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
-    this.#queuedCharacters -= part!.text.length
+    this.#queuedCharacters -= part!.characters
     this.#putFragment(part!, { ...fragment, isLast: rest.length === 0 }, this.#deflates)
     if (rest.length > 0) {
       // Wait for a slice: fast clients drain at once, and many of them would block other work.
@@ -110,19 +112,14 @@ export class Outbox {
     const held = this.#queued!
     this.#queued = undefined
     this.#queuedCharacters = 0
-    for (const [write, frame] of held) this.#write(write, frame)
+    for (const message of held) this.#put(...message)
     // Compressed fragments may never fill the stream, which then emits no `drain`.
     setImmediate(this.#drained)
   }
 
-  /** Runs `write`, or queues it while a fragmented message is being sent. `frame` is the data to be written. */
-  #write(write: () => void, frame?: Frame): void {
+  /** Runs `write` on the corked stream, unless the socket is closing. */
+  #write(write: () => void): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
-    if (this.#queued !== undefined) {
-      this.#queued.push([write, frame])
-      this.#queuedCharacters += lengthOf(frame)
-      return
-    }
     if (!this.#corked) this.#cork()
     write()
     if (this.#stream.writableLength > MAX_CORKED_BYTES) {
@@ -150,21 +147,4 @@ function flush(): void {
   const flushed = waiting
   waiting = []
   for (const outbox of flushed) outbox.flush()
-}
-
-function fragmentsOf({ text }: Frame): Frame[] {
-  if (text.length <= MAX_FRAGMENT) return [{ text }]
-  // Keep the two halves of a surrogate pair together.
-  const end = MAX_FRAGMENT - Number(text.codePointAt(MAX_FRAGMENT - 1)! > 0xffff)
-  return [{ text: text.slice(0, end) }, ...fragmentsOf({ text: text.slice(end) })]
-}
-
-function bytesOf(frame: Frame): Buffer {
-  if (!encoded.has(frame)) encoded.set(frame, Buffer.from(frame.text))
-  return encoded.get(frame)!
-}
-
-function lengthOf(frame: Frame | undefined): number {
-  if (frame?.parts === undefined) return frame?.text.length ?? 0
-  return frame.parts.reduce((sum, { text }) => sum + text.length, 0)
 }
