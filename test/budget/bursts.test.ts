@@ -3,6 +3,7 @@ import { connect } from 'node:net'
 import { text as readAll } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { members, PATIENCE } from './node.ts'
@@ -120,4 +121,19 @@ test('a few additions to one small entry still share a commit', async () => {
   await send([['set', 'a', '{}']])
   expect(await send(times(32, () => ['add', 'a', '{"n":1}']))).toBeGreaterThan(1)
   expect(await read('a')).toEqual({ n: 32 })
+})
+
+test('the bursts of many sockets share one limit in each turn', async () => {
+  const inTurns = new Map<unknown, number>()
+  const beforeRead = () => void inTurns.set(turnEnd(), (inTurns.get(turnEnd()) ?? 0) + 1)
+  const node = await runningNode({ filters: { a: { beforeRead } } })
+  const url = `${node.url.replace('http', 'ws')}/_skerry/live`
+  const sockets = Array.from({ length: 10 }, () => new WebSocket(url))
+  onTestFinished(() => sockets.forEach((socket) => socket.terminate()))
+  await Promise.all(sockets.map((socket) => once(socket, 'message')))
+  for (const socket of sockets) {
+    for (let id = 1; id <= 1000; id++) socket.send(`{"id":${id},"op":"get","path":"a"}`)
+  }
+  await expect.poll(() => [...inTurns.values()].reduce((a, b) => a + b, 0), PATIENCE).toBe(10_000)
+  expect(Math.max(...inTurns.values())).toBeLessThanOrEqual(1024 + 10 * 16)
 })

@@ -37,9 +37,15 @@ const MAX_SUBSCRIPTIONS = 1000
 const MAX_IN_FLIGHT = 256
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
-/** The most requests that a socket starts in one turn of the event loop. A watch counts as several. */
-const MAX_COST_IN_TURN = 512
+/**
+ * The most requests that a socket starts in one turn of the event loop. Once all sockets together have started
+ * `crowdedFrom`, it starts only `inCrowd`. A watch counts as several.
+ */
+const MAX_COST_IN_TURN = { alone: 512, crowdedFrom: 1024, inCrowd: 16 }
 const WATCH_COST = 16
+
+/** Counts for the whole process, since all its nodes share the event loop. */
+let costOfAllInTurn = 0
 
 /** The WebSocket operations that count against `maxRequestsPerMinute`. A request with many writes counts once. */
 const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
@@ -189,8 +195,11 @@ class LiveSocket {
   #begin(): void {
     while (this.#inbox.waiting.length > 0 && !this.#isFull) {
       const [request, done] = this.#inbox.waiting.shift()!
+      if (costOfAllInTurn === 0) void turnEnd().then(() => (costOfAllInTurn = 0))
       if (this.#costInTurn === 0) void turnEnd().then(() => this.#endTurn())
-      this.#costInTurn += request.op === 'watch' ? WATCH_COST : 1
+      const cost = request.op === 'watch' ? WATCH_COST : 1
+      this.#costInTurn += cost
+      costOfAllInTurn += cost
       this.#inFlight++
       void this.#handle(request, done)
     }
@@ -334,7 +343,8 @@ class LiveSocket {
   }
 
   get #isFull(): boolean {
-    if (this.#costInTurn >= MAX_COST_IN_TURN) return true
+    const { alone, crowdedFrom, inCrowd } = MAX_COST_IN_TURN
+    if (this.#costInTurn >= (costOfAllInTurn < crowdedFrom ? alone : inCrowd)) return true
     return this.#inFlight >= MAX_IN_FLIGHT || this.#outbox.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
