@@ -305,8 +305,8 @@ export class State extends Queries {
 
   #follow({ store, env }: StateOptions): void {
     const announce = this.#rules.followsChanges ? announcer(this.#rules, env) : undefined
-    this.#unfollow = store.watch((commit) => {
-      announce?.(commit.changes)
+    this.#unfollow = store.watch((commit, delay) => {
+      announce?.(commit, delay)
       for (const evictor of this.#evictors) evictor.follow(commit)
     })
   }

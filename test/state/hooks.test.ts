@@ -2,7 +2,10 @@ import { expect, test, vi } from 'vitest'
 import { announcer } from '../../src/state/announcer.ts'
 import type { Filter } from '../../src/state/rules/filters.ts'
 import { Rules } from '../../src/state/rules/rules.ts'
+import { State } from '../../src/state/state.ts'
 import type { ValueState } from '../../src/state/values.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
 import { outcomeOf, scene } from './scene.ts'
 
@@ -165,8 +168,17 @@ test('onChange stops pausing while more than 32 Mi characters wait behind it', a
       from: '',
     }
   }
-  announce([change('a', `[${'1,'.repeat(20_000)}1]`)])
-  announce([change('b', '1', 32 * 1024 * 1024)])
+  announce({ seq: 1, changes: [change('a', `[${'1,'.repeat(20_000)}1]`)] })
+  announce({ seq: 2, changes: [change('b', '1', 32 * 1024 * 1024)] })
   await expect.poll(() => seen).toEqual(['a', 'b'])
   expect(env.pauses).toBeLessThan(5)
+})
+
+test('the writer of a long entry waits for its onChange, and a small write of the same commit does not', async () => {
+  const [env, seen] = [new HurriedEnv(), [] as string[]]
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const state = new State({ store, env, filters: { long: { onChange: () => seen.push('hook') } } })
+  const set = (path: string, data: string) => state.set(path, data).then(() => seen.push(path))
+  await Promise.all([set('long', `"${'x'.repeat(1024 * 1024)}"`), set('small', '1')])
+  expect(seen).toEqual(['small', 'hook', 'long'])
 })

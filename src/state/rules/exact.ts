@@ -42,6 +42,12 @@ function* ofValue(text: string | undefined, value: unknown, depth: number): Rest
   if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {
     return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value))
   }
+  if (typeof value === 'string' && !isFlat(value) && text?.[0] === '"') {
+    // Yield in proportion to the length, as `parsing` does.
+    for (let at = 0; at < text.length; at += STEP_CHARACTERS) yield
+    // Spare an unchanged long string its printing, which would copy it several times.
+    if (JSON.parse(text) === value) return text
+  }
   const json = isFlat(value) ? JSON.stringify(value) : yield* printing(value)
   return json === undefined || json === text ? json : yield* ofJson(text, json, depth)
 }
