@@ -40,8 +40,12 @@ export interface Write {
    */
   readonly path: string | ((stamp: bigint, collisions?: number) => string)
   readonly decide: Decide
-  /** Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional. */
-  readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
+  /**
+   * Does the slow work of the `decide` callback ahead of time, in steps that yield to the event loop. Optional.
+   * @param isAside true if small writes need not wait for these steps
+   */
+  readonly prepare?:
+    ((held: Entry | undefined, path: string, isAside?: boolean) => Steps<void>) | undefined
   /** Returns the JSON members that this write changes, so that they merge singly. Default: replace the entry. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**

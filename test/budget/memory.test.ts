@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
 import { CappedNode, PATIENCE, startRedis } from './node.ts'
+import { LARGEST } from './shapes.ts'
 
 /** So many long texts exceed the heap, so a node that keeps them all ends. */
 const TIMES = Array.from({ length: 32 }, (_, at) => at)
@@ -93,6 +94,22 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
       ).refused,
     ).toBe(0)
   },
+  'small batches that patch the largest entries': async (node) => {
+    const paths = TIMES.slice(0, 10).map((at) => `filtered/${at % 2}`)
+    for (const path of new Set(paths)) await post(node, path, LARGEST)
+    const batch = (path: string, at: number) =>
+      `[{"op":"patch","path":"${path}","data":{"n":${at}}}]`
+    await Promise.all(paths.map((path, at) => post(node, '_skerry/batch', batch(path, at))))
+  },
+  'the snapshots of subscribers that read nothing': async (node) => {
+    await post(node, 'a', LARGEST)
+    for (const at of TIMES.slice(0, 16)) {
+      const socket = await node.socket()
+      socket.send('{"id":1,"op":"watch","path":"a"}')
+      socket.pause()
+      expect(await node.status('PATCH', 'a', `{"n":${at}}`)).toBe(200)
+    }
+  },
   'the spare entries of a watch with a limit': async (node) => {
     const newest = await watch(node, ['box/*\n{"limit":1}'])
     for (const at of TIMES) await post(node, `box/${at}`, ENTRY)
@@ -110,7 +127,7 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
 }
 
 /** The cases that reach Redis's own cache and lists. The others run the same code on both stores. */
-const ON_REDIS = /a batch|watched entries/
+const ON_REDIS = /batch|watched entries/
 
 describe.for(['a disk', 'Redis'])('on %s', (store) => {
   const casesOf = (table: object) =>

@@ -58,3 +58,6 @@ export function noise(outputLength: number): string {
 function nested(open: string, core: string, close: string, depth: number): string {
   return open.repeat(depth) + core + close.repeat(depth)
 }
+
+/** The data that takes most memory. Its one wide character makes V8 store all others in two bytes. */
+export const LARGEST = `{"text":"€${'x'.repeat(9_900_000)}"}`

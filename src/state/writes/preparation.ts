@@ -35,8 +35,10 @@ export async function submitPrepared<W extends Pick<Write, 'prepare'>, T>(
 }
 
 function brief(prepare: NonNullable<Write['prepare']>): Write['prepare'] {
-  return function* (held, path) {
+  return function* (held, path, isAside) {
     const steps = prepare(held, path)
+    // Stay if that holds up no small write. Each request that leaves takes its copies of the entry along.
+    if (isAside) return yield* steps
     for (let count = 1; !steps.next().done; count++) {
       if (count === STEPS_IN_COMMIT) throw Object.assign(new Postponement(), { steps })
       yield

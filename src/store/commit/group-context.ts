@@ -17,6 +17,8 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   held(path: string): Held | undefined
   /** The most characters of stored entries that one atomic write may read into memory. Default: no limit. */
   readonly maxLoadedCharacters?: number | undefined
+  /** True if small writes commit while this group is staged. */
+  readonly isAside?: boolean
   /** True if the path's record is corrupt on disk. */
   isDamaged?(path: string): boolean
   /** Deletes of whole globs whose per-entry tombstones are not all written yet. */

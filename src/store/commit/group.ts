@@ -119,7 +119,7 @@ export class Group extends Staging {
       this.#assertRoom()
       const minted = this.#mint(write)
       const path = minted?.path ?? (write.path as string)
-      if (write.prepare) yield* write.prepare(visible(this.held(path)), path)
+      if (write.prepare) yield* write.prepare(visible(this.held(path)), path, this.#context.isAside)
       written.push(yield* this.write(write, minted))
     }
     return written
@@ -208,7 +208,7 @@ export class Group extends Staging {
     const held = this.held(path)
     const newest = held === undefined ? -1n : wholeStamp(held.entry)
     if (newest === stamp && wholeOrigin(held!.entry) === origin) return 'known'
-    if (delivery.prepare) yield* delivery.prepare(visible(held), path)
+    if (delivery.prepare) yield* delivery.prepare(visible(held), path, this.#context.isAside)
     // Compare the stamp itself: the new version would inherit a later creation time, and look as new as that.
     if (newest > stamp) return this.#recordLate(delivery, hand, held!)
     const entry = yield* deliveredEntry(held, delivery, hand, this.#context)

@@ -141,7 +141,7 @@ export class Committer {
     let rest = requests
     while (rest.length > 0) {
       const turns = new Turns(this.#host.env, heavy === undefined)
-      const tried = await turns.run(attempt(rest, this.#attemptContext(grant)))
+      const tried = await turns.run(attempt(rest, this.#attemptContext(grant, !!heavy)))
       postponed.unshift(...tried.postponed)
       grant = undefined
       const outcome = await this.#store(tried, turns, heavy !== undefined)
@@ -175,14 +175,14 @@ export class Committer {
     return undefined
   }
 
-  #attemptContext(grant: Grant | undefined): AttemptContext {
+  #attemptContext(grant: Grant | undefined, isAside: boolean): AttemptContext {
     const { env } = this.#host
     const endMs = env.monotonicMs() + GATHER_MS
     return {
       isOverdue: () => env.monotonicMs() >= endMs,
       clock: this.#host.clock,
       grant,
-      context: this.#host.context(),
+      context: { ...this.#host.context(), isAside },
       seq: this.#host.seq(),
       gcRevision: this.#host.gcRevision(),
       known: (path) => this.#cache.get(path),
