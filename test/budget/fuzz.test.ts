@@ -8,7 +8,8 @@ import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { startBystander } from './bystander.ts'
 import { CappedNode, IS_BY_HAND, MEASURING_AGAIN, pipeline, startRedis } from './node.ts'
-import { type Ask, MAX_MANY, Requests } from './requests.ts'
+import { type Ask, MAX_MANY, PATHS, Requests } from './requests.ts'
+import { LARGEST } from './shapes.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
 
@@ -27,11 +28,14 @@ const MAX_WAIT_MS = 250
 
 const WAITS = ['readMs', 'writeMs', 'quietMs', 'syncMs'] as const
 
+/** BUDGET_ALIKE sends so many requests of one way at once, and makes each entry the largest before. */
+const ALIKE_AT_ONCE = Number(env['BUDGET_ALIKE'] ?? 0)
+
 /** Requests that are under way at once. */
-const AT_ONCE = 4
+const AT_ONCE = ALIKE_AT_ONCE || 4
 
 /** The linked node and the entries of `many/*` are replaced after so many requests. */
-const REQUESTS_OF_ROUND = 48
+const REQUESTS_OF_ROUND = 12 * AT_ONCE
 
 /** The entries of each new peer. They differ from those of the last one, so digests lead down to every leaf. */
 const PEER_ENTRIES = 2000
@@ -125,6 +129,13 @@ async function statusOf(node: CappedNode, ask: Ask): Promise<number> {
   return Number(/^1\n\{"error":.*?"status":(\d+)/.exec(answer)?.[1] ?? 200)
 }
 
+async function enlarge(node: CappedNode): Promise<void> {
+  for (const path of PATHS) {
+    const { text } = await node.send('GET', path)
+    if (text.length < LARGEST.length) expect(await node.status('POST', path, LARGEST)).toBe(200)
+  }
+}
+
 function described(ask: Ask): string {
   const text = [typeof ask === 'string' ? ask : Object.values(ask)].flat(2).join(' ')
   return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
@@ -183,7 +194,9 @@ test.for(['a disk', 'Redis'])(
         for (const name of WAITS) longest[name] = Math.max(longest[name], Math.round(waits[name]))
       }
       for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {
-        const asks = Array.from({ length: AT_ONCE }, () => requests.next())
+        const way = ALIKE_AT_ONCE > 0 ? requests.nextWay() : undefined
+        if (way) await enlarge(node)
+        const asks = Array.from({ length: AT_ONCE }, () => (way ?? requests.nextWay())())
         const linked = sent % (2 * AT_ONCE) === 0 ? [requests.linked()] : []
         const answers = await Promise.all([
           ...asks.map(answered),

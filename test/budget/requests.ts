@@ -18,7 +18,7 @@ export type Ask = Plain | string | Burst | Herd
 export const MAX_MANY = 100_000
 
 /** One path for each treatment of large entries; `capped.ts` and the fuzzer configure them. */
-const PATHS = ['box/a', 'box/b', 'box/c', 'listed/a', 'filtered/a', 'ranked/a', 'unique/a']
+export const PATHS = ['box/a', 'box/b', 'box/c', 'listed/a', 'filtered/a', 'ranked/a', 'unique/a']
 
 const GLOBS = ['box/*', 'filtered/*', 'ranked/*', 'unique/*', 'many/*', 'many/*']
 
@@ -233,9 +233,9 @@ export class Requests {
   }
 
   /** Draws from a shuffled deck, so that each way comes once before any comes again. */
-  next(): Ask {
+  nextWay(): () => Ask {
     if (this.#deck.length === 0) this.#deck.push(...Object.values(this.ways))
-    return this.#deck.splice(this.#random.below(this.#deck.length), 1)[0]!()
+    return this.#deck.splice(this.#random.below(this.#deck.length), 1)[0]!
   }
 
   /** A write for the linked node, which passes it on. */
