@@ -26,7 +26,7 @@ export interface StateOptions {
     ((rule: RetentionRule, context: RetentionContext) => RunningEvictor) | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
-  /** The memory limit for all subscribed data together, in characters of JSON. Default: no limit. */
+  /** The memory limit in characters for all subscribed data together, and for one read through `readList`. Default: no limit. */
   readonly maxWatchedCharacters?: number
   /** The limit on the overhead of all watches, in bytes. Watched entries don't count. Default: no limit. */
   readonly maxWatchBytes?: number

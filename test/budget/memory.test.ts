@@ -110,6 +110,16 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
       expect(await node.status('PATCH', 'a', `{"n":${at}}`)).toBe(200)
     }
   },
+  'the entries under a readList filter': async (node) => {
+    for (const at of TIMES) await post(node, `ranked/${at}`, ENTRY)
+    for (const target of ['ranked/*', 'ranked/*?limit=1', '*/*?count', '?api=keys']) {
+      expect(await node.send('GET', target), target).toMatchObject({
+        status: 413,
+        code: 'LIST_TOO_HEAVY',
+      })
+    }
+    expect(await node.status('GET', 'ranked/0')).toBe(200)
+  },
   'the spare entries of a watch with a limit': async (node) => {
     const newest = await watch(node, ['box/*\n{"limit":1}'])
     for (const at of TIMES) await post(node, `box/${at}`, ENTRY)
@@ -127,7 +137,7 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
 }
 
 /** The cases that reach Redis's own cache and lists. The others run the same code on both stores. */
-const ON_REDIS = /batch|watched entries/
+const ON_REDIS = /batch|readList|watched entries/
 
 describe.for(['a disk', 'Redis'])('on %s', (store) => {
   const casesOf = (table: object) =>

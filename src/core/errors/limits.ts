@@ -9,6 +9,11 @@ export const limitErrors = {
     message: (limit: number) =>
       `one atomic step would replace or delete more than ${limit} characters; split it, or give the node more memory`,
   },
+  LIST_TOO_HEAVY: {
+    status: 413,
+    message: (limit: number) =>
+      `a readList filter would get more than ${limit} characters at once; read a narrower glob, or give the node more memory`,
+  },
   BATCH_TOO_HEAVY: {
     status: 413,
     message: (limit: number, what: string) =>

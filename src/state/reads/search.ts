@@ -1,5 +1,6 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { Fields } from '../../core/query/key.ts'
 import type { Source } from '../../core/query/options.ts'
@@ -28,12 +29,14 @@ export class Search {
   readonly env: Env
   readonly #rules: Rules
   readonly #indexes: SecondaryIndexes | undefined
+  readonly #maxListed: number
 
-  constructor({ store, env, indexes }: StateOptions, rules: Rules) {
+  constructor({ store, env, indexes, maxWatchedCharacters }: StateOptions, rules: Rules) {
     this.#store = store
     this.env = env
     this.#rules = rules
     this.#indexes = indexes
+    this.#maxListed = Math.floor(maxWatchedCharacters ?? Infinity)
   }
 
   /** Adds the query's matches to `selection`. Returns how they were found: by an index or by a scan. */
@@ -76,8 +79,12 @@ export class Search {
     if (reader === undefined) return void (await this.#store.visit(pattern, visitor, turns))
     // Hold only the entries that a `readList` filter must see together, or a scan of `**` would load the whole store.
     const listed: Entry[] = []
-    const show = (entry: Entry) =>
-      reader.isListed(entry) ? void listed.push(entry) : reader.visit(entry, visitor)
+    let room = this.#maxListed
+    const show = (entry: Entry) => {
+      if (!reader.isListed(entry)) return reader.visit(entry, visitor)
+      if ((room -= sizeOf(entry)) < 0) throw skerryError('LIST_TOO_HEAVY', this.#maxListed)
+      return void listed.push(entry)
+    }
     await this.#store.visit(pattern, show, turns)
     await turns.each(await reader.all(listed.sort(newestFirst)), visitor)
   }
