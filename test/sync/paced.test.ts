@@ -87,7 +87,7 @@ test('a wide merged entry is checked in a slice of its receiver', async () => {
   const note = 'x'.repeat(40_000)
   await put(leader, 'stock', { n: 0, note }).then(() => loop.settled())
   const slice = sliced(node.env)
-  const count = async () => JSON.parse((await node.store.read('stock'))!.data!).n
+  const count = async () => (JSON.parse((await node.store.read('stock'))!.data!) as { n: number }).n
   const edit = () => new Map([['n', amountOf('1')!]])
   await leader.store.write([{ path: 'stock', edit, decide: () => JSON.stringify({ n: 1, note }) }])
   await loop.settled()
