@@ -53,6 +53,9 @@ let collections: PerformanceEntry[] = []
 new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ type: 'gc' })
 let heap = new GCProfiler()
 heap.start()
+let heapMb = 0
+// Read the profile often, since parsing that of a long round would itself make a long turn.
+setInterval(noteHeap, 100)
 setInterval(endTurn, 2)
 process.on('message', (asked: 'report' | [string, number]) => {
   if (asked !== 'report') return void fill(...asked).then(() => process.send!(0))
@@ -84,10 +87,15 @@ function endTurn(): void {
 }
 
 function report(): void {
-  const longest = { wholeMs: 0, ownMs: 0, heapMb: fullestHeapMb() }
+  noteHeap()
+  const longest = { wholeMs: 0, ownMs: 0, heapMb }
+  let at = 0
   for (const { workedMs, fromMs, toMs } of turns) {
-    const within = collections.filter(({ startTime }) => startTime >= fromMs && startTime < toMs)
-    const collectedMs = within.reduce((sum, { duration }) => sum + duration, 0)
+    let collectedMs = 0
+    // Walk both lists once, since a long round has thousands of each.
+    for (; at < collections.length && collections[at]!.startTime < toMs; at++) {
+      if (collections[at]!.startTime >= fromMs) collectedMs += collections[at]!.duration
+    }
     longest.wholeMs = Math.max(longest.wholeMs, workedMs)
     // A thread that had to wait for a processor also shared its core and caches, which at worst halves its speed.
     const slowdown = Math.min((toMs - fromMs) / workedMs, 2)
@@ -95,16 +103,18 @@ function report(): void {
     longest.ownMs = Math.max(longest.ownMs, ownMs)
   }
   process.send!(longest satisfies LongestTurn)
+  heapMb = 0
   turns = []
   collections = []
 }
 
-/** Finds the most heap that a full collection has left since the last call. */
-function fullestHeapMb(): number {
+/** Notes the most heap that a full collection has left. */
+function noteHeap(): void {
   const full = heap.stop().statistics.filter(({ gcType }) => gcType === 'MarkSweepCompact')
   heap = new GCProfiler()
   heap.start()
-  return Math.max(0, ...full.map(({ afterGC }) => afterGC.heapStatistics.usedHeapSize >> 20))
+  for (const { afterGC } of full)
+    heapMb = Math.max(heapMb, afterGC.heapStatistics.usedHeapSize >> 20)
 }
 
 function workedMs(): number {
