@@ -42,6 +42,8 @@ const exceptions: Record<string, readonly string[]> = {
   'src/cli/settings.ts': ['server'],
   // A new token is checked as a node would check it.
   'src/features/tokens/cli/commands.ts': ['server'],
+  // An export of events writes a large file.
+  'src/features/events/reading/export.ts': ['runtime'],
   // The only files that name the features.
   'src/assembly/plugins.ts': FEATURES,
   'src/cli/commands.ts': [...FEATURES, 'tools'],
@@ -65,10 +67,10 @@ function folderOf(path: string): string {
 
 /** The parts of a feature that plug it into a node, the command line or the dashboard may import those. */
 function plugsInto(path: string): readonly string[] {
-  if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door']
+  if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door', 'runtime']
   if (/^src\/features\/\w+\/client\//.test(path)) return ['client']
   if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['page', 'dashboard', 'status']
-  return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server'] : []
+  return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'runtime'] : []
 }
 
 const graph = importGraph()

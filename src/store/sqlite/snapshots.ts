@@ -4,6 +4,7 @@ import { deserialize, serialize } from 'node:v8'
 import { PRIVATE_FILE } from '../../core/mode.ts'
 import { TURN_MS } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
+import { appendInSteps, freeInSteps } from '../../runtime/large-file.ts'
 import { connect, type Connection } from './driver.ts'
 
 const MAX_IDLE = 4
@@ -154,7 +155,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     const file = this.#file
     this.#file = undefined
     // The file has no name, so a failed close loses nothing.
-    await file?.close().catch(() => undefined)
+    if (file) await freeInSteps(file).catch(() => undefined)
     return { done: true, value: undefined }
   }
 
@@ -172,11 +173,15 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     const path = `${this.#snapshots.file}-${randomUUID()}`
     this.#file = await open(path, 'ax+', PRIVATE_FILE)
     await rm(path)
+    await appendInSteps(this.#file, this.#unread())
+  }
+
+  async *#unread(): AsyncGenerator<Uint8Array> {
     for (let position = 0; this.#chunks !== undefined;) {
       // Take urgent slices, since large writes wait for this.
       await nextSlice(true)
       const bytes = serialize(this.#read())
-      await this.#file.appendFile(bytes)
+      yield bytes
       this.#spilled.push({ position, length: bytes.length })
       position += bytes.length
     }

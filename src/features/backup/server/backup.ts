@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
-import { createWriteStream } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { crc32, createGzip } from 'node:zlib'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { PRIVATE_FILE } from '../../../core/mode.ts'
+import { writeInSteps } from '../../../runtime/large-file.ts'
 import type { BackupPart } from '../../../server/feature.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
 import { backupBytes } from '../../../store/disk/backup.ts'
@@ -126,7 +126,7 @@ async function writeRecords(
   const sum = createHash('sha256')
   gzip.on('data', (piece: Uint8Array) => sum.update(piece))
   const tally = new Tally(progress)
-  const target = createWriteStream(file, { flush: true, mode: PRIVATE_FILE })
+  const target = (packed: AsyncIterable<Uint8Array>) => writeInSteps(file, packed)
   await pipeline(verified(inPiecesOf(WRITTEN_BYTES, bytes), tally), gzip, target)
   return { ...tally.result(), sha256: sum.digest('hex') }
 }

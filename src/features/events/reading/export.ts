@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
 import { open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { Readable, type Writable } from 'node:stream'
+import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import { PRIVATE_FILE } from '../../../core/mode.ts'
+import { writeInSteps } from '../../../runtime/large-file.ts'
 import type { StoredText } from './reader.ts'
 
 export interface ExportReport {
@@ -59,8 +59,8 @@ export async function exportLines(
       yield text
     }
   }
-  const steps = file.endsWith('.gz') ? [createGzip()] : []
-  const write = (to: Writable) => pipeline([Readable.from(texts()), ...steps, to])
+  const write = (to: Writable | ((bytes: AsyncIterable<Uint8Array | string>) => Promise<void>)) =>
+    file.endsWith('.gz') ? pipeline(texts(), createGzip(), to) : pipeline(texts(), to)
   if (await isStream(file)) {
     await write(createWriteStream(file))
   } else {
@@ -68,7 +68,7 @@ export async function exportLines(
     // Remove a leftover file, since overwriting it would keep its permissions.
     await rm(part, { force: true })
     try {
-      await write(createWriteStream(part, { flush: true, mode: PRIVATE_FILE }))
+      await write((bytes) => writeInSteps(part, bytes))
       await rename(part, file)
     } catch (error) {
       await rm(part, { force: true })

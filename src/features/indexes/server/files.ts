@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { SnapshotFiles } from '../snapshots.ts'
 import { PRIVATE_FILE } from '../../../core/mode.ts'
+import { appendInSteps } from '../../../runtime/large-file.ts'
 import { giveToOwner } from '../../../store/sqlite/files.ts'
 
 const NAME = /^index-[0-9a-f]+(\.new)?$/
@@ -15,7 +16,7 @@ const MAX_CHUNK_BYTES = 64 * 1024 * 1024
 /** The disk space that must stay free for the store; otherwise no snapshot is written. */
 const MIN_FREE_BYTES = 64 * 1024 * 1024
 
-/** Stores index snapshots as files in the data directory. Skips fsync, since checksums detect partial writes. */
+/** Stores index snapshots as files in the data directory. Skips the last fsync, since checksums detect a cut. */
 export class IndexFiles implements SnapshotFiles {
   readonly #dir: string
 
@@ -46,21 +47,24 @@ export class IndexFiles implements SnapshotFiles {
     const file = await open(`${path}.new`, 'wx', PRIVATE_FILE)
     try {
       giveToOwner(`${path}.new`)
-      let sum = 0
-      for (const chunk of chunks) {
-        const { bavail, bsize } = await statfs(this.#dir)
-        if (bavail * bsize < MIN_FREE_BYTES) throw new Error('the disk is nearly full')
-        const head = Buffer.alloc(HEAD_BYTES)
-        head.writeUInt32BE(chunk.length, 0)
-        head.writeUInt32BE((sum = crc32(chunk, sum)), 4)
-        await file.appendFile(head)
-        await file.appendFile(chunk)
-      }
+      await appendInSteps(file, this.#framed(chunks))
       await file.close()
       await rename(`${path}.new`, path)
     } finally {
       await file.close()
       await rm(`${path}.new`, { force: true })
+    }
+  }
+
+  async *#framed(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    let sum = 0
+    for (const chunk of chunks) {
+      const { bavail, bsize } = await statfs(this.#dir)
+      if (bavail * bsize < MIN_FREE_BYTES) throw new Error('the disk is nearly full')
+      const head = Buffer.alloc(HEAD_BYTES)
+      head.writeUInt32BE(chunk.length, 0)
+      head.writeUInt32BE((sum = crc32(chunk, sum)), 4)
+      yield* [head, chunk]
     }
   }
 

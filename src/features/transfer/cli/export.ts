@@ -5,7 +5,7 @@ import { rename, rm, stat } from 'node:fs/promises'
 import type { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import { PRIVATE_FILE } from '../../../core/mode.ts'
+import { writeInSteps } from '../../../runtime/large-file.ts'
 import { END_HEADER } from '../../../core/headers.ts'
 import { cutOff } from '../../../cli/answer.ts'
 import { fileFailure } from '../../../cli/file.ts'
@@ -40,7 +40,7 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
 
 /** Writes to a temporary name and renames it, so that the file is never a partial export. */
 async function writeWhole(file: string, source: Export): Promise<void> {
-  const write = (target: Writable): Promise<void> =>
+  const write = (target: Writable | ((bytes: AsyncIterable<Uint8Array>) => Promise<void>)) =>
     file.endsWith('.gz')
       ? pipeline(source.pieces(), createGzip(), target)
       : pipeline(source.pieces(), target)
@@ -49,7 +49,7 @@ async function writeWhole(file: string, source: Export): Promise<void> {
     if (await isStream(file)) return await write(createWriteStream(file))
     // A leftover file would keep its old permissions.
     await rm(part, { force: true })
-    await write(createWriteStream(part, { flush: true, mode: PRIVATE_FILE }))
+    await write((bytes) => writeInSteps(part, bytes))
     await rename(part, file)
   } catch (error) {
     await rm(part, { force: true })
