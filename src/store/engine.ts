@@ -53,6 +53,8 @@ export type LossListener = (loss: Loss) => void
 export interface Engine {
   /** False if the data ends with the process. */
   readonly durable: boolean
+  /** The CRC-32 for backups. Default: one in JavaScript, which is several times slower than a native one. */
+  readonly crc32?: ((bytes: Uint8Array, before: number) => number) | undefined
   get(key: string): Uint8Array | undefined
   /** Streams a key range in chunks, from a snapshot taken when `scan` is called. Later writes are not seen. */
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]>

@@ -1,7 +1,7 @@
 import { type Packable, pack } from '../../core/codec.ts'
 import { crc32 as portableCrc32 } from '../../core/crc32.ts'
 import { EVERYTHING } from '../../core/path.ts'
-import { withChecksum } from './checksum.ts'
+import { type Crc32, withChecksum } from './checksum.ts'
 import type { Engine, EngineItem } from '../engine.ts'
 import type { Held } from '../held.ts'
 import { itemOf } from '../items.ts'
@@ -18,7 +18,7 @@ export const LENGTH_BYTES = 4
 
 /** Streams a backup of the storage engine's current contents. Writes made after the start are not included. */
 export async function* backupBytes(
-  engine: Pick<Engine, 'scan'> & Partial<Pick<StoreEngine, 'walk'>>,
+  engine: Pick<Engine, 'scan' | 'crc32'> & Partial<Pick<StoreEngine, 'walk'>>,
 ): AsyncGenerator<Uint8Array> {
   let items = 0
   let pairs: Packable[][] = []
@@ -26,7 +26,7 @@ export async function* backupBytes(
   let missing: string[] = []
   const close = (): Uint8Array => {
     if (missing.length > 0) pairs.at(-1)!.push(missing)
-    const closed = frame(pairs)
+    const closed = frame(pairs, engine.crc32)
     pairs = []
     bytes = 0
     missing = []
@@ -61,8 +61,8 @@ async function* itemsOf(
   }
 }
 
-export function frame(content: Packable): Uint8Array {
-  const payload = withChecksum('', pack(content), portableCrc32)
+export function frame(content: Packable, crc32: Crc32 = portableCrc32): Uint8Array {
+  const payload = withChecksum('', pack(content), crc32)
   const framed = new Uint8Array(LENGTH_BYTES + payload.length)
   new DataView(framed.buffer).setUint32(0, payload.length)
   framed.set(payload, LENGTH_BYTES)

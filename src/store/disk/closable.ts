@@ -13,6 +13,7 @@ export function closable(engine: StoreEngine): ClosableEngine {
   }
   return {
     durable: engine.durable,
+    crc32: engine.crc32,
     maxLoadedCharacters: engine.maxLoadedCharacters,
     assertOpen: open,
     get: (key) => open().get(key),

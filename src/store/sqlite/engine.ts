@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
+import { crc32 } from 'node:zlib'
 import { sizeOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
 import { type DamageListener, type EngineItem, type EngineRange, SCAN_CHUNK } from '../engine.ts'
@@ -28,6 +29,7 @@ const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`
 /** The SQLite storage engine. Implements reads, which run on the main thread; the base class does the writes. */
 export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   readonly durable = true
+  readonly crc32 = crc32
   readonly maxLoadedCharacters = Math.floor(getHeapStatistics().heap_size_limit / 8)
   /** The lengths of long and medium entries by path. The scan for damage after each start finds them. */
   readonly #lengths = new Map<string, number>()
