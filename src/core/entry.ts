@@ -3,6 +3,7 @@ import { parseInt64 } from './json.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
 import { detached } from './text.ts'
+import { piecesOf, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 export const NODE_ID = /^[A-Za-z0-9_.-]{1,64}$/
 
@@ -26,7 +27,20 @@ export interface Entry extends Author {
   readonly members?: Uint8Array
 }
 
-export type Hash = (text: string) => string
+export interface Hash {
+  (text: string): string
+  /** Starts a hash that takes its input in pieces. Without it, hashing can't pause. */
+  readonly start?: () => { update(piece: string | Uint8Array): unknown; digest(as: 'hex'): string }
+}
+
+/** Hashes `head` followed by `text`. Pauses within a long text, and does not copy it. */
+export function* hashing(env: { readonly hash: Hash }, text: string, head = ''): Steps<string> {
+  const sum = text.length > STEP_CHARACTERS ? env.hash.start?.() : undefined
+  if (sum === undefined) return env.hash(head + text)
+  sum.update(head)
+  for (const piece of piecesOf(text)) yield void sum.update(piece)
+  return sum.digest('hex')
+}
 
 /** Returns an entry's timestamp: the later of `created` and `updated`. Versions of a path are ordered by it. */
 export function stampOf(entry: Entry): bigint {
@@ -66,10 +80,21 @@ export function compare<T extends bigint | string | boolean>(a: T, b: T): number
   return a < b ? -1 : a > b ? 1 : 0
 }
 
+const longPrints = new WeakMap<Entry, string>()
+
 /** Hashes a version with its path, to 64 hex digits. Nodes compare sums of these hashes to find where they differ. */
 export function fingerprint(entry: Entry, hash: Hash): string {
-  const { path, created, updated, origin, data } = entry
-  return hash(`${path}\n${created}\n${updated}\n${origin}\n${data ?? ''}`)
+  return longPrints.get(entry) ?? hash(headOf(entry) + (entry.data ?? ''))
+}
+
+/** Hashes a long version in steps, so that its {@link fingerprint} takes no time afterwards. */
+export function* fingerprinting(entry: Entry | undefined, hash: Hash): Steps<void> {
+  if (!entry?.data || entry.data.length <= STEP_CHARACTERS || longPrints.has(entry)) return
+  longPrints.set(entry, yield* hashing({ hash }, entry.data, headOf(entry)))
+}
+
+function headOf({ path, created, updated, origin }: Entry): string {
+  return `${path}\n${created}\n${updated}\n${origin}\n`
 }
 
 /** Serialises an entry as JSON for clients and for peers of the Go library pivot, without rounding its times. */

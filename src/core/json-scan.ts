@@ -110,6 +110,12 @@ export function runEnd(run: RegExp, text: string, at: number): number {
   return run.test(text) ? run.lastIndex : at
 }
 
+/** Skips valid characters of a JSON string, at most those of one step. Never ends inside an escape. */
+export function charactersEnd(text: string, at: number): number {
+  if (text.length <= STEP_CHARACTERS) return runEnd(CHARACTERS, text, at)
+  return at + runEnd(CHARACTERS, text.slice(at, at + STEP_CHARACTERS), 0)
+}
+
 const SPACE = 32
 const QUOTE = 34
 const PLUS = 43
@@ -143,6 +149,8 @@ class JsonScan {
   /** True if the last token scanned was `{` or `[`. Undefined until the first JSON value is scanned. */
   #isOpened: boolean | undefined
   #isInData = false
+  /** True if the scan has paused inside a string, at its last checked character. */
+  #isInString = false
   #envelopeParts = 0
   #members = 0
   #elements = 0
@@ -163,8 +171,9 @@ class JsonScan {
   advance(to = this.#text.length): boolean {
     const open = this.#open
     const skips = this.#bounds === NO_BOUNDS && this.#tooLarge === undefined
-    let isOpened = this.#isOpened ?? this.#value()
-    while (open.length > 0) {
+    if (this.#isInString) this.#string(to)
+    let isOpened = this.#isOpened ?? this.#value(to)
+    while (open.length > 0 || this.#isInString) {
       if (this.#at > to) {
         this.#isOpened = isOpened
         return false
@@ -187,7 +196,7 @@ class JsonScan {
       if (this.#tooLarge !== undefined && this.#exceedsEnvelope(close)) throw this.#tooLarge()
       if (close === CLOSE_OBJECT) this.#name()
       else if (++this.#elements > this.#bounds.elements) this.#refuse('elements', MAX_ELEMENTS)
-      isOpened = this.#value()
+      isOpened = this.#value(to)
     }
     this.#next()
     if (this.#at < this.#text.length) this.#fail()
@@ -219,7 +228,7 @@ class JsonScan {
     if (++this.#members > this.#bounds.members) this.#refuse('members', MAX_MEMBERS)
     if (this.#next() !== QUOTE) this.#fail()
     const from = this.#at + 2
-    this.#string()
+    this.#string(this.#text.length)
     const isLong = this.#at - from > MAX_NAME && this.#bounds === DATA_BOUNDS
     if (isLong) this.#refuse('characters in the name of a member', MAX_NAME)
     if (this.#next() !== COLON) this.#fail()
@@ -227,10 +236,10 @@ class JsonScan {
   }
 
   /** Scans the next JSON value. Returns true after opening an object or array, false after skipping a scalar. */
-  #value(): boolean {
+  #value(to: number): boolean {
     const char = this.#next()
     if (char === QUOTE) {
-      this.#string()
+      this.#string(to)
     } else if (char === OPEN_OBJECT || char === OPEN_ARRAY) {
       this.#at++
       this.#open.push(char === OPEN_OBJECT ? CLOSE_OBJECT : CLOSE_ARRAY)
@@ -246,14 +255,17 @@ class JsonScan {
     return false
   }
 
-  #string(): void {
+  #string(to: number): void {
     const text = this.#text
     let at = this.#at + 1
     for (let char = text.charCodeAt(at); char !== QUOTE; char = text.charCodeAt(++at)) {
       if (char === BACKSLASH) at = this.#escapeEnd(at)
       else if (!(char >= SPACE)) this.#fail(at)
-      if (at - this.#at > LONG_RUN) at = runEnd(CHARACTERS, text, at + 1) - 1
+      if (at - this.#at <= LONG_RUN) continue
+      at = charactersEnd(text, at + 1) - 1
+      if ((this.#isInString = at > to)) return void (this.#at = at)
     }
+    this.#isInString = false
     this.#at = at + 1
   }
 

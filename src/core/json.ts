@@ -1,5 +1,13 @@
 import { messageOf, skerryError } from './errors.ts'
-import { BLANKS, isWithinLimits, LONG_RUN, runEnd, scanningJson } from './json-scan.ts'
+import {
+  BLANKS,
+  charactersEnd,
+  isWithinLimits,
+  LONG_RUN,
+  runEnd,
+  scanningJson,
+} from './json-scan.ts'
+import { detached } from './text.ts'
 import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
@@ -93,6 +101,18 @@ export function* partsIn(text: string, ends?: number[]): Generator<[string, stri
   }
 }
 
+/** Finds the `ends` for {@link partsIn} in steps. */
+export function* findingParts(text: string): Steps<number[]> {
+  const [ends, open] = [[] as number[], skipSpace(text, 0)]
+  for (let at = skipSpace(text, open + 1); !']}'.includes(text[at] ?? ']');) {
+    ends.push(
+      yield* findingEnd(text, text[open] === '{' ? valueStart(text, stringEnd(text, at)) : at),
+    )
+    if (endsStep(at, (at = nextPart(text, ends.at(-1)!)))) yield
+  }
+  return ends
+}
+
 /** The JSON text of an object with these members. */
 export function joinMembers(members: ReadonlyMap<string, string>): string {
   return `{${Array.from(members, ([name, value]) => `${JSON.stringify(name)}:${value}`).join()}}`
@@ -165,9 +185,20 @@ const CLOSE = 93 | BRACE
 
 const NO_BRACKET_OR_QUOTE = /[^"[\]{}]*/y
 
-/** The end offset of the value that starts at `at` in valid JSON. */
-export function valueEnd(text: string, at: number): number {
-  let depth = 0
+/** Finds the end of the value that starts at `at` in valid JSON, in steps. */
+export function* findingEnd(text: string, at: number): Steps<number> {
+  const open = { depth: 0 }
+  while ((at = valueEnd(text, at, open)) < text.length && open.depth > 0) yield
+  return at
+}
+
+/**
+ * The end offset of the value that starts at `at` in valid JSON.
+ * @param open stops the search after one step, and counts the brackets that are still open then
+ */
+export function valueEnd(text: string, at: number, open?: { depth: number }): number {
+  const to = open ? Math.min(at + STEP_CHARACTERS, text.length) : text.length
+  let depth = open?.depth ?? 0
   let lastMark = at
   do {
     const char = text.charCodeAt(at)
@@ -186,7 +217,8 @@ export function valueEnd(text: string, at: number): number {
       continue
     }
     lastMark = at
-  } while (depth > 0 && at < text.length)
+  } while (depth > 0 && at < to)
+  if (open) open.depth = depth
   return at
 }
 
@@ -327,11 +359,22 @@ export function* parsing(
     // Yield in proportion to the value's length. The number of yields decides if a write is prepared before its commit.
     for (let step = at; step < end && endsStep(step, end); step += STEP_CHARACTERS) yield
     const name = nameEnd === at ? '' : nameIn(text, at, nameEnd)
-    if (child === undefined) setPart(parent, name, scalarOf(text.slice(start, end)))
-    else open.push([child, name])
+    const isLong = end - start > STEP_CHARACTERS && text[start] === '"' && scalarOf === plainScalar
+    if (child !== undefined) open.push([child, name])
+    else if (isLong) setPart(parent, name, yield* unquoting(text.slice(start, end)))
+    else setPart(parent, name, scalarOf(text.slice(start, end)))
     at = nextPart(text, end)
   }
   return root[0]
+}
+
+/** Parses a valid JSON string. Each step ends between two escapes. */
+function* unquoting(json: string): Steps<string> {
+  if (!json.includes('\\')) return detached(json.slice(1, -1))
+  let value = ''
+  for (let at = 1, to; (to = charactersEnd(json, at)) > at; at = to)
+    yield void (value += JSON.parse(`"${json.slice(at, to)}"`) as string)
+  return value
 }
 
 /** The prefix that takes a string beyond 10 characters. V8 interns shorter ones, in a table that is slow to grow. */

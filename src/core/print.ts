@@ -1,5 +1,5 @@
 import { MAX_DEPTH } from './json-scan.ts'
-import { STEP_CHARACTERS, type Steps } from './turns.ts'
+import { piecesOf, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 /** The length of the JSON that is printed between two chances to yield to the event loop. */
 export const PIECE_CHARACTERS = 8 * 1024
@@ -35,12 +35,7 @@ export function isFlat(value: unknown): boolean {
 
 function* quoting(text: string): Steps<string> {
   let json = '"'
-  for (let from = 0, to = 0; from < text.length; from = to) {
-    // Keep a surrogate pair together, since its halves alone would be escaped.
-    to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)
-    json += JSON.stringify(text.slice(from, to)).slice(1, -1)
-    yield
-  }
+  for (const piece of piecesOf(text)) yield void (json += JSON.stringify(piece).slice(1, -1))
   return `${json}"`
 }
 

@@ -27,6 +27,14 @@ export function endsStep(from: number, to: number): boolean {
   return (from ^ to) >= STEP_CHARACTERS
 }
 
+/** Cuts a text into pieces for one step each. Keeps surrogate pairs whole, so each piece can be encoded by itself. */
+export function* piecesOf(text: string): Generator<string, void> {
+  for (let from = 0, to; from < text.length; from = to) {
+    to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)
+    yield text.slice(from, to)
+  }
+}
+
 /** Splits long work into time slices, and yields to the event loop between them. */
 export class Turns {
   readonly #env: Pick<Env, 'monotonicMs' | 'setTimer' | 'nextSlice'>

@@ -1,4 +1,5 @@
 import { isAscii, isUtf8, transcode } from 'node:buffer'
+import { piecesOf, type Steps } from '../core/turns.ts'
 
 /** The size from which UTF-8 is decoded by ICU, which is three times as fast as V8 on non-ASCII text. */
 export const TRANSCODED_BYTES = 256 * 1024
@@ -7,6 +8,15 @@ export const TRANSCODED_BYTES = 256 * 1024
 export function bytesOf(text: string): Buffer {
   const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(text))
   bytes.write(text)
+  return bytes
+}
+
+/** Encodes like {@link bytesOf}, with pauses. */
+export function* encodingUtf8(text: string): Steps<Buffer> {
+  let [length, at] = [0, 0]
+  for (const piece of piecesOf(text)) yield void (length += Buffer.byteLength(piece))
+  const bytes = Buffer.allocUnsafeSlow(length)
+  for (const piece of piecesOf(text)) yield void (at += bytes.write(piece, at))
   return bytes
 }
 

@@ -1,4 +1,5 @@
-import { type Entry, fingerprint, type Hash } from '../core/entry.ts'
+import { type Entry, fingerprint, fingerprinting, type Hash } from '../core/entry.ts'
+import type { Steps } from '../core/turns.ts'
 
 /** The hash tree's levels below its root. Each tree node has 16 children, so there are 65,536 leaves. */
 export const DIGEST_LEVELS = 4
@@ -42,6 +43,14 @@ export class Digest {
 
   remove(entry: Entry): void {
     this.#change(entry, -1)
+  }
+
+  /** Hashes both versions in steps, and then exchanges them at once. */
+  *replacing(old: Entry | undefined, entry: Entry | undefined): Steps<void> {
+    yield* fingerprinting(old, this.#hash)
+    yield* fingerprinting(entry, this.#hash)
+    if (old !== undefined) this.remove(old)
+    yield entry && this.add(entry)
   }
 
   count(level: number, index: number, scope: DigestScope = 'all'): number {

@@ -117,10 +117,10 @@ test('bursts of small writes do not wait for the hashing of a large commit, unti
     await store.write(times(257, (n) => put(`${burst}${n}`, '1')))
     hashed.push(digest.count(0, 0))
   }
-  expect(hashed).toEqual([0, 0, 0, 1 + 3 * 257])
+  expect(hashed).toEqual([0, 0, 0, 257])
 })
 
-test('a small write does not wait for the hashing of a large commit, and the next large one finishes it', async () => {
+test('a small write does not wait for the hashing of a large commit, and only one long commit lags', async () => {
   const { store, waiting, digest } = await starved()
   await set(store, 'a', text(MEBI))
   await set(store, 'b', '1')
@@ -131,6 +131,18 @@ test('a small write does not wait for the hashing of a large commit, and the nex
   while (waiting.length > 0)
     await new Promise((resolve) => setImmediate(resolve, waiting.shift()!()))
   expect(await asked).toBe(3)
+})
+
+test('a heavy write waits for the hashing of the last one, and small writes pass it', async () => {
+  const { store, waiting, digest } = await starved()
+  await store.write([put('a', text(MEBI))], MEBI)
+  const second = store.write([put('b', text(MEBI))], MEBI)
+  for (const path of 'cde') await store.write([put(path, '1')], 1)
+  expect([digest.count(0, 0), await store.read('b')]).toEqual([3, undefined])
+  while (waiting.length > 0)
+    await new Promise((resolve) => setImmediate(resolve, waiting.shift()!()))
+  await second
+  expect((await store.read('b'))?.data).toHaveLength(MEBI + 2)
 })
 
 test('a large commit is not kept in memory once it is hashed', async () => {

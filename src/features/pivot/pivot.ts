@@ -260,7 +260,7 @@ export class Pivot {
       const [entry] = (await store.list(path)).entries
       return entry && pivotJson(entry)
     }
-    const { rest, omitted } = await listJson(store, path, options)
+    const { rest, omitted } = await listJson(store, path, options, new Turns(this.#options.env))
     if (!options.anyPath) this.#unsupported.set(path, omitted)
     return rest
   }

@@ -1,4 +1,4 @@
-import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import { type Entry, type Hash, hashing, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { scanData } from '../../core/json-scan.ts'
@@ -18,8 +18,9 @@ import type { RolloutState } from './rollout.ts'
 const ids = new WeakMap<Entry, string>()
 
 /** Returns the id of a setting's version. It covers the data, since a merge of members may leave the stamp as it is. */
-export function versionIdOf(entry: Entry, hash: Hash): string {
-  if (!ids.has(entry)) ids.set(entry, hash(`${stampOf(entry)} ${entry.data}`).slice(0, 16))
+export function* versionIdOf(entry: Entry, hash: Hash): Steps<string> {
+  if (ids.has(entry)) return ids.get(entry)!
+  ids.set(entry, (yield* hashing({ hash }, `${entry.data}`, `${stampOf(entry)} `)).slice(0, 16))
   return ids.get(entry)!
 }
 
@@ -40,7 +41,7 @@ export function* versionOf(
     return { id: '', name: oneLine(String(named), MAX_VERSION_CHARACTERS) }
   }
   yield
-  return { id: versionIdOf(entry, hash), name }
+  return { id: yield* versionIdOf(entry, hash), name }
 }
 
 function labelOf({ data }: Entry): string | undefined {

@@ -1,4 +1,4 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, hashing, stampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Store } from '../../store/store.ts'
@@ -49,12 +49,10 @@ export class Trials {
   async begin(setting: Entry, data: string, nodes: readonly string[]): Promise<void> {
     const { path } = setting
     await this.takeBack(path, 'another one began')
-    const base = versionIdOf(setting, this.#env.hash)
-    await this.#plans.save(path, {
-      trial: { nodes, state: 'running' },
-      hash: this.#env.hash(data),
-      base,
-    })
+    const turns = new Turns(this.#env)
+    const base = await turns.run(versionIdOf(setting, this.#env.hash))
+    const hash = await turns.run(hashing(this.#env, data))
+    await this.#plans.save(path, { trial: { nodes, state: 'running' }, hash, base })
     await this.#writeFor(nodes, path, data)
   }
 
@@ -82,38 +80,32 @@ export class Trials {
 
   async #judge(path: string, { trial, hash, base }: Plan, turns: Turns): Promise<void> {
     const env = this.#env
-    const isBase = (entry?: Entry) => entry !== undefined && versionIdOf(entry, env.hash) === base
-    const isTried = (entry?: Entry): entry is Entry => env.hash(entry?.data ?? '') === hash
-    // Pause between reading and hashing, and between two hashes. Each is slow for a long setting.
-    const pause = async () => turns.isOver && turns.next()
-    const read = async (at: string): Promise<Entry | undefined> => {
-      await pause()
-      const entry = await this.#store.read(at)
-      await pause()
-      return entry
-    }
-    const setting = await read(path)
-    if (!isBase(setting)) {
-      await pause()
-      if (isTried(setting)) return this.#end(path, { state: 'passed' })
+    const idOf = (entry: Entry) => turns.run(versionIdOf(entry, env.hash))
+    const isTried = async (entry?: Entry) =>
+      (await turns.run(hashing(env, entry?.data ?? ''))) === hash
+    const setting = await this.#store.read(path)
+    if (setting === undefined || (await idOf(setting)) !== base) {
+      if (await isTried(setting)) return this.#end(path, { state: 'passed' })
       return this.takeBack(path, 'the setting was changed meanwhile')
     }
     let data: Entry['data'] = null
     let applied = 0
     for (const node of trial.nodes) {
-      const entry = await read(trialPath(path, node))
-      if (!isTried(entry)) return this.takeBack(path, `its entry for ${node} is gone or changed`)
-      await pause()
+      const entry = await this.#store.read(trialPath(path, node))
+      if (entry === undefined || !(await isTried(entry)))
+        return this.takeBack(path, `its entry for ${node} is gone or changed`)
+      const id = await idOf(entry)
       const receipt = this.#receipts.find(node, entry.path)
-      const state = stateOf(receipt, versionIdOf(entry, env.hash))
+      const state = stateOf(receipt, id)
       if (state === 'refused')
         return this.takeBack(path, `${node} refused it: ${receipt!.refused!.error}`)
       if (state !== undefined) applied++
       data = entry.data
     }
     if (applied < trial.nodes.length) return
-    const decide = (held?: Entry) => (isBase(held) ? data : undefined)
-    const [written] = await this.#store.write([{ path, decide }])
+    const decide = (held?: Entry) =>
+      held?.data === setting.data && stampOf(held) === stampOf(setting) ? data : undefined
+    const [written] = await this.#store.write([{ path, decide }], data?.length ?? 0)
     if (written?.changed) await this.#end(path, { state: 'passed' })
   }
 

@@ -1,8 +1,9 @@
 import { createHash, hash, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { uptime } from 'node:os'
+import { hashing } from '../../core/entry.ts'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
-import { STEP_CHARACTERS } from '../../core/turns.ts'
+import { atOnce, STEP_CHARACTERS } from '../../core/turns.ts'
 import { awaitWrite, nextSlice } from '../../runtime/event-loop.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -28,14 +29,9 @@ function wallNs(): bigint {
 /** Hashes a long text in parts. That is several times faster, since its bytes need no large buffer. */
 function sha256(text: string): string {
   if (text.length <= STEP_CHARACTERS) return hash('sha256', text, 'hex')
-  const sum = createHash('sha256')
-  for (let from = 0, to; from < text.length; from = to) {
-    // Keep the two halves of a surrogate pair together.
-    to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)
-    sum.update(text.slice(from, to))
-  }
-  return sum.digest('hex')
+  return atOnce(hashing({ hash: sha256 }, text))
 }
+sha256.start = () => createHash('sha256')
 
 export const machineEnv: Env = {
   // Node's wall clock has millisecond resolution; the hybrid clock counts up in between.

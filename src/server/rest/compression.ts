@@ -2,10 +2,12 @@ import { Negotiator } from '@fastify/accept-negotiator'
 import type { FastifyReply } from 'fastify'
 import { pipeline, Readable, type Transform } from 'node:stream'
 import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } from 'node:zlib'
+import { Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
-import { bytesOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
+import { encodingUtf8, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import { SMALL_BYTES } from '../access/capacity.ts'
 import { logged } from '../http/ending.ts'
+import { machineEnv } from '../machine/env.ts'
 
 /** Smaller responses stay uncompressed: compression would cost more than it saves. */
 const COMPRESS_FROM_BYTES = 16 * 1024
@@ -17,7 +19,7 @@ type Done = (error: Error | null, packed: Buffer) => void
 
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY } }
 
-const PACKERS: Readonly<Record<string, (text: string, done: Done) => void>> = {
+const PACKERS: Readonly<Record<string, (text: string | Buffer, done: Done) => void>> = {
   br: (text, done) => brotliCompress(text, BROTLI, done),
   gzip,
 }
@@ -42,14 +44,17 @@ export function sendText(reply: FastifyReply, text: string): FastifyReply {
   void reply.server.capacity
     .hold(reply, text.length)
     .then(() => nextSlice())
-    .then(() => sendLong(reply, text))
+    .then<string | Buffer>(() =>
+      text.length < TRANSCODED_BYTES ? text : new Turns(machineEnv).run(encodingUtf8(text)),
+    )
+    .then((body) => sendLong(reply, body))
   return reply
 }
 
-function sendLong(reply: FastifyReply, text: string): FastifyReply {
+function sendLong(reply: FastifyReply, text: string | Buffer): FastifyReply {
   const encoding = encodingOf(reply)
   const pack = PACKERS[encoding ?? 'identity']
-  if (pack === undefined) return reply.send(text.length < TRANSCODED_BYTES ? text : bytesOf(text))
+  if (pack === undefined) return reply.send(text)
   pack(text, (error, packed) => {
     if (error !== null) void reply.send(error)
     else void reply.header('content-encoding', encoding).send(packed)

@@ -1,4 +1,4 @@
-import { nameIn, nextPart, skipSpace, stringEnd, valueEnd, valueStart } from '../../core/json.ts'
+import { findingEnd, nameIn, nextPart, skipSpace, stringEnd, valueStart } from '../../core/json.ts'
 import { endsStep, type Steps } from '../../core/turns.ts'
 
 /** The largest block of characters compared at once in the search for a common prefix or suffix. */
@@ -56,7 +56,7 @@ function* memberAt(text: string, shared: number): Steps<number | undefined> {
   let at = firstMember(text)
   while (at < shared && text[at] !== '}') {
     found = at
-    at = nextPart(text, memberEnd(text, at))
+    at = nextPart(text, yield* memberEnd(text, at))
     if (endsStep(found, at)) yield
   }
   return found
@@ -66,8 +66,8 @@ function firstMember(text: string): number {
   return skipSpace(text, skipSpace(text, 0) + 1)
 }
 
-function memberEnd(text: string, at: number): number {
-  return valueEnd(text, valueStart(text, stringEnd(text, at)))
+function memberEnd(text: string, at: number): Steps<number> {
+  return findingEnd(text, valueStart(text, stringEnd(text, at)))
 }
 
 /** Reads a JSON object's members between two offsets. Returns undefined if they are too many to compare. */
@@ -82,7 +82,7 @@ function* membersBetween(
     if (members.size === MAX_COMPARED) return undefined
     const nameEnd = stringEnd(text, at)
     const valueAt = valueStart(text, nameEnd)
-    const end = valueEnd(text, valueAt)
+    const end = yield* findingEnd(text, valueAt)
     members.set(nameIn(text, at, nameEnd), text.slice(valueAt, end))
     if (endsStep(at, (at = nextPart(text, end)))) yield
   }
@@ -100,7 +100,7 @@ function* isOnlyInRange(
     if (at === from) at = to
     if (text[at] === '}') break
     if (names.has(nameIn(text, at, stringEnd(text, at)))) return false
-    if (endsStep(at, (at = nextPart(text, memberEnd(text, at))))) yield
+    if (endsStep(at, (at = nextPart(text, yield* memberEnd(text, at))))) yield
   }
   return true
 }

@@ -1,4 +1,4 @@
-import { type JsonKind, jsonKind, parsing, partsIn } from '../../core/json.ts'
+import { findingParts, type JsonKind, jsonKind, parsing, partsIn } from '../../core/json.ts'
 import {
   isFlat,
   isPlainContainer,
@@ -43,10 +43,8 @@ function* ofValue(text: string | undefined, value: unknown, depth: number): Rest
     return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value))
   }
   if (typeof value === 'string' && !isFlat(value) && text?.[0] === '"') {
-    // Yield in proportion to the length, as `parsing` does.
-    for (let at = 0; at < text.length; at += STEP_CHARACTERS) yield
     // Spare an unchanged long string its printing, which would copy it several times.
-    if (JSON.parse(text) === value) return text
+    if ((yield* parsing(text)) === value) return text
   }
   const json = isFlat(value) ? JSON.stringify(value) : yield* printing(value)
   return json === undefined || json === text ? json : yield* ofJson(text, json, depth)
@@ -77,7 +75,7 @@ function ofParts<T>(text: string, after: After<T>, restate: Restate<T>, depth: n
 
 function* ofMembers<T>(text: string, after: After<T>, restate: Restate<T>, depth: number) {
   const before = new Map<string, string>()
-  for (const [name, value] of partsIn(text)) {
+  for (const [name, value] of partsIn(text, yield* findingParts(text))) {
     if (before.set(name, value).size % 128 === 0 || value.length > PIECE_CHARACTERS) yield
   }
   const order = [...before.keys()].filter((name) => !INDEX.test(name)).values()
@@ -95,7 +93,7 @@ function* ofMembers<T>(text: string, after: After<T>, restate: Restate<T>, depth
 }
 
 function* ofElements<T>(text: string, after: After<T>, restate: Restate<T>, depth: number) {
-  const before = partsIn(text)
+  const before = partsIn(text, yield* findingParts(text))
   const parts = new Parts()
   let isSame = true
   for (const [, part] of after) {

@@ -1,4 +1,4 @@
-import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
+import { type Entry, type Hash, hashing, sizeOf } from '../../core/entry.ts'
 import { detached } from '../../core/text.ts'
 import type { Steps } from '../../core/turns.ts'
 import { restating } from './exact.ts'
@@ -139,7 +139,10 @@ export class ReadFilter {
     // Keep no reference to the stored data, since lists and views count only what is shown.
     const changed = { ...entry, data: detached(text) }
     if (entry.origin === '')
-      storedHashes.set(changed, storedHashes.get(entry) ?? this.#hash(entry.data!))
+      storedHashes.set(
+        changed,
+        storedHashes.get(entry) ?? (yield* hashing({ hash: this.#hash }, entry.data!)),
+      )
     return changed
   }
 }

@@ -1,11 +1,11 @@
 import { skerryError } from '../../core/errors.ts'
 import {
+  findingEnd,
   jsonKind,
   nameIn,
   nextPart,
   skipSpace,
   stringEnd,
-  valueEnd,
   valueStart,
 } from '../../core/json.ts'
 import { endsStep, type Steps } from '../../core/turns.ts'
@@ -62,7 +62,7 @@ function* mergeValue(data: string, at: number, patch: Patch, pointer: string): S
     if (kind === 'array') return yield* mergeElements(data, at, patch, pointer)
   }
   if (kind === 'object') throw invalid(`only an object can be merged into '${pointer}'`)
-  return { text: patch.text, end: valueEnd(data, at) }
+  return { text: patch.text, end: yield* findingEnd(data, at) }
 }
 
 /**
@@ -79,7 +79,7 @@ export function* applyMergePatch(data: string, patch: string): Steps<string> {
 
 function* replaceValue(data: string, at: number, patch: Patch, pointer: string): Steps<Merged> {
   if (jsonKind(patch.text) !== 'object' || jsonKind(data, at) !== 'object') {
-    return { text: yield* withoutNulls(patch), end: valueEnd(data, at) }
+    return { text: yield* withoutNulls(patch), end: yield* findingEnd(data, at) }
   }
   return yield* mergeMembers(data, at, patch, { pointer, merge: replaceValue, dropsNulls: true })
 }
@@ -134,7 +134,7 @@ function* mergeMembers(
     const change = changes.get(name)
     let end: number
     if (change === undefined) {
-      end = valueEnd(data, valueAt)
+      end = yield* findingEnd(data, valueAt)
       members.keep(at, end)
     } else {
       if (++change.uses > MAX_USES && change.text.length > SHORT_PART) {
@@ -168,7 +168,7 @@ function* mergeElements(
     const change = changes.get(String(index))
     let end: number
     if (change === undefined) {
-      end = valueEnd(data, at)
+      end = yield* findingEnd(data, at)
       elements.keep(at, end)
     } else {
       const value = yield* mergeValue(data, at, change, `${pointer}/${index}`)
@@ -241,7 +241,7 @@ function* patchAt(
   depth: number,
 ): Steps<{ patch: Patch; end: number }> {
   if (text[start] !== '{' || depth === MAX_MERGE_DEPTH) {
-    const end = valueEnd(text, start)
+    const end = yield* findingEnd(text, start)
     return { patch: { text: text.slice(start, end), members: undefined, uses: 0 }, end }
   }
   const members = new Map<string, Patch>()

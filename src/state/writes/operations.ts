@@ -1,6 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import {
   comparing,
+  findingEnd,
   jsonKind,
   nameIn,
   nextPart,
@@ -8,7 +9,6 @@ import {
   splitElements,
   splitMembers,
   stringEnd,
-  valueEnd,
   valueStart,
 } from '../../core/json.ts'
 import { MAX_DEPTH } from '../../core/json-scan.ts'
@@ -289,7 +289,7 @@ function* unfoldAt(
   const { text, start } = place
   if (names.length > 0 && text[start] === '{') return yield* unfoldMembers(place, names, all)
   if (names.length > 0 && text[start] === '[') return yield* unfoldElements(place, names, all)
-  const end = valueEnd(text, start)
+  const end = yield* findingEnd(text, start)
   return { tree: text.slice(start, end), end }
 }
 
@@ -318,7 +318,7 @@ function* unfoldMembers(
       tree[name] = value.tree
       at = from = to = nextPart(text, value.end)
     } else {
-      to = valueEnd(text, valueAt)
+      to = yield* findingEnd(text, valueAt)
       at = nextPart(text, to)
     }
     if (endsStep(memberAt, at)) yield

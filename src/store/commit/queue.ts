@@ -172,6 +172,7 @@ export class CommitQueue {
     const accepted = (this.#underWay = await turns.run(this.#gather(group, lane, most)))
     try {
       if (!group.isEmpty) await this.#target.commit(group, turns)
+      if (group.hashed && lane === this.#heavy) this.pause(group.hashed)
       const hasRangeDeletes = accepted.some((request) => request.hasRangeDelete)
       for (const request of accepted) {
         const { place, result, span, isAbandoned, hasRangeDelete } = request

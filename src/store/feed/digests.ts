@@ -3,6 +3,7 @@ import { matches } from '../../core/path.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { Digest } from '../digest.ts'
 import type { Group } from '../commit/group.ts'
+import type { Held } from '../held.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 /** The most changes that a commit may have to be hashed without yielding to the event loop. */
@@ -20,8 +21,8 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #env: Env
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** The steps that add each lagging commit to the digests, and a promise for their end. */
-  readonly #behind = new Map<Steps<void>, Promise<unknown>>()
+  /** The steps that add each lagging commit to the digests, with its size and a promise for their end. */
+  readonly #behind = new Map<Steps<void>, { size: number; done: Promise<void> }>()
 
   constructor(engine: Pick<StoreEngine, 'walk'>, env: Env) {
     this.#engine = engine
@@ -38,7 +39,7 @@ export class Digests {
       known.ready.catch(() => this.#digests.delete(key))
     }
     const { ready } = known
-    return Promise.all(this.#behind.values()).then(() => ready)
+    return Promise.all(Array.from(this.#behind.values(), ({ done }) => done)).then(() => ready)
   }
 
   /** Discards all cached hash trees, after stored data was damaged or lost. */
@@ -48,7 +49,7 @@ export class Digests {
 
   /**
    * Writes a commit and updates the hash trees. A large commit is hashed afterwards in slices, so that small writes
-   * need not wait. A commit of long data finishes the earlier hashing, which bounds the memory.
+   * need not wait. The next heavy commit waits until long data is hashed.
    * @param write stores the commit; it must call `apply` at the moment the commit becomes visible
    */
   async follow(
@@ -59,26 +60,30 @@ export class Digests {
     if (group.changes.length <= CHANGES_AT_ONCE && group.characters <= CHARACTERS_AT_ONCE) {
       return write(() => atOnce(hashing(group, [...this.#digests])))
     }
-    const mayLag = group.characters <= CHARACTERS_AT_ONCE && this.#behind.size < MAX_BEHIND
-    const earlier = mayLag ? [] : [...this.#behind.keys()]
     const later = new Turns(this.#env)
     await write(() => {
       const steps = hashing(group, [...this.#digests])
-      const done = later.run(steps).then(() => this.#behind.delete(steps))
-      this.#behind.set(steps, done)
+      const done = later.run(steps).then(() => void this.#behind.delete(steps))
+      this.#behind.set(steps, { size: group.characters, done })
+      if (group.characters > CHARACTERS_AT_ONCE) group.hashed = done
     })
-    // Finish after the write, since most of the hashing gets done while the disk works.
-    for (const steps of earlier) await turns.run(steps)
+    // Finish the smallest ones beyond the limits, since all writes wait for this.
+    const bySize = [...this.#behind].sort(([, a], [, b]) => b.size - a.size)
+    for (const [at, [steps, { size }]] of bySize.entries())
+      if (at >= (size > CHARACTERS_AT_ONCE ? 1 : MAX_BEHIND)) await turns.run(steps)
   }
 
   async #build(key: string, digest: Digest): Promise<Digest> {
     for await (const chunk of this.#engine.walk({ by: 'path', pattern: key })) {
-      for (const { entry } of chunk) {
-        if (matches(key, entry.path)) digest.add(entry)
-      }
+      await new Turns(this.#env).run(adding(digest, key, chunk))
     }
     return digest
   }
+}
+
+function* adding(digest: Digest, key: string, chunk: readonly Held[]): Steps<void> {
+  for (const { entry } of chunk)
+    if (matches(key, entry.path)) yield* digest.replacing(undefined, entry)
 }
 
 /** Updates each tree with a commit's changes to the paths of its key. Trees that start later scan those changes. */
@@ -90,8 +95,7 @@ function* hashing(group: Group, trees: [key: string, { digest: Digest }][]): Ste
       const old = group.replaced(path)
       // Skip a record that has only noted a peer's losing version, since the commit's size leaves it out.
       if (old?.entry === entry || !matches(key, path)) continue
-      if (old !== undefined) yield digest.remove(old.entry)
-      yield digest.add(entry)
+      yield* digest.replacing(old?.entry, entry)
     }
   }
 }

@@ -9,6 +9,9 @@ const MAX_TEXT_BYTES = 1024 * 1024 * 1024
 /** Limit on the bytes cached for resuming interrupted transfers. The most recent transfer is exempt. */
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
+/** MessagePack starts a text of 64 KiB or more with this byte and four of length. Its UTF-8 follows. */
+const LONG_TEXT = { mark: 0xdb, headBytes: 5 }
+
 /** A receiver of large values that arrive in parts. */
 export interface PartListener {
   /** Called when a large value is complete, whichever link brought its last part. */
@@ -19,6 +22,8 @@ interface PartialText {
   readonly total: number
   readonly pieces: Uint8Array[]
   bytes: number
+  /** The running hash of a long text, so that its last part takes no longer than the others. */
+  sum?: ReturnType<NonNullable<Hash['start']>> | undefined
   readonly listeners: Set<PartListener>
 }
 
@@ -41,7 +46,12 @@ export class Partials {
    */
   take({ id, total, at, bytes }: Part, listener: PartListener): number {
     if (total > MAX_TEXT_BYTES) throw skerryError('LINK_PROTOCOL', 'a text is too large')
-    const text = this.#texts.get(id) ?? { total, pieces: [], bytes: 0, listeners: new Set() }
+    const text: PartialText = this.#texts.get(id) ?? {
+      total,
+      pieces: [],
+      bytes: 0,
+      listeners: new Set(),
+    }
     if (text.total !== total) throw skerryError('LINK_PROTOCOL', 'a text has changed its size')
     this.#texts.set(id, text)
     text.listeners.add(listener)
@@ -49,6 +59,8 @@ export class Partials {
     if (at <= text.bytes && end > text.bytes && end <= total) {
       // Copy, so that the socket's larger buffer can be freed.
       text.pieces.push(new Uint8Array(bytes.subarray(text.bytes - at)))
+      if (text.bytes === 0 && bytes[0] === LONG_TEXT.mark) text.sum = this.#hash.start?.()
+      text.sum?.update(bytes.subarray(Math.max(text.bytes, LONG_TEXT.headBytes) - at))
       text.bytes = end
     }
     if (text.bytes === total) this.#finish(id, text)
@@ -64,10 +76,11 @@ export class Partials {
     this.#trim()
   }
 
-  #finish(id: string, { total, pieces, listeners }: PartialText): void {
+  #finish(id: string, { total, pieces, sum, listeners }: PartialText): void {
     this.#texts.delete(id)
     const text = readText(unpack(joined(pieces, total)), 'text')
-    if (this.#hash(text) !== id) throw skerryError('CODEC_INVALID', 'a text came damaged')
+    if (sum?.digest('hex') !== id && this.#hash(text) !== id)
+      throw skerryError('CODEC_INVALID', 'a text came damaged')
     for (const listener of listeners) listener.whole(id, text, total)
   }
 

@@ -1,8 +1,9 @@
 import { pack } from '../../core/codec.ts'
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, hashing } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { type SkerryError } from '../../core/errors.ts'
 import { Shares } from '../../core/shares.ts'
+import { Turns } from '../../core/turns.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import { SendWindow } from '../protocol/window.ts'
 
@@ -131,11 +132,12 @@ export class PartSender {
   }
 
   async #uploadText(text: string): Promise<Uploaded> {
-    // Encode and hash in separate turns of the event loop, since each is slow for a large value.
+    await this.#env.nextSlice?.(false)
+    const id = await new Turns(this.#env).run(hashing(this.#env, text))
+    // Encode in a turn of its own, since that can't pause.
     await this.#env.nextSlice?.(false)
     const bytes = pack(text)
     await this.#env.nextSlice?.(false)
-    const id = this.#env.hash(text)
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)
       const done = (): void => resolve({ id, bytes: bytes.length })

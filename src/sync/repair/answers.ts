@@ -5,7 +5,7 @@ import { itemOf, newer, unpackItems } from './items.ts'
 import type { Compare, Compared, Copy, Entries, Items } from '../protocol/messages.ts'
 import { childrenOf } from './repair.ts'
 import {
-  MAX_PAGE_ENTRIES,
+  hashedPage,
   repairEntries,
   type RepairLink,
   type RepairTarget,
@@ -48,11 +48,11 @@ export async function answerItems(
   { key, paths }: RepairTarget,
   question: Items,
 ): Promise<Entries> {
-  const { store, env, carrier, sharing } = link
+  const { env, carrier, sharing } = link
   const isSettled = settledUnder(link, key)
   const { id, from, to } = question
   const theirs = unpackItems(question.items)
-  const page = await store.hashed(paths, from, to, MAX_PAGE_ENTRIES)
+  const page = await hashedPage(link, paths, from, to)
   const [isSent, isTaken] = [sharing.sent, sharing.taken].map((keys) => keys.includes(key))
   // Under a pull-only key, the follower gets this node's version even if its own is newer.
   const leads = sharing.leads(key)

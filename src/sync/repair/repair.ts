@@ -14,7 +14,7 @@ import {
 import { adoptOlder } from './following.ts'
 import { packItems } from './items.ts'
 import {
-  MAX_PAGE_ENTRIES,
+  hashedPage,
   repairEntries,
   type RepairLink,
   type RepairTarget,
@@ -163,7 +163,7 @@ export class Repair {
     const { key, paths, index } = this.#target
     let next = from
     while (next < to) {
-      const page = await link.store.hashed(paths, next, to, MAX_PAGE_ENTRIES)
+      const page = await hashedPage(link, paths, next, to)
       const items = packItems(page.entries, link.env.hash, settledUnder(link, key))
       const request = { kind: 'items', key: index, from: next, to: page.upTo, items } as const
       const answer = await this.#driver.request('entries', (id) => ({ ...request, id }))

@@ -1,3 +1,4 @@
+import { hashing } from '../../../core/entry.ts'
 import { detached } from '../../../core/text.ts'
 import type { CancelTimer, Env } from '../../../core/env.ts'
 import { skerryError, type SkerryError } from '../../../core/errors.ts'
@@ -23,6 +24,7 @@ import {
   type EventStorage,
   type ReplicaPage,
   type ReplicaRange,
+  type ReplicaRow,
   type StoredReplica,
 } from '../peers/storage.ts'
 
@@ -199,9 +201,10 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     const { start } = this
     const from = range.from > start ? range.from : start
     const found = await this.#find({ ...range, from, below, limit: limit + 1 })
-    const rows = found.slice(0, limit).map(([key, text]): [string, string] => {
-      return [key.slice(EVENTS.length), digests ? this.#env.hash(text) : text]
-    })
+    const page = found
+      .slice(0, limit)
+      .map(([key, text]): ReplicaRow => [key.slice(EVENTS.length), text])
+    const rows = digests ? await new Turns(this.#env).run(hashingRows(page, this.#env)) : page
     const more = found.length > limit || charactersOf(found) > PAGE_CHARACTERS
     return { rows, more, log: { start, droppable: this.#droppable } }
   }
@@ -402,4 +405,10 @@ const MAX_WAIT_MS = 60_000
 
 function charactersOf(records: readonly TextRecord[]): number {
   return records.reduce((sum, [, text]) => sum + text.length, 0)
+}
+
+function* hashingRows(rows: readonly ReplicaRow[], env: Env): Steps<ReplicaRow[]> {
+  const hashed: ReplicaRow[] = []
+  for (const [key, text] of rows) yield void hashed.push([key, yield* hashing(env, text)])
+  return hashed
 }

@@ -1,3 +1,5 @@
+import { hashing } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { comparing } from '../../../core/json.ts'
 import { scanningJson } from '../../../core/json-scan.ts'
@@ -40,8 +42,8 @@ export interface ReplicaRange {
 }
 
 /** Builds a placeholder for a long event: `#` and the event's SHA-256. JSON never starts with `#`. */
-export function standInFor(text: string, hash: (text: string) => string): string {
-  return `#${hash(text)}`
+export function* standInFor(text: string, env: Env): Steps<string> {
+  return `#${yield* hashing(env, text)}`
 }
 
 export function isStandIn(value: string): boolean {

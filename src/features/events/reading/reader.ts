@@ -1,4 +1,5 @@
 import { skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { Turns } from '../../../core/turns.ts'
 import { isExpired } from '../peers/attempt.ts'
 import type { Nodes, ReadReplica } from './nodes.ts'
 import { subjectOf } from '../log/subjects.ts'
@@ -211,7 +212,9 @@ export class Reader {
     const { nodes, options } = this.#host
     return nodes.reading(key, '', async (read) => {
       const found = holders.filter(({ value }) => !isStandIn(value))
-      const texts = new Map(found.map(({ value }) => [standInFor(value, options.env.hash), value]))
+      const [texts, turns] = [new Map<string, string>(), new Turns(options.env)]
+      for (const { value } of found)
+        texts.set(await turns.run(standInFor(value, options.env)), value)
       for (const { id, value } of holders.filter((held) => isStandIn(held.value))) {
         const text =
           texts.get(value) ??

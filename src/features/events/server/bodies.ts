@@ -2,16 +2,16 @@ import type { FastifyInstance } from 'fastify'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import {
   assertJson,
+  findingEnd,
   jsonKind,
   nameIn,
   nextPart,
   skipSpace,
   stringEnd,
-  valueEnd,
   valueStart,
 } from '../../../core/json.ts'
 import { scanningJson } from '../../../core/json-scan.ts'
-import { atOnce, endsStep, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../../../core/turns.ts'
 import type { KeyGenerator } from '../log/key.ts'
 import type { Replica } from '../peers/transport.ts'
 import { assertBatchLength, BATCH_EVENTS_MAX } from '../put/batch.ts'
@@ -79,23 +79,10 @@ function* partsOf(json: string): Iterable<Item | undefined> {
   for (let at = skipSpace(json, open + 1); json[at] !== ']' && json[at] !== '}';) {
     const nameEnd = json[open] === '{' ? stringEnd(json, at) : undefined
     const start = nameEnd === undefined ? at : valueStart(json, nameEnd)
-    const isLong = json.length >= STEP_CHARACTERS && (json[start] === '[' || json[start] === '{')
-    const end = isLong ? yield* skipping(json, start) : valueEnd(json, start)
+    const end = yield* findingEnd(json, start) as Generator<undefined, number>
     const name = nameEnd === undefined ? undefined : nameIn(json, at, nameEnd)
     yield { text: json.slice(start, end), name }
     at = nextPart(json, end)
-  }
-}
-
-/** Finds the end of the array or object at `at`, in steps. */
-function* skipping(json: string, at: number): Generator<undefined, number> {
-  for (let depth = 0; ;) {
-    const from = at
-    const char = json[at]
-    at = char === '"' ? stringEnd(json, at) : at + 1
-    if (char === '[' || char === '{') depth++
-    else if ((char === ']' || char === '}') && --depth === 0) return at
-    if (endsStep(from, at)) yield
   }
 }
 

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { messageOf, skerryError, SkerryError } from '../../../core/errors.ts'
 import { scanningData } from '../../../core/json-scan.ts'
+import { Turns } from '../../../core/turns.ts'
 import { isCommitLevel } from '../placement/commit.ts'
 import type { Coordinator } from '../coordinator.ts'
 import { eventLine } from '../reading/export.ts'
@@ -150,13 +151,13 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
     const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
     const range = { from, below, limit, digests: digests === '1', subject }
     const most = Number(request.query['most'])
-    const shortened = ([key, text]: ReplicaRow): ReplicaRow => [
-      key,
-      text.length > most ? standInFor(text, machineEnv.hash) : text,
-    ]
     return paged(reply, async () => {
       const page = await log.rangeReplicas(range)
-      return { ...page, rows: page.rows.map(shortened) }
+      const turns = new Turns(machineEnv)
+      const rows: ReplicaRow[] = []
+      for (const [key, text] of page.rows)
+        rows.push([key, text.length > most ? await turns.run(standInFor(text, machineEnv)) : text])
+      return { ...page, rows }
     })
   })
 }

@@ -139,15 +139,12 @@ function* adding(digest: Digest, key: string, items: KeyPage['items']): Steps<vo
   for (const [, value] of items) {
     const { entry } = parseHeld(value)
     yield
-    if (matches(key, entry.path)) yield digest.add(entry)
+    if (matches(key, entry.path)) yield* digest.replacing(undefined, entry)
   }
 }
 
 function* hashing(updates: readonly Update[]): Steps<void> {
-  for (const [digest, removed, added] of updates) {
-    if (removed !== undefined) yield digest.remove(removed)
-    if (added !== undefined) yield digest.add(added)
-  }
+  for (const [digest, removed, added] of updates) yield* digest.replacing(removed, added)
 }
 
 /** Returns a change's update of a hash tree. Buffers the change instead if the scan has not reached its path. */

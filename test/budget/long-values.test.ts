@@ -1,0 +1,134 @@
+import fc from 'fast-check'
+import { hash } from 'node:crypto'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { pack } from '../../src/core/codec.ts'
+import { fingerprint, fingerprinting, hashing } from '../../src/core/entry.ts'
+import { scanningData, scanningRequest } from '../../src/core/json-scan.ts'
+import { findingEnd, findingParts, parsing, partsIn } from '../../src/core/json.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../../src/core/turns.ts'
+import { createServer } from '../../src/index.ts'
+import { encodingUtf8 } from '../../src/runtime/utf8.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
+import { differing } from '../../src/state/live/patch.ts'
+import { restating } from '../../src/state/rules/exact.ts'
+import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
+import { applyOperations } from '../../src/state/writes/operations.ts'
+import { Digest } from '../../src/store/digest.ts'
+import { Partials } from '../../src/sync/parts/partials.ts'
+import { version } from '../../tools/testing/store/scene.ts'
+import { runningNode } from '../server/running.ts'
+
+const TEXT = `"€${'x'.repeat(1_000_000)}"`
+const NESTED = `{"a":[${'"element",'.repeat(100_000)}0],"n":1}`
+
+/** Texts in which the end of a step falls on each place of the given units. */
+const aroundSteps = (...units: string[]) =>
+  fc
+    .tuple(fc.nat(60), fc.string({ unit: fc.constantFrom(...units), minLength: 20 }))
+    .map(([more, tail]) => `${'x'.repeat(STEP_CHARACTERS - 20 + more)}${tail}`.repeat(2))
+
+const UNICODE = aroundSteps('x', 'é', '€', '😀', '\ud83d', '\ude00')
+
+/** Wraps the machine's hash, and notes the longest text that it had to take without a pause. */
+function watchedHash() {
+  const watched = (text: string) => {
+    watched.longest = Math.max(watched.longest, text.length)
+    return machineEnv.hash(text)
+  }
+  watched.longest = 0
+  return Object.assign(watched, machineEnv.hash as object)
+}
+
+test.each<[string, () => Steps<unknown>]>([
+  ['a scan', () => scanningData(TEXT)],
+  ['a scan of a request', () => scanningRequest(`{"data":${TEXT}}`)],
+  ['encoding', () => encodingUtf8(TEXT)],
+  ['a digest', () => new Digest(machineEnv.hash).replacing(version('a', 1, TEXT), undefined)],
+  ['a merge beside it', () => mergeData(NESTED, '{"n":2}')],
+  ['a merge over it', () => mergeData(NESTED, '{"a":2}')],
+  ['a merge into an array', () => mergeData(`[${NESTED},1]`, '{"1":2}')],
+  ['a merge patch over it', () => applyMergePatch(NESTED, '{"a":null}')],
+  ['a merge patch that brings it', () => applyMergePatch('{}', NESTED)],
+  ['a JSON Patch beside it', () => applyOperations(NESTED, '[{"op":"remove","path":"/n"}]', 2e6)],
+  ['a JSON Patch of it', () => applyOperations(NESTED, '[{"op":"remove","path":"/a"}]', 2e6)],
+  ['a difference', () => differing(NESTED, NESTED.replace('"n":1', '"n":2'))],
+  ['a filter that drops it', () => restating(NESTED, { n: 1 })],
+])('within one value of 1 MB, %s pauses', (_, steps) => {
+  expect([...steps()].length).toBeGreaterThan(25)
+})
+
+test('a text has the same bytes and hashes in steps', () => {
+  const check = fc.property(UNICODE, (text) => {
+    expect(atOnce(encodingUtf8(text)).equals(Buffer.from(text))).toBe(true)
+    expect(atOnce(hashing(machineEnv, text, 'é'))).toBe(hash('sha256', `é${text}`))
+    const entry = version('a', 1, text)
+    const expected = fingerprint(entry, (whole) => hash('sha256', whole))
+    atOnce(fingerprinting(entry, machineEnv.hash))
+    expect(fingerprint(entry, () => 'hashed again')).toBe(expected)
+  })
+  fc.assert(check)
+})
+
+test('a long string is checked and parsed as JSON.parse does, wherever a step ends', () => {
+  const strings = aroundSteps('x', '😀', '\\\\', '\\"', '\\n', '\\u00e9', '\\ud83d\\ude00', ']')
+  const check = fc.property(strings, fc.constantFrom('\n', '\\u0g', '\\x', '"'), (text, fault) => {
+    for (const json of [`"${text}"`, `["${text}",{"a":"${text}"}]`]) {
+      atOnce(scanningData(json))
+      expect(atOnce(parsing(json))).toEqual(JSON.parse(json))
+    }
+    const ends = [text.length + 3, text.length + 5]
+    expect(atOnce(scanningRequest(`["${text}",1]`))).toEqual(ends)
+    for (const json of [`"${text}`, `"${text}${fault}"`, `["${text}"1]`])
+      expect(() => atOnce(scanningData(json))).toThrow('unexpected')
+  })
+  fc.assert(check, { numRuns: 300 })
+})
+
+test('a value has the same end and parts in steps', () => {
+  const check = fc.property(fc.jsonValue(), fc.nat(40), fc.nat(2), (value, less, indent) => {
+    const long = ['x'.repeat(STEP_CHARACTERS - less), value, value]
+    for (const whole of [[], {}, long, { long, value }]) {
+      const text = JSON.stringify(whole, null, indent)
+      expect(atOnce(findingEnd(`${text},[]`, 0))).toBe(text.length)
+      expect([...partsIn(text, atOnce(findingParts(text)))]).toEqual([...partsIn(text)])
+    }
+  })
+  fc.assert(check)
+})
+
+test('the parts of a long text are hashed as they come, and damage is found', () => {
+  const check = fc.property(UNICODE, fc.nat(7), fc.nat(3), (some, first, overlap) => {
+    const text = `${some}${some}x`
+    const [bytes, id, watched] = [pack(text), hash('sha256', text), watchedHash()]
+    const listener = { whole: vi.fn() }
+    const send = () => {
+      const [partials, total, at] = [
+        new Partials(watched),
+        bytes.length,
+        Math.max(0, first - overlap),
+      ]
+      partials.take({ kind: 'part', id, total, at: 0, bytes: bytes.subarray(0, first) }, listener)
+      partials.take({ kind: 'part', id, total, at, bytes: bytes.subarray(at) }, listener)
+    }
+    send()
+    expect([listener.whole.mock.calls.length, watched.longest]).toEqual([1, 0])
+    bytes[bytes.length - 1]! ^= 1
+    expect(send).toThrow('a text came damaged')
+  })
+  fc.assert(check)
+})
+
+test('linked nodes repair and pass on long entries, and hash none without a pause', async () => {
+  const env = { ...machineEnv, hash: watchedHash() }
+  const one = await runningNode({ keys: ['box/*'] }, env)
+  const two = await createServer({ port: 0, memory: true, keys: ['box/*'], peers: [one.url] }, env)
+  onTestFinished(() => two.close())
+  await Promise.all([one.state.text.set('box/a', TEXT), two.state.text.set('box/b', TEXT)])
+  await two.listen()
+  const counts = () =>
+    Promise.all([one, two].map(async ({ state }) => (await state.text.list('box/*')).length))
+  await expect.poll(counts).toEqual([2, 2])
+  await one.state.text.set('box/c', TEXT)
+  await expect.poll(counts).toEqual([3, 3])
+  expect(env.hash.longest).toBeLessThan(1000)
+})
