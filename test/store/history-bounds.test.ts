@@ -1,12 +1,14 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { stampOf } from '../../src/core/entry.ts'
 import { MAX_GONE_PATHS } from '../../src/store/archive/policy.ts'
 import { goneKey } from '../../src/store/archive/record.ts'
 import { type Seen, wasSeen, withSeen } from '../../src/store/archive/seen-writes.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
+import { openEngine } from '../../src/store/sqlite.ts'
 import { type CollectionRule, MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
 import { merge, set, version } from '../../tools/testing/store/scene.ts'
+import { directory } from '../server/directory.ts'
 import { kept, leftOver, open } from './archive.ts'
 
 const NOBODY: CollectionRule = { waitFor: [], expired: 0n, keys: [], linked: false }
@@ -70,6 +72,18 @@ test('a deleted path is listed once, by its latest delete, unless it is written 
   }
   await store.clearHistory('a')
   expect(await leftOver(engine)).toEqual([])
+})
+
+test('a long entry whose path was once deleted is not read for the list of deletions', async () => {
+  const engine = await openEngine(await directory())
+  const store = await open({ a: 9 }, { engine })
+  onTestFinished(() => store.close())
+  await merge(store, version('a', 1, '1'), version('a', 2, null))
+  await store.collect(NOBODY)
+  expect(await allOf(store.deletions())).toHaveLength(1)
+  await set(store, 'a', `"${'x'.repeat(1_000_000)}"`)
+  const held = vi.spyOn(engine, 'held')
+  expect([await allOf(store.deletions()), held.mock.calls]).toEqual([[], []])
 })
 
 test('the history of a deleted path ends exactly at the expiry, unless the path has returned', async () => {

@@ -200,8 +200,8 @@ export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly
   }
   for await (const chunk of engine.scan(prefixRange(KIND.gonePath))) {
     const gone = chunk.map(([key]) => ({ path: pathOfGone(key), stamp: stampOfGone(key) }))
-    // A path stays in this index for a while after it is written again.
-    yield gone.filter(({ path }) => engine.held(path) === undefined)
+    // A path stays in this index for a while after it is written again. Don't read a long entry to learn that.
+    yield gone.filter(({ path }) => !engine.lengthOf?.(path, 0) && !engine.held(path))
   }
 }
 
