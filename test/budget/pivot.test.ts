@@ -1,6 +1,9 @@
 // @module-tag pivot
 import { get } from 'node:http'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { CommitQueue } from '../../src/store/commit/queue.ts'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
 import { CappedNode, members, PATIENCE, type Plain, startRedis } from './node.ts'
 
 /** A long entry. Its wide character doubles its memory, so that 20 of them exceed the heap. */
@@ -84,3 +87,18 @@ test.for([
     await node.assertShared('the repeated write')
   },
 )
+
+test('an outdated pivot write has the long winner written again in the heavy lane', async () => {
+  const { url, state } = await runningNode({
+    memory: false,
+    data: await directory(),
+    keys: ['long/*'],
+  })
+  await state.text.set('long/a', LONG)
+  const submit = vi.spyOn(CommitQueue.prototype, 'submit')
+  onTestFinished(() => submit.mockRestore())
+  await fetch(`${url}/_pivot/pivot/long/a`, { method: 'POST', body: '{"created":1,"data":1}' })
+  expect((await state.text.get('long/a'))?.updated).toBeGreaterThan(0n)
+  // One request merges the loser, and one writes the winner.
+  expect(submit.mock.calls.filter(([, place]) => place?.isHeavy)).toHaveLength(2)
+})

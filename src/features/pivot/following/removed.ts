@@ -96,9 +96,10 @@ export class RemovedEntries {
   async restore(path: string): Promise<Entry> {
     const data = (await this.#copyAt(path))?.data
     if (data === undefined) throw skerryError('NOT_FOUND', path)
-    const [written] = await this.#store.write([
-      { path, decide: (shown) => (shown === undefined ? data : undefined) },
-    ])
+    const [written] = await this.#store.write(
+      [{ path, decide: (shown) => (shown === undefined ? data : undefined) }],
+      data?.length ?? 0,
+    )
     this.#stamps.delete(path)
     await this.#store.saveNotes([{ name: PREFIX + path }])
     return written!.entry!

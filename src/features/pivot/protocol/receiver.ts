@@ -111,15 +111,14 @@ export class Receiver {
    */
   async #restampWinner(target: Target): Promise<void> {
     const { store } = target.key
-    const [written] = await store.write([
-      { path: target.path, restated: true, decide: (shown) => shown?.data ?? undefined },
-    ])
+    const decide = (shown?: Entry) => shown?.data ?? undefined
+    const [written] = await store.write([{ path: target.path, restated: true, decide }], 0)
     if (written?.changed !== true) this.#notifyAll(target.key)
   }
 }
 
 async function write({ key, path, by }: Target, data: string | null): Promise<void> {
-  await key.store.write([{ path, by, decide: () => data }])
+  await key.store.write([{ path, by, decide: () => data }], data?.length ?? 0)
 }
 
 /** True if a path's `newest` version is future-dated and still hidden. `shown` is the version that readers see. */
