@@ -23,9 +23,12 @@ export async function appendInSteps(file: FileHandle, pieces: Pieces): Promise<v
 /** Writes and syncs a file. If it is new, only its owner can read it. */
 export async function writeInSteps(path: string, pieces: Pieces): Promise<void> {
   const file = await open(path, 'w', PRIVATE_FILE)
-  await appendInSteps(file, pieces)
-    .then(() => file.sync())
-    .finally(() => file.close())
+  try {
+    await appendInSteps(file, pieces)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
 }
 
 /** Frees the room of a file that has no name, and closes it. */

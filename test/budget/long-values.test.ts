@@ -7,7 +7,7 @@ import { scanningData, scanningRequest } from '../../src/core/json-scan.ts'
 import { findingEnd, findingParts, parsing, partsIn } from '../../src/core/json.ts'
 import { atOnce, STEP_CHARACTERS, type Steps } from '../../src/core/turns.ts'
 import { createServer } from '../../src/index.ts'
-import { encodingUtf8 } from '../../src/runtime/utf8.ts'
+import { bytesOf, encodingUtf8 } from '../../src/runtime/utf8.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { differing } from '../../src/state/live/patch.ts'
 import { restating } from '../../src/state/rules/exact.ts'
@@ -67,6 +67,14 @@ test('a text has the same bytes and hashes in steps', () => {
     expect(fingerprint(entry, () => 'hashed again')).toBe(expected)
   })
   fc.assert(check)
+})
+
+test('a text is encoded whole, however little room is tried first', () => {
+  const texts = fc.string({ unit: fc.constantFrom('x', 'é', '€', '😀', '\ud83d') })
+  const check = fc.property(texts, fc.nat(40), (text, room) => {
+    expect(bytesOf(text, room)).toEqual(Buffer.from(text))
+  })
+  fc.assert(check, { numRuns: 2000 })
 })
 
 test('a long string is checked and parsed as JSON.parse does, wherever a step ends', () => {

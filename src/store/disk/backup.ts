@@ -62,9 +62,7 @@ async function* itemsOf(
 }
 
 export function frame(content: Packable, crc32: Crc32 = portableCrc32): Uint8Array {
-  const payload = withChecksum('', pack(content), crc32)
-  const framed = new Uint8Array(LENGTH_BYTES + payload.length)
-  new DataView(framed.buffer).setUint32(0, payload.length)
-  framed.set(payload, LENGTH_BYTES)
+  const framed = withChecksum('', pack(content), crc32, LENGTH_BYTES)
+  new DataView(framed.buffer).setUint32(0, framed.length - LENGTH_BYTES)
   return framed
 }

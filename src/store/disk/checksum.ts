@@ -13,13 +13,13 @@ const HEAD_BYTES = 6
 /** Continues a CRC-32 over more bytes. */
 export type Crc32 = (bytes: Uint8Array, before: number) => number
 
-/** Prefixes a value with the CRC-32 of its key and bytes. An empty value stays empty. */
-export function withChecksum(key: string, value: Uint8Array, crc32: Crc32): Uint8Array {
+/** Prefixes a value with `free` unused bytes and the CRC-32 of its key and bytes. An empty value stays empty. */
+export function withChecksum(key: string, value: Uint8Array, crc32: Crc32, free = 0): Uint8Array {
   if (value.length === 0) return value
-  const record = new Uint8Array(HEAD_BYTES + value.length)
-  record.set([EXTENSION, TYPE])
-  new DataView(record.buffer).setUint32(2, crc32(value, crc32OfAscii(key) ?? 0))
-  record.set(value, HEAD_BYTES)
+  const record = new Uint8Array(free + HEAD_BYTES + value.length)
+  record.set([EXTENSION, TYPE], free)
+  new DataView(record.buffer).setUint32(free + 2, crc32(value, crc32OfAscii(key) ?? 0))
+  record.set(value, free + HEAD_BYTES)
   return record
 }
 
