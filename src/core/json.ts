@@ -270,10 +270,12 @@ export function* comparingInOrder(a: string, b: string): Steps<boolean> {
   return true
 }
 
-/** Compares the next 32 Ki characters token by token, and advances both offsets. */
+/** Compares the next 32 Ki characters, token by token unless their text is equal, and advances both offsets. */
 function matchTokens(a: string, b: string, offsets: [number, number]): boolean {
   let [at, otherAt] = [skipSpace(a, offsets[0]), skipSpace(b, offsets[1])]
-  for (const to = Math.min(a.length, at + STEP_CHARACTERS); at < to;) {
+  const piece = a.slice(at, at + STEP_CHARACTERS)
+  const same = piece === b.slice(otherAt, otherAt + piece.length) ? wholeTokens(piece) : 0
+  for (const to = at + piece.length; same === 0 && at < to;) {
     const end = tokenEnd(a, at)
     const otherEnd = tokenEnd(b, otherAt)
     const one = a.slice(at, end)
@@ -282,8 +284,17 @@ function matchTokens(a: string, b: string, offsets: [number, number]): boolean {
     at = skipSpace(a, end)
     otherAt = skipSpace(b, otherEnd)
   }
-  offsets.splice(0, 2, at, otherAt)
+  offsets.splice(0, 2, at + same, otherAt + same)
   return true
+}
+
+/** Finds a late end of a token in a piece of JSON that starts with one; 0 if it knows none. */
+function wholeTokens(piece: string): number {
+  for (let at = 0; ;) {
+    const quote = piece.indexOf('"', at)
+    if (quote === -1) return Math.max(at, piece.lastIndexOf(',') + 1)
+    if ((at = stringEnd(piece, quote)) === piece.length) return quote
+  }
 }
 
 function tokenEnd(text: string, at: number): number {

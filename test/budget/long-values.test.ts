@@ -4,7 +4,13 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { fingerprint, fingerprinting, hashing } from '../../src/core/entry.ts'
 import { scanningData, scanningRequest } from '../../src/core/json-scan.ts'
-import { findingEnd, findingParts, parsing, partsIn } from '../../src/core/json.ts'
+import {
+  comparingInOrder,
+  findingEnd,
+  findingParts,
+  parsing,
+  partsIn,
+} from '../../src/core/json.ts'
 import { atOnce, STEP_CHARACTERS, type Steps } from '../../src/core/turns.ts'
 import { createServer } from '../../src/index.ts'
 import { bytesOf, encodingUtf8 } from '../../src/runtime/utf8.ts'
@@ -102,6 +108,34 @@ test('a value has the same end and parts in steps', () => {
     }
   })
   fc.assert(check)
+})
+
+test('texts with an equal start are compared by value, wherever a step ends', () => {
+  const part = fc.constantFrom(
+    '1',
+    '1.0',
+    '10',
+    ' 1',
+    '"a, b"',
+    '"a,b"',
+    '"\\", "',
+    '"\\","',
+    '"\\\\"',
+    '[]',
+  )
+  const check = fc.property(
+    fc.nat(20),
+    fc.array(part, { maxLength: 3 }),
+    part,
+    part,
+    (less, both, ...last) => {
+      const head = `"${'x'.repeat(STEP_CHARACTERS - less)}"`
+      const [a, b] = last.map((one) => `[${[head, ...both, one].join()}] `) as [string, string]
+      const isEqual = JSON.stringify(JSON.parse(a)) === JSON.stringify(JSON.parse(b))
+      expect(atOnce(comparingInOrder(a, b))).toBe(isEqual)
+    },
+  )
+  fc.assert(check, { numRuns: 5000 })
 })
 
 test('the parts of a long text are hashed as they come, and damage is found', () => {
