@@ -116,6 +116,9 @@ export function charactersEnd(text: string, at: number): number {
   return at + runEnd(CHARACTERS, text.slice(at, at + STEP_CHARACTERS), 0)
 }
 
+/** Reads a character's code as `json.ts` does. An import of it would make the scan take half as long again. */
+const codeAt = (text: string, at: number) => String.prototype.charCodeAt.call(text, at)
+
 const SPACE = 32
 const QUOTE = 34
 const PLUS = 43
@@ -218,10 +221,10 @@ class JsonScan {
   /** Skips whitespace, and returns the code of the next character; NaN at the end. */
   #next(): number {
     const text = this.#text
-    const char = text.charCodeAt(this.#at)
+    const char = codeAt(text, this.#at)
     if (char > SPACE) return char
     this.#at = runEnd(BLANKS, text, this.#at)
-    return text.charCodeAt(this.#at)
+    return codeAt(text, this.#at)
   }
 
   #name(): void {
@@ -258,7 +261,7 @@ class JsonScan {
   #string(to: number): void {
     const text = this.#text
     let at = this.#at + 1
-    for (let char = text.charCodeAt(at); char !== QUOTE; char = text.charCodeAt(++at)) {
+    for (let char = codeAt(text, at); char !== QUOTE; char = codeAt(text, ++at)) {
       if (char === BACKSLASH) at = this.#escapeEnd(at)
       else if (!(char >= SPACE)) this.#fail(at)
       if (at - this.#at <= LONG_RUN) continue
@@ -272,25 +275,25 @@ class JsonScan {
   /** Returns the offset of an escape's last character, given that of its backslash. */
   #escapeEnd(at: number): number {
     const text = this.#text
-    const char = text.charCodeAt(at + 1)
+    const char = codeAt(text, at + 1)
     if (char !== UNICODE) return ESCAPES.has(char) ? at + 1 : this.#fail(at + 1)
     for (let digit = at + 2; digit < at + 6; digit++) {
-      if (!isHexDigit(text.charCodeAt(digit))) this.#fail(digit)
+      if (!isHexDigit(codeAt(text, digit))) this.#fail(digit)
     }
     return at + 5
   }
 
   #number(): void {
     const text = this.#text
-    if (text.charCodeAt(this.#at) === MINUS) this.#at++
-    if (text.charCodeAt(this.#at) === ZERO) this.#at++
+    if (codeAt(text, this.#at) === MINUS) this.#at++
+    if (codeAt(text, this.#at) === ZERO) this.#at++
     else this.#digits()
-    if (text.charCodeAt(this.#at) === POINT) {
+    if (codeAt(text, this.#at) === POINT) {
       this.#at++
       this.#digits()
     }
     if (text[this.#at] !== 'e' && text[this.#at] !== 'E') return
-    const sign = text.charCodeAt(++this.#at)
+    const sign = codeAt(text, ++this.#at)
     if (sign === PLUS || sign === MINUS) this.#at++
     this.#digits()
   }
@@ -298,7 +301,7 @@ class JsonScan {
   #digits(): void {
     const text = this.#text
     let at = this.#at
-    while (isDigit(text.charCodeAt(at))) {
+    while (isDigit(codeAt(text, at))) {
       at = at - this.#at < LONG_RUN ? at + 1 : runEnd(DIGITS, text, at)
     }
     if (at === this.#at) this.#fail()

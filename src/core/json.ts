@@ -168,9 +168,12 @@ export function nextPart(text: string, end: number): number {
 /** The offset of the first non-blank character from `at` on. */
 export function skipSpace(text: string, at: number): number {
   const far = at + LONG_RUN
-  while (text.charCodeAt(at) <= SPACE) at = at < far ? at + 1 : runEnd(BLANKS, text, at + 1)
+  while (codeAt(text, at) <= SPACE) at = at < far ? at + 1 : runEnd(BLANKS, text, at + 1)
   return at
 }
+
+/** Reads a character's code. `text.charCodeAt` gets slow once V8 has seen many kinds of strings at one place. */
+const codeAt = (text: string, at: number) => String.prototype.charCodeAt.call(text, at)
 
 const SPACE = 32
 const QUOTE = 34
@@ -201,7 +204,7 @@ export function valueEnd(text: string, at: number, open?: { depth: number }): nu
   let depth = open?.depth ?? 0
   let lastMark = at
   do {
-    const char = text.charCodeAt(at)
+    const char = codeAt(text, at)
     if (char === QUOTE) {
       at = stringEnd(text, at)
     } else if ((char | BRACE) === OPEN) {
@@ -231,12 +234,12 @@ export function stringEnd(text: string, at: number): number {
     at = text.indexOf('"', at + 1)
     if (at === -1) return text.length
     let escapes = at
-    while (text.charCodeAt(escapes - 1) === BACKSLASH) escapes--
+    while (codeAt(text, escapes - 1) === BACKSLASH) escapes--
     // A quote behind an odd number of backslashes is a character of the text.
     if ((at - escapes) % 2 === 0) return at + 1
     // Escaped quotes come in runs, as in embedded JSON. There a loop is faster than a search for each.
     for (let end = at + NEARBY; at < end;) {
-      const char = text.charCodeAt(++at)
+      const char = codeAt(text, ++at)
       if (char === QUOTE) return at + 1
       if (char === BACKSLASH) end = ++at + NEARBY
     }
@@ -245,7 +248,7 @@ export function stringEnd(text: string, at: number): number {
 
 function scalarEnd(text: string, at: number): number {
   for (const far = at + LONG_RUN; at < far; at++) {
-    const char = text.charCodeAt(at)
+    const char = codeAt(text, at)
     // `char` is NaN at the end of the text.
     if (!(char > SPACE) || char === COMMA || (char | BRACE) === CLOSE) return at
   }
@@ -298,7 +301,7 @@ function wholeTokens(piece: string): number {
 }
 
 function tokenEnd(text: string, at: number): number {
-  const char = text.charCodeAt(at)
+  const char = codeAt(text, at)
   if (char === QUOTE) return stringEnd(text, at)
   const isMark =
     char === COMMA || char === COLON || (char | BRACE) === OPEN || (char | BRACE) === CLOSE

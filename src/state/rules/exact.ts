@@ -42,10 +42,9 @@ function* ofValue(text: string | undefined, value: unknown, depth: number): Rest
   if (isLong && isSplit(text, Array.isArray(value) ? 'array' : 'object', depth)) {
     return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value))
   }
-  if (typeof value === 'string' && !isFlat(value) && text?.[0] === '"') {
-    // Spare an unchanged long string its printing, which would copy it several times.
-    if ((yield* parsing(text)) === value) return text
-  }
+  const isLongString = typeof value === 'string' && !isFlat(value) && text?.[0] === '"'
+  // Spare an unchanged long string its printing, which would copy it several times.
+  if (isLongString && (yield* parsing(text)) === value) return text
   const json = isFlat(value) ? JSON.stringify(value) : yield* printing(value)
   return json === undefined || json === text ? json : yield* ofJson(text, json, depth)
 }
