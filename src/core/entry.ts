@@ -29,7 +29,7 @@ export interface Entry extends Author {
 
 export interface Hash {
   (text: string): string
-  /** Starts a hash that takes its input in pieces. Without it, hashing can't pause. */
+  /** Starts an incremental hash. Without it, a long text is hashed in one blocking call. */
   readonly start?: () => { update(piece: string | Uint8Array): unknown; digest(as: 'hex'): string }
 }
 
@@ -87,7 +87,7 @@ export function fingerprint(entry: Entry, hash: Hash): string {
   return longPrints.get(entry) ?? hash(headOf(entry) + (entry.data ?? ''))
 }
 
-/** Hashes a long version in steps, so that its {@link fingerprint} takes no time afterwards. */
+/** Computes and caches the {@link fingerprint} of a large entry. Yields regularly, so that other work can run. */
 export function* fingerprinting(entry: Entry | undefined, hash: Hash): Steps<void> {
   if (!entry?.data || entry.data.length <= STEP_CHARACTERS || longPrints.has(entry)) return
   longPrints.set(entry, yield* hashing({ hash }, entry.data, headOf(entry)))

@@ -110,13 +110,13 @@ export function runEnd(run: RegExp, text: string, at: number): number {
   return run.test(text) ? run.lastIndex : at
 }
 
-/** Skips valid characters of a JSON string, at most those of one step. Never ends inside an escape. */
+/** Skips up to 32 Ki valid characters of a JSON string, and returns the new offset. Never splits an escape. */
 export function charactersEnd(text: string, at: number): number {
   if (text.length <= STEP_CHARACTERS) return runEnd(CHARACTERS, text, at)
   return at + runEnd(CHARACTERS, text.slice(at, at + STEP_CHARACTERS), 0)
 }
 
-/** Reads a character's code as `json.ts` does. An import of it would make the scan take half as long again. */
+/** Repeats `codeAt` of `json.ts`, since importing it makes the scan about 50 % slower. */
 const codeAt = (text: string, at: number) => String.prototype.charCodeAt.call(text, at)
 
 const SPACE = 32

@@ -101,13 +101,12 @@ export function* partsIn(text: string, ends?: number[]): Generator<[string, stri
   }
 }
 
-/** Finds the `ends` for {@link partsIn} in steps. */
+/** Lists the end offset of each member or element, for {@link partsIn}. Yields regularly. */
 export function* findingParts(text: string): Steps<number[]> {
   const [ends, open] = [[] as number[], skipSpace(text, 0)]
   for (let at = skipSpace(text, open + 1); !']}'.includes(text[at] ?? ']');) {
-    ends.push(
-      yield* findingEnd(text, text[open] === '{' ? valueStart(text, stringEnd(text, at)) : at),
-    )
+    const start = text[open] === '{' ? valueStart(text, stringEnd(text, at)) : at
+    ends.push(yield* findingEnd(text, start))
     if (endsStep(at, (at = nextPart(text, ends.at(-1)!)))) yield
   }
   return ends
@@ -172,7 +171,7 @@ export function skipSpace(text: string, at: number): number {
   return at
 }
 
-/** Reads a character's code. `text.charCodeAt` gets slow once V8 has seen many kinds of strings at one place. */
+/** Reads a character's code. V8 stops inlining `text.charCodeAt` after it has seen many string representations. */
 const codeAt = (text: string, at: number) => String.prototype.charCodeAt.call(text, at)
 
 const SPACE = 32
@@ -188,7 +187,7 @@ const CLOSE = 93 | BRACE
 
 const NO_BRACKET_OR_QUOTE = /[^"[\]{}]*/y
 
-/** Finds the end of the value that starts at `at` in valid JSON, in steps. */
+/** Finds the end offset of the JSON value at `at`. Yields regularly inside a large array or object. */
 export function* findingEnd(text: string, at: number): Steps<number> {
   const open = { depth: 0 }
   while ((at = valueEnd(text, at, open)) < text.length && open.depth > 0) yield
@@ -197,7 +196,7 @@ export function* findingEnd(text: string, at: number): Steps<number> {
 
 /**
  * The end offset of the value that starts at `at` in valid JSON.
- * @param open stops the search after one step, and counts the brackets that are still open then
+ * @param open makes the search resumable: it stops after 32 Ki characters, and saves its nesting depth here
  */
 export function valueEnd(text: string, at: number, open?: { depth: number }): number {
   const to = open ? Math.min(at + STEP_CHARACTERS, text.length) : text.length
@@ -291,7 +290,7 @@ function matchTokens(a: string, b: string, offsets: [number, number]): boolean {
   return true
 }
 
-/** Finds a late end of a token in a piece of JSON that starts with one; 0 if it knows none. */
+/** Measures a prefix of complete tokens in truncated JSON, up to its last string or comma; 0 if there is none. */
 function wholeTokens(piece: string): number {
   for (let at = 0; ;) {
     const quote = piece.indexOf('"', at)
@@ -382,13 +381,14 @@ export function* parsing(
   return root[0]
 }
 
-/** Parses a valid JSON string. Each step ends between two escapes. */
+/** Parses a long JSON string in chunks, and yields after each. */
 function* unquoting(json: string): Steps<string> {
   if (!json.includes('\\')) return detached(json.slice(1, -1))
-  let value = ''
-  for (let at = 1, to; (to = charactersEnd(json, at)) > at; at = to)
+  let [value, at] = ['', 1]
+  for (let to; (to = charactersEnd(json, at)) > at; at = to)
     yield void (value += JSON.parse(`"${json.slice(at, to)}"`) as string)
-  return value
+  // Parse the rest too, so that an invalid escape throws instead of truncating the string.
+  return value + (JSON.parse(`"${json.slice(at)}`) as string)
 }
 
 /** The prefix that takes a string beyond 10 characters. V8 interns shorter ones, in a table that is slow to grow. */

@@ -27,7 +27,7 @@ export function endsStep(from: number, to: number): boolean {
   return (from ^ to) >= STEP_CHARACTERS
 }
 
-/** Cuts a text into pieces for one step each. Keeps surrogate pairs whole, so each piece can be encoded by itself. */
+/** Cuts a text into pieces of 32 Ki characters. Keeps surrogate pairs whole, so each piece can be encoded alone. */
 export function* piecesOf(text: string): Generator<string, void> {
   for (let from = 0, to; from < text.length; from = to) {
     to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)

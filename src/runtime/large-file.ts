@@ -1,7 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import { PRIVATE_FILE } from '../core/mode.ts'
 
-// Write and free large files in steps. The system would do each in one go, and commits on that disk would wait for it.
+// Sync and truncate large files gradually. One large flush or delete would delay the fsync of every commit.
 
 const SYNCED_BYTES = 4 * 1024 * 1024
 const FREED_BYTES = 16 * 1024 * 1024
@@ -31,7 +31,7 @@ export async function writeInSteps(path: string, pieces: Pieces): Promise<void> 
   }
 }
 
-/** Frees the room of a file that has no name, and closes it. */
+/** Truncates an unlinked file by 16 MiB at a time, and closes it. */
 export async function freeInSteps(file: FileHandle): Promise<void> {
   try {
     for (let { size } = await file.stat(); (size -= FREED_BYTES) > 0;) await file.truncate(size)

@@ -6,7 +6,7 @@ export const TRANSCODED_BYTES = 256 * 1024
 
 /** Encodes a long text as UTF-8, into memory that belongs to the result alone. */
 export function bytesOf(text: string, room = Math.ceil(1.1 * text.length)): Buffer {
-  // Try without measuring, which takes as long as encoding. A cut text leaves less room than one character needs.
+  // Guess the size, since measuring is slow. With under 4 bytes left, the text may be truncated: measure and retry.
   const bytes = Buffer.allocUnsafeSlow(room)
   const length = bytes.write(text)
   return room - length >= 4 ? bytes.subarray(0, length) : bytesOf(text, Buffer.byteLength(text) + 4)

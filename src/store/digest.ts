@@ -45,7 +45,7 @@ export class Digest {
     this.#change(entry, -1)
   }
 
-  /** Hashes both versions in steps, and then exchanges them at once. */
+  /** Replaces `old` by `entry` in the hash tree. Yields while it hashes them, but updates the tree atomically. */
   *replacing(old: Entry | undefined, entry: Entry | undefined): Steps<void> {
     yield* fingerprinting(old, this.#hash)
     yield* fingerprinting(entry, this.#hash)

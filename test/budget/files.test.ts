@@ -21,7 +21,7 @@ const MEBI = 1024 * 1024
 /** The pieces of a file of 40 MiB, which gzip shrinks to 30. */
 const PIECES = Array<string>(80).fill(noise((3 * MEBI) / 8))
 
-/** Lists the size of the file, in whole MiB, at each call of a method of open files. */
+/** Spies on a method of all file handles, and records the file's size in whole MiB at each call. */
 async function sizesAt(method: 'datasync' | 'truncate'): Promise<number[]> {
   const file = await open(new URL(import.meta.url))
   await file.close()

@@ -27,7 +27,7 @@ import { runningNode } from '../server/running.ts'
 const TEXT = `"€${'x'.repeat(1_000_000)}"`
 const NESTED = `{"a":[${'"element",'.repeat(100_000)}0],"n":1}`
 
-/** Texts in which the end of a step falls on each place of the given units. */
+/** Generates long texts with random `units` around the 32 Ki boundary, where scanners and encoders pause. */
 const aroundSteps = (...units: string[]) =>
   fc
     .tuple(fc.nat(60), fc.string({ unit: fc.constantFrom(...units), minLength: 20 }))
@@ -35,7 +35,7 @@ const aroundSteps = (...units: string[]) =>
 
 const UNICODE = aroundSteps('x', 'é', '€', '😀', '\ud83d', '\ude00')
 
-/** Wraps the machine's hash, and notes the longest text that it had to take without a pause. */
+/** Wraps SHA-256, and records the length of the longest text that was hashed in one call. */
 function watchedHash() {
   const watched = (text: string) => {
     watched.longest = Math.max(watched.longest, text.length)
@@ -96,6 +96,10 @@ test('a long string is checked and parsed as JSON.parse does, wherever a step en
       expect(() => atOnce(scanningData(json))).toThrow('unexpected')
   })
   fc.assert(check, { numRuns: 300 })
+})
+
+test('a long string with an invalid escape is refused, not truncated', () => {
+  expect(() => atOnce(parsing(`${TEXT.slice(0, -1)}\\x"`))).toThrow(SyntaxError)
 })
 
 test('a value has the same end and parts in steps', () => {

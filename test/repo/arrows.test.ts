@@ -42,7 +42,7 @@ const exceptions: Record<string, readonly string[]> = {
   'src/cli/settings.ts': ['server'],
   // A new token is checked as a node would check it.
   'src/features/tokens/cli/commands.ts': ['server'],
-  // An export of events writes a large file.
+  // Allow the export of events to use the file writer in `runtime/large-file.ts`.
   'src/features/events/reading/export.ts': ['runtime'],
   // The only files that name the features.
   'src/assembly/plugins.ts': FEATURES,

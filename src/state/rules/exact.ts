@@ -43,7 +43,7 @@ function* ofValue(text: string | undefined, value: unknown, depth: number): Rest
     return (yield* ofParts(text, partsOf(value), ofValue, depth)) ?? (yield* printing(value))
   }
   const isLongString = typeof value === 'string' && !isFlat(value) && text?.[0] === '"'
-  // Spare an unchanged long string its printing, which would copy it several times.
+  // Reuse the original JSON of an unchanged long string. Serialising it again would copy it several times.
   if (isLongString && (yield* parsing(text)) === value) return text
   const json = isFlat(value) ? JSON.stringify(value) : yield* printing(value)
   return json === undefined || json === text ? json : yield* ofJson(text, json, depth)

@@ -36,7 +36,7 @@ export class Staging {
   characters = 0
   /** The size of the stored entries that were read. They stay in memory until the commit ends. */
   loaded = 0
-  /** Resolves once the hash trees need this commit's long data no more. */
+  /** Resolves once the hash trees include this commit. Set only if the commit has long data. */
   hashed: Promise<void> | undefined
   /** The total size of the entries that this group commit had read before the current request began. */
   protected loadedBefore = 0

@@ -21,7 +21,7 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #env: Env
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
-  /** The steps that add each lagging commit to the digests, with its size and a promise for their end. */
+  /** Maps the unfinished hashing of each commit to the commit's size and a promise for its completion. */
   readonly #behind = new Map<Steps<void>, { size: number; done: Promise<void> }>()
 
   constructor(engine: Pick<StoreEngine, 'walk'>, env: Env) {
@@ -67,7 +67,7 @@ export class Digests {
       this.#behind.set(steps, { size: group.characters, done })
       if (group.characters > CHARACTERS_AT_ONCE) group.hashed = done
     })
-    // Finish the smallest ones beyond the limits, since all writes wait for this.
+    // Catch up if too many commits await hashing. Choose the smallest commits, since all writes wait meanwhile.
     const bySize = [...this.#behind].sort(([, a], [, b]) => b.size - a.size)
     for (const [at, [steps, { size }]] of bySize.entries())
       if (at >= (size > CHARACTERS_AT_ONCE ? 1 : MAX_BEHIND)) await turns.run(steps)

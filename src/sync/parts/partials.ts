@@ -9,7 +9,7 @@ const MAX_TEXT_BYTES = 1024 * 1024 * 1024
 /** Limit on the bytes cached for resuming interrupted transfers. The most recent transfer is exempt. */
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
-/** MessagePack starts a text of 64 KiB or more with this byte and four of length. Its UTF-8 follows. */
+/** Describes MessagePack's header for a string of 64 KiB or more: a type byte and a 4-byte length. */
 const LONG_TEXT = { mark: 0xdb, headBytes: 5 }
 
 /** A receiver of large values that arrive in parts. */
@@ -22,7 +22,7 @@ interface PartialText {
   readonly total: number
   readonly pieces: Uint8Array[]
   bytes: number
-  /** The running hash of a long text, so that its last part takes no longer than the others. */
+  /** Hashes the chunks as they arrive. Hashing the whole value at the end would block the event loop. */
   sum?: ReturnType<NonNullable<Hash['start']>> | undefined
   readonly listeners: Set<PartListener>
 }
@@ -46,12 +46,8 @@ export class Partials {
    */
   take({ id, total, at, bytes }: Part, listener: PartListener): number {
     if (total > MAX_TEXT_BYTES) throw skerryError('LINK_PROTOCOL', 'a text is too large')
-    const text: PartialText = this.#texts.get(id) ?? {
-      total,
-      pieces: [],
-      bytes: 0,
-      listeners: new Set(),
-    }
+    const fresh: PartialText = { total, pieces: [], bytes: 0, listeners: new Set() }
+    const text = this.#texts.get(id) ?? fresh
     if (text.total !== total) throw skerryError('LINK_PROTOCOL', 'a text has changed its size')
     this.#texts.set(id, text)
     text.listeners.add(listener)

@@ -134,7 +134,7 @@ export class PartSender {
   async #uploadText(text: string): Promise<Uploaded> {
     await this.#env.nextSlice?.(false)
     const id = await new Turns(this.#env).run(hashing(this.#env, text))
-    // Encode in a turn of its own, since that can't pause.
+    // Yield to the event loop before and after encoding, since a large value is encoded in one slow call.
     await this.#env.nextSlice?.(false)
     const bytes = pack(text)
     await this.#env.nextSlice?.(false)

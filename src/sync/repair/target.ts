@@ -63,7 +63,7 @@ export async function repairEntries(
   return { entries, fresh, seq: store.seq, had: await link.had(found, key) }
 }
 
-/** Reads a page of versions by path hash, and hashes its long ones in slices. */
+/** Reads a page of entries by path hash. Caches the fingerprints of large entries, in time slices. */
 export async function hashedPage(
   { store, env }: RepairLink,
   paths: string,

@@ -16,7 +16,7 @@ const MAX_CHUNK_BYTES = 64 * 1024 * 1024
 /** The disk space that must stay free for the store; otherwise no snapshot is written. */
 const MIN_FREE_BYTES = 64 * 1024 * 1024
 
-/** Stores index snapshots as files in the data directory. Skips the last fsync, since checksums detect a cut. */
+/** Stores index snapshots in the data directory. Skips the final fsync, since checksums detect partial writes. */
 export class IndexFiles implements SnapshotFiles {
   readonly #dir: string
 
