@@ -1,7 +1,9 @@
+// @module-tag shell
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { beginningAt, endAt, millisecondsAt } from '../../src/cli/moment.ts'
+import { millisecondsAt } from '../../src/cli/moment.ts'
+import { beginningAt, endAt } from '../../src/features/shell/cli/period.ts'
 import { momentIn } from '../../src/core/moment.ts'
 import { hasFeature } from '../repo/features.ts'
 import { runningNode } from '../server/running.ts'

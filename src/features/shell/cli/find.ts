@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../../../core/errors.ts'
 import { isGlob } from '../../../core/path.ts'
 import { SOURCE_HEADER } from '../../../core/query/words.ts'
-import { beginningAt, endAt } from '../../../cli/moment.ts'
+import { beginningAt, endAt } from './period.ts'
 import { Remote, type RemoteFlags, targetOf, withQuery } from '../../../cli/remote.ts'
 
 export interface MatchFlags extends RemoteFlags {
