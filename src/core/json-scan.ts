@@ -110,10 +110,10 @@ export function runEnd(run: RegExp, text: string, at: number): number {
   return run.test(text) ? run.lastIndex : at
 }
 
-/** Skips up to 32 Ki valid characters of a JSON string, and returns the new offset. Never splits an escape. */
-export function charactersEnd(text: string, at: number): number {
-  if (text.length <= STEP_CHARACTERS) return runEnd(CHARACTERS, text, at)
-  return at + runEnd(CHARACTERS, text.slice(at, at + STEP_CHARACTERS), 0)
+/** Skips up to 32 Ki characters that match `run`, by default those of a JSON string. Never splits an escape. */
+export function charactersEnd(text: string, at: number, run = CHARACTERS): number {
+  if (text.length <= STEP_CHARACTERS) return runEnd(run, text, at)
+  return at + runEnd(run, text.slice(at, at + STEP_CHARACTERS), 0)
 }
 
 /** Repeats `codeAt` of `json.ts`, since importing it makes the scan about 50 % slower. */
@@ -144,8 +144,9 @@ const WORDS: Readonly<Record<string, string>> = { t: 'true', f: 'false', n: 'nul
 class JsonScan {
   readonly #text: string
   readonly #bounds: JsonCounts
-  /** For each open object or array, the character that closes it. */
-  readonly #open: number[] = []
+  /** Holds one bit for each open level: 1 for an object, 0 for an array. An event may have millions of levels. */
+  readonly #levels = [0]
+  #depth = 0
   /** For a request: the end offset of each member or element of the outermost object or array. */
   readonly #ends: number[] = []
   readonly #tooLarge: (() => SkerryError) | undefined
@@ -172,21 +173,20 @@ class JsonScan {
 
   /** Continues the scan, and pauses once past the offset `to`. Returns true at the end of the text. */
   advance(to = this.#text.length): boolean {
-    const open = this.#open
     const skips = this.#bounds === NO_BOUNDS && this.#tooLarge === undefined
     if (this.#isInString) this.#string(to)
     let isOpened = this.#isOpened ?? this.#value(to)
-    while (open.length > 0 || this.#isInString) {
+    while (this.#depth > 0 || this.#isInString) {
       if (this.#at > to) {
         this.#isOpened = isOpened
         return false
       }
-      if (this.#tooLarge !== undefined && open.length === 1 && !isOpened) this.#ends.push(this.#at)
-      const close = open.at(-1)!
+      if (this.#tooLarge !== undefined && this.#depth === 1 && !isOpened) this.#ends.push(this.#at)
+      const close = this.#closerOf(this.#depth)
       const char = this.#next()
       if (char === close) {
         this.#at++
-        open.pop()
+        this.#depth--
         isOpened = false
         continue
       }
@@ -206,10 +206,13 @@ class JsonScan {
     return true
   }
 
+  #closerOf(depth: number): number {
+    return this.#levels[depth >> 5]! & (1 << depth) ? CLOSE_OBJECT : CLOSE_ARRAY
+  }
+
   /** Counts a JSON field or array element outside of entries' `data`. Returns true if there are too many. */
   #exceedsEnvelope(close: number): boolean {
-    const open = this.#open
-    if (open.length <= (open[0] === CLOSE_ARRAY ? 2 : 1)) {
+    if (this.#depth <= (this.#closerOf(1) === CLOSE_ARRAY ? 2 : 1)) {
       this.#next()
       this.#isInData = close === CLOSE_OBJECT && this.#text.startsWith('"data"', this.#at)
     } else if (this.#isInData) {
@@ -245,8 +248,10 @@ class JsonScan {
       this.#string(to)
     } else if (char === OPEN_OBJECT || char === OPEN_ARRAY) {
       this.#at++
-      this.#open.push(char === OPEN_OBJECT ? CLOSE_OBJECT : CLOSE_ARRAY)
-      if (this.#open.length > this.#bounds.depth) this.#refuse('levels', MAX_DEPTH)
+      const depth = ++this.#depth
+      if (depth > this.#bounds.depth) this.#refuse('levels', MAX_DEPTH)
+      const others = (this.#levels[depth >> 5] ?? 0) & ~(1 << depth)
+      this.#levels[depth >> 5] = others | (Number(char === OPEN_OBJECT) << depth)
       return true
     } else if (char === MINUS || isDigit(char)) {
       this.#number()

@@ -215,7 +215,7 @@ export function valueEnd(text: string, at: number, open?: { depth: number }): nu
     } else if (depth === 0) {
       return scalarEnd(text, at)
     } else {
-      at = at - lastMark < LONG_RUN ? at + 1 : runEnd(NO_BRACKET_OR_QUOTE, text, at)
+      at = at - lastMark < LONG_RUN ? at + 1 : charactersEnd(text, at, NO_BRACKET_OR_QUOTE)
       continue
     }
     lastMark = at
@@ -224,25 +224,16 @@ export function valueEnd(text: string, at: number, open?: { depth: number }): nu
   return at
 }
 
-/** The characters to scan one by one after an escaped quote. If the next quote is that near, this beats `indexOf`. */
-const NEARBY = 8
+/** Matches the inside of a string. The limit of 1,024 escapes prevents a stack overflow. */
+const ESCAPED = /[^"\\]*(?:\\[^][^"\\]*){0,1024}/y
 
 /** The end offset of the string that starts at `at` in valid JSON. */
 export function stringEnd(text: string, at: number): number {
-  for (;;) {
-    at = text.indexOf('"', at + 1)
-    if (at === -1) return text.length
-    let escapes = at
-    while (codeAt(text, escapes - 1) === BACKSLASH) escapes--
-    // A quote behind an odd number of backslashes is a character of the text.
-    if ((at - escapes) % 2 === 0) return at + 1
-    // Escaped quotes come in runs, as in embedded JSON. There a loop is faster than a search for each.
-    for (let end = at + NEARBY; at < end;) {
-      const char = codeAt(text, ++at)
-      if (char === QUOTE) return at + 1
-      if (char === BACKSLASH) end = ++at + NEARBY
-    }
-  }
+  const quote = text.indexOf('"', ++at)
+  if (quote !== -1 && codeAt(text, quote - 1) !== BACKSLASH) return quote + 1
+  // Advance by at least one character, since a truncated text may end in a backslash.
+  while (at < text.length && text[at] !== '"') at = Math.max(at + 1, runEnd(ESCAPED, text, at))
+  return Math.min(at + 1, text.length)
 }
 
 function scalarEnd(text: string, at: number): number {

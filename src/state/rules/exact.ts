@@ -73,11 +73,13 @@ function ofParts<T>(text: string, after: After<T>, restate: Restate<T>, depth: n
 }
 
 function* ofMembers<T>(text: string, after: After<T>, restate: Restate<T>, depth: number) {
-  const before = new Map<string, string>()
+  const [before, names] = [new Map<string, string>(), [] as string[]]
   for (const [name, value] of partsIn(text, yield* findingParts(text))) {
+    if (!before.has(name) && !INDEX.test(name)) names.push(name)
     if (before.set(name, value).size % 128 === 0 || value.length > PIECE_CHARACTERS) yield
   }
-  const order = [...before.keys()].filter((name) => !INDEX.test(name)).values()
+  const order = names.values()
+  yield
   const parts = new Parts()
   let [isSame, count] = [true, 0]
   for (const [name, part] of after) {
