@@ -6,7 +6,7 @@ import type { Key } from '../../core/query/key.ts'
 import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
 import { caughtUp } from '../../state/reads/search.ts'
 import type { Commit, Delay, EntryStore } from '../../store/entry-store.ts'
-import { Rows, take, type Update } from './rows.ts'
+import { type Row, Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 
 /** The most duplicate values per member, and paths per value, listed in the status. */
@@ -213,9 +213,11 @@ export class Index {
     for (let from = 0; from < changed.length; from += BATCH) {
       const updates: Update[] = []
       for (const change of changed.slice(from, from + BATCH)) {
-        const update = this.#updateFor(change)
+        const isLong = (change.after?.data?.length ?? 0) > STEP_CHARACTERS
+        const row = isLong ? yield* this.#rows.buildingRow(change.after!) : undefined
+        const update = this.#updateFor(change, row)
         if (update !== undefined) updates.push(update)
-        if ((change.after?.data?.length ?? 0) > STEP_CHARACTERS) yield
+        if (isLong) yield
       }
       for (const rows of targets) yield rows.apply(updates)
     }
@@ -225,7 +227,7 @@ export class Index {
   }
 
   /** Builds the update of a path's row; undefined if the indexed values stay the same. */
-  #updateFor({ path, before, after, isBeforeKnown }: Changed): Update | undefined {
+  #updateFor({ path, before, after, isBeforeKnown }: Changed, row?: Row): Update | undefined {
     const rows = this.#rows
     // Looking the old row up is faster than reading a long entry.
     const readsBefore = isBeforeKnown && (before?.data?.length ?? 0) <= STEP_CHARACTERS
@@ -234,7 +236,7 @@ export class Index {
     // On a remote store, the scan may have been ahead of the commits.
     const hasOld = readsBefore && this.#options.store.readNow !== undefined
     const old = hasOld ? (before ? rows.rowOf(before) : null) : undefined
-    return { path, row: after && rows.rowOf(after), old }
+    return { path, row: row ?? (after && rows.rowOf(after)), old }
   }
 
   #finishBacklog(): void {
