@@ -21,8 +21,30 @@ export function* encodingUtf8(text: string): Steps<Buffer> {
   return bytes
 }
 
+/** The results of {@link transcodeAhead}, until {@link textOf} takes them. */
+const transcoded = new WeakMap<Uint8Array, Buffer>()
+
+/** Does the first half of decoding long non-ASCII text, so that the caller can yield before {@link textOf}. */
+export function transcodeAhead(bytes: Uint8Array): boolean {
+  if (bytes.length < TRANSCODED_BYTES) return false
+  if (!transcoded.has(bytes) && !isAscii(bytes) && isUtf8(bytes))
+    transcoded.set(bytes, transcode(bytes, 'utf8', 'utf16le'))
+  return transcoded.has(bytes)
+}
+
 /** Decodes UTF-8 with the same result as `Buffer.toString`, but faster for large non-ASCII text. */
-export function textOf(bytes: Buffer): string {
-  if (bytes.length < TRANSCODED_BYTES || isAscii(bytes) || !isUtf8(bytes)) return bytes.toString()
-  return transcode(bytes, 'utf8', 'utf16le').toString('utf16le')
+export function textOf(bytes: Uint8Array): string {
+  if (!transcodeAhead(bytes)) return bufferOf(bytes).toString()
+  const text = transcoded.get(bytes)!.toString('utf16le')
+  transcoded.delete(bytes)
+  return text
+}
+
+export function* decodingUtf8(bytes: Uint8Array): Steps<string> {
+  if (transcodeAhead(bytes)) yield
+  return textOf(bytes)
+}
+
+function bufferOf(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 }

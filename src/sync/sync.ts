@@ -115,7 +115,7 @@ export class Sync {
         follows: leads,
         isRemote,
       }),
-      partials: new Partials(env.hash),
+      partials: new Partials(env.hash, env.decodingUtf8),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       measured: (link) => this.#correctClock(link),
       acknowledged: (nodeId) => this.#commits.progressed(nodeId),

@@ -3,13 +3,14 @@ import { hash } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { fingerprint, fingerprinting, hashing } from '../../src/core/entry.ts'
-import { scanningData, scanningRequest } from '../../src/core/json-scan.ts'
+import { scanningData, scanningJson, scanningRequest } from '../../src/core/json-scan.ts'
 import {
   comparingInOrder,
   findingEnd,
   findingParts,
   parsing,
   partsIn,
+  stringEnd,
 } from '../../src/core/json.ts'
 import { atOnce, STEP_CHARACTERS, type Steps } from '../../src/core/turns.ts'
 import { createServer } from '../../src/index.ts'
@@ -102,6 +103,28 @@ test('a long string with an invalid escape is refused, not truncated', () => {
   expect(() => atOnce(parsing(`${TEXT.slice(0, -1)}\\x"`))).toThrow(SyntaxError)
 })
 
+test('a string ends where it should, however many escapes it has', () => {
+  const units = fc.constantFrom('x', '\\\\', '\\"', '\\"'.repeat(1023), '\\n'.repeat(3000))
+  const check = fc.property(fc.string({ unit: units }), (text) => {
+    expect(stringEnd(`["${text}","a"]`, 1)).toBe(text.length + 3)
+    for (const cut of [`"${text}`, `"${text}\\`]) expect(stringEnd(cut, 0)).toBe(cut.length)
+  })
+  fc.assert(check, { numRuns: 500 })
+})
+
+test('each level of a deep value must end with its own kind of bracket', () => {
+  const levels = fc.array(fc.boolean(), { minLength: 1, maxLength: 200, size: 'max' })
+  const check = fc.property(levels, fc.nat(), (areObjects, pick) => {
+    const open = areObjects.map((isObject) => (isObject ? '{"a":[],"b":' : '[{},')).join('')
+    const closers = areObjects.map((isObject) => (isObject ? '}' : ']')).reverse()
+    atOnce(scanningJson(`${open}1${closers.join('')}`))
+    const at = pick % closers.length
+    closers[at] = closers[at] === '}' ? ']' : '}'
+    expect(() => atOnce(scanningJson(`${open}1${closers.join('')}`))).toThrow('unexpected')
+  })
+  fc.assert(check)
+})
+
 test('a value has the same end and parts in steps', () => {
   const check = fc.property(fc.jsonValue(), fc.nat(40), fc.nat(2), (value, less, indent) => {
     const long = ['x'.repeat(STEP_CHARACTERS - less), value, value]
@@ -149,7 +172,7 @@ test('the parts of a long text are hashed as they come, and damage is found', ()
     const listener = { whole: vi.fn() }
     const send = () => {
       const [partials, total, at] = [
-        new Partials(watched),
+        new Partials(watched, machineEnv.decodingUtf8),
         bytes.length,
         Math.max(0, first - overlap),
       ]
@@ -157,7 +180,8 @@ test('the parts of a long text are hashed as they come, and damage is found', ()
       partials.take({ kind: 'part', id, total, at, bytes: bytes.subarray(at) }, listener)
     }
     send()
-    expect([listener.whole.mock.calls.length, watched.longest]).toEqual([1, 0])
+    expect(listener.whole.mock.calls).toEqual([[id, Buffer.from(text).toString(), bytes.length]])
+    expect(watched.longest).toBe(0)
     bytes[bytes.length - 1]! ^= 1
     expect(send).toThrow('a text came damaged')
   })

@@ -48,7 +48,7 @@ export function sharedRedis() {
   async function connected(env: Env = new VirtualEnv(++seed)) {
     const given = { leaseMs: HOUR_MS, timeoutMs: HOUR_MS, durability: 'relaxed' } as const
     const options = resolveRedisOptions(redis!.url, given)
-    const keyspace = new Keyspace(options)
+    const keyspace = new Keyspace(options, env)
     onTestFinished(() => keyspace.close())
     await keyspace.connect()
     const head = await findOrCreate(keyspace, env, { nodeId: 'here', seq: 0 })

@@ -5,6 +5,7 @@ import { hashing } from '../../core/entry.ts'
 import { type Env, NS_PER_MS, type Uptime } from '../../core/env.ts'
 import { atOnce, STEP_CHARACTERS } from '../../core/turns.ts'
 import { awaitWrite, nextSlice } from '../../runtime/event-loop.ts'
+import { decodingUtf8 } from '../../runtime/utf8.ts'
 
 const MAX_TIMER_MS = 2 ** 31 - 1
 
@@ -45,6 +46,7 @@ export const machineEnv: Env = {
   },
   nextSlice,
   awaitWrite,
+  decodingUtf8,
   random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
   hash: sha256,
 }
@@ -61,6 +63,7 @@ export function guarded(env: Env, failed: (error: unknown) => void): Env {
     uptime: () => env.uptime?.(),
     ...(env.nextSlice && { nextSlice: env.nextSlice }),
     ...(env.awaitWrite && { awaitWrite: env.awaitWrite }),
+    ...(env.decodingUtf8 && { decodingUtf8: env.decodingUtf8 }),
     random: () => env.random(),
     hash: env.hash,
     setTimer: (delayMs, callback) =>

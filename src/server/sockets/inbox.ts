@@ -1,6 +1,6 @@
 import { separated } from '../../core/joined.ts'
 import { atOnce, type Steps } from '../../core/turns.ts'
-import { textOf } from '../../runtime/utf8.ts'
+import { textOf, transcodeAhead } from '../../runtime/utf8.ts'
 import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { type LiveRequest, parseRequest, parsingRequest } from './operations.ts'
 
@@ -69,6 +69,7 @@ export class Inbox {
   *#parsing(message: Buffer): Steps<LiveRequest[]> {
     const requests: LiveRequest[] = []
     try {
+      if (transcodeAhead(message)) yield
       const texts = separated(textOf(message))
       if (texts.length > 1) this.#listener.joined()
       for (const text of texts) {

@@ -2,6 +2,7 @@ import { getHeapStatistics } from 'node:v8'
 import { crc32 } from 'node:zlib'
 import { sizeOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
+import { transcodeAhead } from '../../runtime/utf8.ts'
 import { type DamageListener, type EngineItem, type EngineRange, SCAN_CHUNK } from '../engine.ts'
 import type { Held } from '../held.ts'
 import { heldKey } from '../layout.ts'
@@ -142,7 +143,9 @@ function* chunksOf<Item>(
   let left = limit
   for (const row of left > 0 ? rows : []) {
     // Yield after a very large row, since reading it has used up this time slice.
-    if (row?.some((value) => value instanceof Uint8Array && value.length > 4 * CHUNK_SIZE)) yield []
+    const long = row?.find((value) => value instanceof Uint8Array && value.length > 4 * CHUNK_SIZE)
+    if (long) yield []
+    if (long && transcodeAhead(long as Uint8Array)) yield []
     const item = row && decode(row)
     if (item !== undefined) {
       chunk.push(item)

@@ -102,9 +102,7 @@ export function heldOf(row: Row, connection: Connection): Held | undefined {
   const isBytes = stored instanceof Uint8Array
   const columns = [path, created, updated, origin, seq, source, isBytes ? '' : stored]
   if (sumOf(columns, isBytes ? stored : null, more) !== Number(sum)) return undefined
-  const data = isBytes
-    ? textOf(Buffer.from(stored.buffer, stored.byteOffset, stored.length))
-    : (stored as string | null)
+  const data = isBytes ? textOf(stored) : (stored as string | null)
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
   const held = { entry, seq: Number(seq), from: source }
   if (more === null) return held

@@ -1,6 +1,8 @@
 import { readText, unpack } from '../../core/codec.ts'
 import type { Hash } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { atOnce } from '../../core/turns.ts'
 import type { Part } from '../protocol/messages.ts'
 
 /** Limit on the encoded size of a value that is sent in parts. */
@@ -33,11 +35,13 @@ interface PartialText {
  */
 export class Partials {
   readonly #hash: Hash
+  readonly #decoding: Env['decodingUtf8']
   /** Partly received values, by hash. Among interrupted transfers, the one interrupted first is evicted first. */
   readonly #texts = new Map<string, PartialText>()
 
-  constructor(hash: Hash) {
+  constructor(hash: Hash, decoding?: Env['decodingUtf8']) {
     this.#hash = hash
+    this.#decoding = decoding
   }
 
   /**
@@ -74,7 +78,9 @@ export class Partials {
 
   #finish(id: string, { total, pieces, sum, listeners }: PartialText): void {
     this.#texts.delete(id)
-    const text = readText(unpack(joined(pieces, total)), 'text')
+    const bytes = joined(pieces, total)
+    const decoding = sum && this.#decoding?.(bytes.subarray(LONG_TEXT.headBytes))
+    const text = decoding ? atOnce(decoding) : readText(unpack(bytes), 'text')
     if (sum?.digest('hex') !== id && this.#hash(text) !== id)
       throw skerryError('CODEC_INVALID', 'a text came damaged')
     for (const listener of listeners) listener.whole(id, text, total)

@@ -17,7 +17,7 @@ import { type Hash, stampOf } from '../../../core/entry.ts'
 import type { Steps } from '../../../core/turns.ts'
 import { changesGcMetadata } from './gc-metadata.ts'
 import { type Point, stampDigits } from './head.ts'
-import { parseHeld } from './keyspace.ts'
+import { parseHeld } from './record.ts'
 import { LONG_VALUE, Rows } from './rows.ts'
 import type { Argument } from './scripts.ts'
 

@@ -5,8 +5,9 @@ import { atOnce, type Steps, Turns } from '../../../core/turns.ts'
 import { Digest } from '../../../store/digest.ts'
 import { heldKey, patternRange } from '../../../store/layout.ts'
 import type { Point } from './head.ts'
-import { type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
+import type { KeyPage, Keyspace } from './keyspace.ts'
 import { afterKey } from './layout.ts'
+import { parsingHeld } from './record.ts'
 import type { Step } from './steps.ts'
 
 /** Limit of attempts to build a hash tree. A build starts over if changes were missed meanwhile. */
@@ -121,7 +122,7 @@ export class RedisDigests {
     const { from, to } = patternRange(key)
     for (let next = from; ;) {
       const { items, seq, released, last } = await this.#keyspace.page({ from: next, to })
-      await new Turns(this.#env).run(adding(cached.digest, key, items))
+      await new Turns(this.#env).run(adding(cached.digest, key, items, this.#env))
       next = last ? to : afterKey(items.at(-1)![0])
       cached.scanned.push({ to: next, seq, released })
       const arrived = cached.waiting
@@ -135,9 +136,9 @@ export class RedisDigests {
   }
 }
 
-function* adding(digest: Digest, key: string, items: KeyPage['items']): Steps<void> {
+function* adding(digest: Digest, key: string, items: KeyPage['items'], env: Env): Steps<void> {
   for (const [, value] of items) {
-    const { entry } = parseHeld(value)
+    const { entry } = yield* parsingHeld(value, env)
     yield
     if (matches(key, entry.path)) yield* digest.replacing(undefined, entry)
   }

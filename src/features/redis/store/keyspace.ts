@@ -8,6 +8,7 @@ import {
   repliesOf,
 } from '../connection.ts'
 import { Shares } from '../../../core/shares.ts'
+import { Turns } from '../../../core/turns.ts'
 import type { EngineItem, EngineRange } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
 import {
@@ -16,7 +17,6 @@ import {
   INDEX_KIND,
   prefixRange,
   unescapePath,
-  unpackHeld,
 } from '../../../store/layout.ts'
 import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
 import { afterKey, pathOfDeferredKey, seqAndPath } from './layout.ts'
@@ -24,6 +24,7 @@ import type { Walk } from '../../../store/store-engine.ts'
 import { BulkConnection } from './bulk-connection.ts'
 import { type Head, parseHead, type Point, readPage } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
+import { parseHeld, parsingHeld, seqOf } from './record.ts'
 import {
   type Argument,
   clientWithScripts,
@@ -82,14 +83,11 @@ export class Keyspace {
   readonly #bulk: BulkConnection
   readonly #transfers = new Shares({ total: MAX_TRANSFER_BYTES, each: MAX_TRANSFER_BYTES })
   readonly #timeoutMs: number
-  readonly #env: Pick<Env, 'nextSlice'>
+  readonly #env: Env
   #closed = false
   #failed: () => void = () => undefined
 
-  constructor(
-    { connection, base, timeoutMs }: ResolvedRedisOptions,
-    env: Pick<Env, 'nextSlice'> = {},
-  ) {
+  constructor({ connection, base, timeoutMs }: ResolvedRedisOptions, env: Env) {
     this.#env = env
     this.base = base
     this.scriptKeys = SCRIPT_KEYS.map((key) => base + key)
@@ -176,7 +174,9 @@ export class Keyspace {
   /** Decodes a stored record. A long one waits for a time slice, so that small requests go first. */
   decode(value: Buffer): Held | Promise<Held> {
     const slice = value.length < LONG_RECORD ? undefined : this.#env.nextSlice?.(false)
-    return slice?.then(() => parseHeld(value)) ?? parseHeld(value)
+    return (
+      slice?.then(() => new Turns(this.#env).run(parsingHeld(value, this.#env))) ?? parseHeld(value)
+    )
   }
 
   async data(key: string): Promise<Buffer | undefined> {
@@ -375,15 +375,6 @@ export class Keyspace {
   #key(name: string): string {
     return this.base + name
   }
-}
-
-/** Decodes a stored record: its decimal sequence number, a space, and the packed entry. */
-export function parseHeld(value: Buffer): Held {
-  return Object.assign(unpackHeld(value.subarray(value.indexOf(' ') + 1)), { seq: seqOf(value) })
-}
-
-function seqOf(record: Buffer): number {
-  return Number(record.toString('latin1', 0, record.indexOf(' ')))
 }
 
 export function* batchesOf<T>(items: Iterable<T>, size: number): Iterable<T[]> {

@@ -6,7 +6,7 @@ import { type Held, visible } from '../../../store/held.ts'
 import { heldKey, pathOfHeldKey, patternRange } from '../../../store/layout.ts'
 import { afterHash, afterKey, hashAndPath, hashRange } from './layout.ts'
 import { type HashedEntry, type HashedPage, MAX_PAGE_CHARACTERS } from '../../../store/store.ts'
-import { type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
+import type { KeyPage, Keyspace } from './keyspace.ts'
 
 /**
  * Limit on attempts to read a consistent list of entries. An attempt fails if a tombstone is purged, or a future-dated
@@ -33,7 +33,8 @@ export async function visit(
   const { seq, records } = await snapshotOf(keyspace, pattern)
   for (const record of records) {
     if (turns.isOver) await turns.next()
-    const entry = visible(Buffer.isBuffer(record) ? parseHeld(record) : record)
+    const held = Buffer.isBuffer(record) ? keyspace.decode(record) : record
+    const entry = visible(held instanceof Promise ? await held : held)
     if (turns.isOver) await turns.next()
     const visiting = entry && visitor(entry)
     if (visiting instanceof Promise) await visiting
