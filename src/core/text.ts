@@ -16,7 +16,7 @@ export function fromLatin1(text: string): string {
 }
 
 /** The length from which a text is at least a quarter of any request, so a copy would free little. */
-const MAX_DETACHED = 4 * 1024 * 1024
+export const MAX_DETACHED = 4 * 1024 * 1024
 
 /** Copies a text that will be kept. A substring of 13 or more characters keeps its whole source in V8's heap. */
 export function detached(text: string): string {

@@ -27,10 +27,10 @@ export function endsStep(from: number, to: number): boolean {
   return (from ^ to) >= STEP_CHARACTERS
 }
 
-/** Cuts a text into pieces of 32 Ki characters. Keeps surrogate pairs whole, so each piece can be encoded alone. */
-export function* piecesOf(text: string): Generator<string, void> {
+/** Cuts a text into pieces of about `size`. Keeps surrogate pairs whole, so each piece can be encoded alone. */
+export function* piecesOf(text: string, size = STEP_CHARACTERS): Generator<string, void> {
   for (let from = 0, to; from < text.length; from = to) {
-    to = from + STEP_CHARACTERS + Number(text.codePointAt(from + STEP_CHARACTERS - 1)! > 0xffff)
+    to = from + size + Number(text.codePointAt(from + size - 1)! > 0xffff)
     yield text.slice(from, to)
   }
 }

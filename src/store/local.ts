@@ -346,7 +346,7 @@ export class LocalStore implements port.Store {
   }
 
   async history(path: string, range: port.HistoryRange): Promise<port.HistoryPage> {
-    return this.#archive.page(path, await this.pages.settled(path), range)
+    return new Turns(this.#env).run(this.#archive.page(path, await this.pages.settled(path), range))
   }
 
   deletions() {

@@ -17,6 +17,9 @@ import type { RolloutState } from './rollout.ts'
 /** Caches each setting's version id. Computing it hashes the data, and one request needs it often. */
 const ids = new WeakMap<Entry, string>()
 
+/** Caches the member `version` of each setting, since finding it may scan all the data. */
+const labels = new WeakMap<Entry, string>()
+
 /** Returns the id of a setting's version. It covers the data, since a merge of members may leave the stamp as it is. */
 export function* versionIdOf(entry: Entry, hash: Hash): Steps<string> {
   if (ids.has(entry)) return ids.get(entry)!
@@ -35,7 +38,7 @@ export function* versionOf(
 ): Steps<SettingVersion> {
   yield
   const stamp = String(stampOf(entry))
-  const label = labelOf(entry) ?? stamp
+  const label = labels.get(entry) ?? labels.set(entry, labelOf(entry) ?? stamp).get(entry)!
   const name = oneLine(label, MAX_VERSION_CHARACTERS)
   if (named !== undefined && ![name, stamp, label].includes(String(named))) {
     return { id: '', name: oneLine(String(named), MAX_VERSION_CHARACTERS) }

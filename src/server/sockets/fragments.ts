@@ -1,4 +1,4 @@
-import { Turns } from '../../core/turns.ts'
+import { piecesOf, Turns } from '../../core/turns.ts'
 import type { Frame } from '../../state/live/subscription.ts'
 import { machineEnv } from '../machine/env.ts'
 
@@ -34,16 +34,10 @@ export function payloadsOf(frame: Frame): readonly Payload[] {
 
 function split(frame: Frame): Payload[] {
   if (frame.parts === undefined && isShort(frame.text)) return [new Payload(frame.text)]
-  const payloads = (frame.parts ?? [frame]).flatMap(({ text }) => cut(text))
+  const pieces = (frame.parts ?? [frame]).flatMap(({ text }) => [...piecesOf(text, MAX_FRAGMENT)])
+  const payloads = pieces.map((piece) => new Payload(piece))
   // Encode ahead of the clients, or each slow one would keep a long text in the heap.
   const turns = new Turns(machineEnv)
   void turns.next().then(() => turns.each(payloads, (payload) => payload.encoded()))
   return payloads
-}
-
-function cut(text: string): Payload[] {
-  if (text.length <= MAX_FRAGMENT) return [new Payload(text)]
-  // Keep the two halves of a surrogate pair together.
-  const end = MAX_FRAGMENT - Number(text.codePointAt(MAX_FRAGMENT - 1)! > 0xffff)
-  return [new Payload(text.slice(0, end)), ...cut(text.slice(end))]
 }

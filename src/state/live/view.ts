@@ -2,6 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
+import { MAX_DETACHED } from '../../core/text.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import { lengthOf } from '../reads/timeline.ts'
 import { type Changes, comparingEntries, type Contents, ReloadNeeded } from './contents.ts'
@@ -141,7 +142,10 @@ export class View {
     const seen = this.#filter ? yield* this.#filter.changes(changes) : changes
     if (seen.size === 0) return
     const operations = this.#contents!.apply(seen, yield* comparingEntries(this.#contents!, seen))
-    if (operations?.length !== 0) this.#publish(operations?.join(','))
+    if (operations?.length === 0) return
+    // Avoid `join` for a long value, since it copies the text and sending copies it again.
+    const isLong = operations?.some(({ length }) => length >= MAX_DETACHED)
+    this.#publish(isLong ? operations!.reduce((all, one) => `${all},${one}`) : operations?.join())
   }
 
   /**

@@ -105,7 +105,7 @@ export class Archive {
   }
 
   /** Reads a page of a path's past versions, newest first. The result also has the path's current version. */
-  page(path: string, held: Held | undefined, { limit, before = Infinity }: HistoryRange) {
+  *page(path: string, held: Held | undefined, { limit, before = Infinity }: HistoryRange) {
     const versions: KeptVersion[] = []
     const { first, next } = readIndex(this.#parts.engine, path)
     const oldest = oldestOf(this.#parts, path)
@@ -115,6 +115,7 @@ export class Archive {
       place--
       const bytes = this.#parts.engine.get(keptKey(path, place))
       if (bytes === undefined) continue
+      if (bytes.length >= MAX_PAGE_CHARACTERS) yield
       const kept = unpackKept(place, bytes)
       if (stampOf(kept.entry) < oldest) continue
       versions.push(kept)

@@ -192,6 +192,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     const place = this.#spilled.shift()
     if (place === undefined || this.#file === undefined) return this.return().then(() => [])
     const { buffer } = await this.#file.read({ buffer: Buffer.alloc(place.length), ...place })
+    await nextSlice()
     return deserialize(buffer) as readonly Item[]
   }
 

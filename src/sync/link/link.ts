@@ -30,7 +30,7 @@ const HANDSHAKE_LIMIT_MS = 10_000
 const MAX_WAITING = 1000
 
 /** The size of a message from which its entries are checked in time slices. */
-const MAX_UNSLICED_BYTES = 1024 * 1024
+const MAX_UNSLICED_BYTES = 256 * 1024
 
 /** The size of the entries with merge metadata after which a link yields. They are far slower to check. */
 const MAX_UNSLICED_MERGED = 32 * 1024
