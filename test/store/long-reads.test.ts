@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { machineEnv } from '../../src/server/machine/env.ts'
+import { allOf } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { put } from '../../tools/testing/store/scene.ts'
@@ -67,4 +68,19 @@ test('a load that fails holds up no write, and the read after it tells why', asy
   spies[1]!.mockRestore()
   await store.write([put('long', '2')], 0)
   expect((await store.read('long'))?.data).toBe('2')
+})
+
+test('a scan of small rows pauses once they have taken a time slice', async () => {
+  const { engine, store } = await scene()
+  const paths = Array.from({ length: 100 }, (_, at) => `small/${100 + at}`)
+  await store.write(paths.map((path) => put(path, '1')))
+  let nowMs = performance.now()
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => ++nowMs)
+  const cursor = engine.walk({ by: 'path', pattern: 'small/*' })
+  clock.mockRestore()
+  const reading = allOf(cursor)
+  // A cursor that has read all its rows has released its snapshot.
+  expect(engine.session.snapshots.cursors.size).toBe(1)
+  await store.write([put(paths.at(-1)!, null)])
+  expect((await reading).map(({ entry }) => entry.data && entry.path)).toEqual(paths)
 })

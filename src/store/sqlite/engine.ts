@@ -2,6 +2,7 @@ import { getHeapStatistics } from 'node:v8'
 import { crc32 } from 'node:zlib'
 import { sizeOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
+import { TURN_MS } from '../../core/turns.ts'
 import { transcodeAhead } from '../../runtime/utf8.ts'
 import { type DamageListener, type EngineItem, type EngineRange, SCAN_CHUNK } from '../engine.ts'
 import type { Held } from '../held.ts'
@@ -138,14 +139,15 @@ function* chunksOf<Item>(
   sizeOfItem: (item: Item) => number,
   limit = Infinity,
 ): Chunks<Item> {
-  let chunk: Item[] = []
-  let size = 0
-  let left = limit
+  let [chunk, size, left, fromMs] = [[] as Item[], 0, limit, performance.now()]
   for (const row of left > 0 ? rows : []) {
-    // Yield after a very large row, since reading it has used up this time slice.
     const long = row?.find((value) => value instanceof Uint8Array && value.length > 4 * CHUNK_SIZE)
-    if (long) yield []
-    if (long && transcodeAhead(long as Uint8Array)) yield []
+    // Watch the clock for small rows too. While V8 marks its heap, each blob of the driver can cost milliseconds.
+    if (long || performance.now() - fromMs >= TURN_MS) {
+      yield []
+      if (long && transcodeAhead(long as Uint8Array)) yield []
+      fromMs = performance.now()
+    }
     const item = row && decode(row)
     if (item !== undefined) {
       chunk.push(item)
@@ -158,6 +160,7 @@ function* chunksOf<Item>(
     yield chunk
     chunk = []
     size = 0
+    fromMs = performance.now()
   }
   return chunk
 }
