@@ -15,6 +15,8 @@ import {
 import { atOnce, STEP_CHARACTERS, type Steps } from '../../src/core/turns.ts'
 import { createServer } from '../../src/index.ts'
 import { bytesOf, encodingUtf8 } from '../../src/runtime/utf8.ts'
+import { paced } from '../../src/server/http/ending.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { differing } from '../../src/state/live/patch.ts'
 import { restating } from '../../src/state/rules/exact.ts'
@@ -62,6 +64,17 @@ test.each<[string, () => Steps<unknown>]>([
   ['a filter that drops it', () => restating(NESTED, { n: 1 })],
 ])('within one value of 1 MB, %s pauses', (_, steps) => {
   expect([...steps()].length).toBeGreaterThan(25)
+})
+
+test('a long piece of a streamed answer is sent over several turns', async () => {
+  const text = `x${'😀é'.repeat(1_000_000)}`
+  const [bytes, turns] = [[] as Buffer[], new Set<unknown>()]
+  for await (const piece of paced(['[', text, ']'], 'end')) {
+    bytes.push(Buffer.from(piece))
+    turns.add(turnEnd())
+  }
+  expect(Buffer.concat(bytes).toString() === `[${text}]end`).toBe(true)
+  expect(turns.size).toBeGreaterThan(5)
 })
 
 test('a text has the same bytes and hashes in steps', () => {

@@ -176,3 +176,15 @@ test('an entry that merges by members is a change of each who wrote one of them'
     expect.objectContaining({ name: 'n', by: 'ada', updated: expect.any(Number) as number }),
   )
 })
+
+test('a page of long versions is streamed, and is whole', async () => {
+  const node = await runningNode({ history: { '**': 5 } })
+  const values = [1, 2, 'x😀'.repeat(1_500_000)]
+  for (const [at, value] of values.entries()) await node.state.set(`a/${at}`, value)
+  const answer = await fetch(`${node.url}/_skerry/changes`, {
+    headers: { 'accept-encoding': 'identity' },
+  })
+  expect(answer.headers.get('transfer-encoding')).toBe('chunked')
+  const page = (await answer.json()) as Page
+  expect(page.changes.map(({ data }, at) => data === values[at])).toEqual([true, true, true])
+})

@@ -2,12 +2,16 @@ import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { END_HEADER, NODE_HEADER } from '../../core/headers.ts'
+import { piecesOf } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 
 const WORD = /^[\w-]{1,64}$/
 
-/** The size from which a piece of a response is sent in its own time slice. */
-const LONG_PIECE = 1024 * 1024
+/** The size from which a piece of a response is sent in its own time slice. Longer text is cut to this size. */
+const LONG_PIECE = 512 * 1024
+
+/** The body of a streamed response. */
+export type Pieces = AsyncIterable<string | Uint8Array> | Iterable<string>
 
 /**
  * Streams a response. A client can pass an end marker in the request header `x-skerry-end`. The marker is then appended
@@ -17,7 +21,7 @@ const LONG_PIECE = 1024 * 1024
 export function sendAll(
   { headers }: FastifyRequest,
   reply: FastifyReply,
-  pieces: AsyncIterable<string | Uint8Array>,
+  pieces: Pieces,
 ): FastifyReply {
   const word = headers[END_HEADER]
   if (word === undefined) return reply.send(logged(reply, Readable.from(paced(pieces))))
@@ -35,11 +39,14 @@ export function logged({ raw, server, request }: FastifyReply, body: Readable): 
   })
 }
 
-/** Gives each long piece a time slice of its own, and appends `end`. */
-async function* paced(pieces: AsyncIterable<string | Uint8Array>, ...end: string[]) {
+/** Spreads long pieces over time slices, since a stream encodes each piece at once. Then appends `end`. */
+export async function* paced(pieces: Pieces, ...end: string[]) {
   for await (const piece of pieces) {
     if (piece.length >= LONG_PIECE) await nextSlice()
-    yield piece
+    for (const part of typeof piece === 'string' ? piecesOf(piece, LONG_PIECE) : [piece]) {
+      yield part
+      if (part.length >= LONG_PIECE) await nextSlice()
+    }
   }
   yield* end
 }

@@ -6,7 +6,7 @@ import { Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { encodingUtf8, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import { SMALL_BYTES } from '../access/capacity.ts'
-import { logged } from '../http/ending.ts'
+import { logged, paced, type Pieces } from '../http/ending.ts'
 import { machineEnv } from '../machine/env.ts'
 
 /** Smaller responses stay uncompressed: compression would cost more than it saves. */
@@ -63,9 +63,9 @@ function sendLong(reply: FastifyReply, text: string | Buffer): FastifyReply {
 }
 
 /** Sends a text that is too long to be held in memory, at the pace at which the client reads. */
-export function sendPieces(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
+export function sendPieces(reply: FastifyReply, pieces: Pieces): FastifyReply {
   const encoding = encodingOf(reply)
-  const text = logged(reply, Readable.from(pieces, { objectMode: false }))
+  const text = logged(reply, Readable.from(paced(pieces), { objectMode: false }))
   const packer = STREAM_PACKERS[encoding ?? 'identity']?.()
   if (packer === undefined) return reply.send(text)
   void reply.header('content-encoding', encoding)

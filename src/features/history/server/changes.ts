@@ -10,10 +10,8 @@ import type { Principal } from '../../../server/access/access.ts'
 import { OPERATORS } from '../../../server/access/policy.ts'
 import { targetQuery } from '../../../server/http/address.ts'
 import { machineEnv } from '../../../server/machine/env.ts'
-import { JSON_TYPE } from '../../../server/rest/body.ts'
-import { sendText } from '../../../server/rest/compression.ts'
 import { single } from '../../../server/rest/query.ts'
-import { versionMembers } from './versions.ts'
+import { lengthOf, sendPage, versionMembers } from './versions.ts'
 
 /** The maximum number of changed paths that one response of `GET /_skerry/changes` examines. */
 const MAX_LOOKED_PATHS = 1000
@@ -43,14 +41,20 @@ export function changesRoute(app: FastifyInstance, store: Store, state: State): 
     const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
     const asked = { key, origin, by, since, principal }
     return app.capacity.survey(reply, async () => {
-      const json = await pageJson(store, state, asked, Number(after))
-      return sendText(reply.header('content-type', JSON_TYPE), json)
+      const pieces = await pagePieces(store, state, asked, Number(after))
+      await app.capacity.hold(reply, lengthOf(pieces))
+      return sendPage(reply, pieces)
     })
   })
 }
 
 /** Builds a page. It ends after the path whose versions fill it, since a short entry may have a long history. */
-async function pageJson(store: Store, state: State, asked: Asked, after: number): Promise<string> {
+async function pagePieces(
+  store: Store,
+  state: State,
+  asked: Asked,
+  after: number,
+): Promise<string[]> {
   const turns = new Turns(machineEnv)
   const page = await store.changesAfter(after, MAX_LOOKED_PATHS)
   const found: string[] = []
@@ -61,7 +65,7 @@ async function pageJson(store: Store, state: State, asked: Asked, after: number)
     if (!asked.principal.may('read', entry.path)) continue
     if (turns.isOver) await turns.next()
     for (const text of await written(state, entry.path, asked)) {
-      found.push(text)
+      found.push(found.length === 0 ? text : `,${text}`)
       characters += text.length
     }
     if (characters < FULL_CHARACTERS) continue
@@ -70,7 +74,7 @@ async function pageJson(store: Store, state: State, asked: Asked, after: number)
   }
   if (turns.isOver) await turns.next()
   const next = upTo < store.seq && upTo > after ? `,"next":${upTo}` : ''
-  return `{"changes":[${found.join(',')}]${next}}`
+  return ['{"changes":[', ...found, `]${next}}`]
 }
 
 /** Returns a path's versions as JSON texts, filtered by the requested origin, author and start time. */

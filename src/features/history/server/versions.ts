@@ -51,9 +51,7 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
     // Take a place among the lists, since the size of a page is unknown until it is built.
     const release = await app.capacity.lists.take(clientOf(request.principal, request.ip), 1)
     const pieces = await page().finally(release)
-    void reply.header('content-type', JSON_TYPE)
-    if (lengthOf(pieces) < LONG_PAGE) return sendText(reply, pieces.join(''))
-    return sendPieces(reply, inSlices(pieces))
+    return sendPage(reply, pieces)
   })
   // Restoring shows a version and writes it, so it takes both rights.
   const restoring = { config: { access: onPath('write', 'read') } }
@@ -132,15 +130,14 @@ function pagePieces(path: string, { versions, next }: PathVersions): string[] {
   return [`{"path":${pathJson(path)},"versions":[`, ...texts, `]${more}}`]
 }
 
-function lengthOf(pieces: readonly string[]): number {
+export function lengthOf(pieces: readonly string[]): number {
   return pieces.reduce((sum, piece) => sum + piece.length, 0)
 }
 
-async function* inSlices(pieces: readonly string[]): AsyncGenerator<string> {
-  for (const piece of pieces) {
-    await machineEnv.nextSlice?.(false)
-    yield piece
-  }
+/** Sends a page of versions. A long one is streamed, so the caller must have reserved its memory. */
+export function sendPage(reply: FastifyReply, pieces: readonly string[]): FastifyReply {
+  void reply.header('content-type', JSON_TYPE)
+  return lengthOf(pieces) < LONG_PAGE ? sendText(reply, pieces.join('')) : sendPieces(reply, pieces)
 }
 
 function versionJson(version: PathVersion): string {
