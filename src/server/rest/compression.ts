@@ -1,7 +1,7 @@
 import { Negotiator } from '@fastify/accept-negotiator'
 import type { FastifyReply } from 'fastify'
 import { pipeline, Readable, type Transform } from 'node:stream'
-import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } from 'node:zlib'
+import { constants, createBrotliCompress, createGzip } from 'node:zlib'
 import { Turns } from '../../core/turns.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
 import { encodingUtf8, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
@@ -15,17 +15,8 @@ const COMPRESS_FROM_BYTES = 16 * 1024
 /** The Brotli compression level, from 0 to 11. Higher levels take far longer and save little. */
 const BROTLI_QUALITY = 4
 
-type Done = (error: Error | null, packed: Buffer) => void
-
-const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY } }
-
-const PACKERS: Readonly<Record<string, (text: string | Buffer, done: Done) => void>> = {
-  br: (text, done) => brotliCompress(text, BROTLI, done),
-  gzip,
-}
-
-const STREAM_PACKERS: Readonly<Record<string, () => Transform>> = {
-  br: () => createBrotliCompress(BROTLI),
+const PACKERS: Readonly<Record<string, () => Transform>> = {
+  br: () => createBrotliCompress({ params: { [constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY } }),
   gzip: () => createGzip(),
 }
 
@@ -53,12 +44,13 @@ export function sendText(reply: FastifyReply, text: string): FastifyReply {
 
 function sendLong(reply: FastifyReply, text: string | Buffer): FastifyReply {
   const encoding = encodingOf(reply)
-  const pack = PACKERS[encoding ?? 'identity']
-  if (pack === undefined) return reply.send(text)
-  pack(text, (error, packed) => {
-    if (error !== null) void reply.send(error)
-    else void reply.header('content-encoding', encoding).send(packed)
-  })
+  const packer = PACKERS[encoding ?? 'identity']?.()
+  if (packer === undefined) return reply.send(text)
+  const packing = packer.end(text).toArray() as Promise<Buffer[]>
+  packing.then(
+    (packed) => void reply.header('content-encoding', encoding).send(Buffer.concat(packed)),
+    (error: unknown) => void reply.send(error),
+  )
   return reply
 }
 
@@ -66,23 +58,16 @@ function sendLong(reply: FastifyReply, text: string | Buffer): FastifyReply {
 export function sendPieces(reply: FastifyReply, pieces: Pieces): FastifyReply {
   const encoding = encodingOf(reply)
   const text = logged(reply, Readable.from(paced(pieces), { objectMode: false }))
-  const packer = STREAM_PACKERS[encoding ?? 'identity']?.()
+  const packer = PACKERS[encoding ?? 'identity']?.()
   if (packer === undefined) return reply.send(text)
   void reply.header('content-encoding', encoding)
   // An error of either stream aborts the response, so the client notices it.
   return reply.send(pipeline(text, packer, () => undefined))
 }
 
-/** Picks the compression for a large response from the request's `Accept-Encoding`, and sets the `Vary` header. */
+/** Picks the compression for a large response from the request's `Accept-Encoding`, and sets `Vary` for caches. */
 export function encodingOf(reply: FastifyReply): string | undefined {
   const accepted = reply.request.headers['accept-encoding']
-  varyByEncoding(reply)
+  void reply.header('vary', [reply.getHeader('vary') ?? [], 'accept-encoding'].flat().join(', '))
   return accepted === undefined ? undefined : (encodings.negotiate(accepted) ?? undefined)
-}
-
-/** Adds `Vary: accept-encoding`, so that HTTP caches store each encoding separately. */
-function varyByEncoding(reply: FastifyReply): void {
-  const others = reply.getHeader('vary')
-  const names = others === undefined ? [] : [String(others)]
-  void reply.header('vary', [...names, 'accept-encoding'].join(', '))
 }

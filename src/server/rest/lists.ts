@@ -16,7 +16,7 @@ export function charactersOf(entries: readonly Entry[]): number {
 /** Yields a list of entries as JSON text, one piece per turn of the event loop. */
 export async function* listPieces(listed: Listed): AsyncGenerator<string> {
   let before = '['
-  for await (const entries of isWhole(listed) ? piecesOf(listed) : listed) {
+  for await (const entries of Symbol.asyncIterator in listed ? listed : piecesOf(listed)) {
     if (entries.length === 0) continue
     yield before + entries.map(entryJson).join(',')
     before = ','
@@ -32,10 +32,6 @@ export async function listJson(entries: readonly Entry[]): Promise<string> {
   let json = ''
   for await (const piece of listPieces(entries)) json += piece
   return json
-}
-
-function isWhole(listed: Listed): listed is readonly Entry[] {
-  return Array.isArray(listed)
 }
 
 function* piecesOf(entries: readonly Entry[]): Generator<readonly Entry[]> {
