@@ -177,11 +177,11 @@ export class LocalStore implements port.Store {
   }
 
   async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
+    if (this.lengthOf(pattern) > 0) await this.pages.load(pattern)
     if (this.disk.reopening) await this.disk.reopening
     const seq = this.#seq
-    for await (const entries of this.pages.stream(pattern)) {
+    for await (const entries of this.pages.stream(pattern))
       await (turns ??= new Turns(this.#env)).each(entries, visitor)
-    }
     return seq
   }
 

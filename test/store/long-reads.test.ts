@@ -1,10 +1,14 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Turns } from '../../src/core/turns.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { put } from '../../tools/testing/store/scene.ts'
+import { HurriedEnv } from '../budget/hurried.ts'
 import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
 
 const LONG = `"€${'x'.repeat(2_000_000)}"`
 
@@ -22,6 +26,7 @@ test.for<[string, (store: LocalStore) => Promise<{ data: string | null } | undef
   ['a read', (store) => store.read('long')],
   ['the newest version', (store) => store.newest('long')],
   ['the version with its place', async (store) => (await store.placed('long'))?.entry],
+  ['a list or watch of its path', async (store) => (await store.list('long')).entries[0]],
   ['a history', async (store) => (await store.history('long', { limit: 1 })).current],
   [
     'a write that replaces it',
@@ -74,13 +79,26 @@ test('a scan of small rows pauses once they have taken a time slice', async () =
   const { engine, store } = await scene()
   const paths = Array.from({ length: 100 }, (_, at) => `small/${100 + at}`)
   await store.write(paths.map((path) => put(path, '1')))
+  await nextTurn()
   let nowMs = performance.now()
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => ++nowMs)
   const cursor = engine.walk({ by: 'path', pattern: 'small/*' })
   clock.mockRestore()
   const reading = allOf(cursor)
-  // A cursor that has read all its rows has released its snapshot.
-  expect(engine.session.snapshots.cursors.size).toBe(1)
+  expect(await Promise.race([reading, nextTurn('paused')])).toBe('paused')
   await store.write([put(paths.at(-1)!, null)])
   expect((await reading).map(({ entry }) => entry.data && entry.path)).toEqual(paths)
+})
+
+test('a long entry that leaves memory while its patch is checked is still loaded in slices', async () => {
+  const { engine, store } = await scene()
+  const node = await runningNode({ memory: false, store: { open: () => Promise.resolve(store) } })
+  const env = new HurriedEnv()
+  env.meanwhile = () => void (env.pauses === 1 && store.pages.clearCache())
+  const atOnce = vi.spyOn(engine, 'held')
+  const data = `"${'y'.repeat(100_000)}"`
+  const request = { op: 'patch', path: 'long', form: 'merge-patch', data } as const
+  await node.state.text.perform(request, undefined, new Turns(env))
+  expect(atOnce).not.toHaveBeenCalledWith('long')
+  expect(store.readNow('long')?.data === data).toBe(true)
 })

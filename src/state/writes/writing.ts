@@ -168,7 +168,8 @@ export class Planner {
     if (request.op === 'delete') return this.#delete(request, batch)
     this.#assertWrites(request)
     const { store } = this.#options
-    // Load a long entry in slices, before the patch reads it. Leave any error to the write.
+    await turns.run(scanningData(request.data))
+    // Load a long entry in slices, right before the patch reads it. Leave any error to the write.
     if (request.op === 'patch' && store.readNow && store.lengthOf?.(request.path))
       await store.read(request.path).catch(() => undefined)
     return this.#planOf(request, await turns.run(this.#planning(request, batch)), batch)
@@ -176,7 +177,6 @@ export class Planner {
 
   *#planning(request: DataRequest, batch: Rewriting | undefined): Steps<Precomputed> {
     const { op, path, data } = request
-    yield* scanningData(data)
     const held = () => this.#heldAt(path)?.data ?? undefined
     const base = op !== 'patch' ? undefined : batch ? batch.baseOf(path, held) : held()
     const isEarly = batch?.isLong === true
