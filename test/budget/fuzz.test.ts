@@ -31,6 +31,9 @@ const WAITS = ['readMs', 'writeMs', 'quietMs', 'syncMs'] as const
 /** BUDGET_ALIKE sends so many requests of one way at once, and makes each entry the largest before. */
 const ALIKE_AT_ONCE = Number(env['BUDGET_ALIKE'] ?? 0)
 
+/** BUDGET_LIMITS draws no sizes, but takes the largest each time. */
+const IS_AT_LIMITS = env['BUDGET_LIMITS'] !== undefined
+
 /** Requests that are under way at once. */
 const AT_ONCE = ALIKE_AT_ONCE || 4
 
@@ -158,7 +161,7 @@ test.for(['a disk', 'Redis'])(
     await node.socket('ranked/*')
     const tail = redis ? undefined : await node.stream('_skerry/events/tail')
     tail?.resume()
-    const requests = new Requests(SEED)
+    const requests = new Requests(SEED, IS_AT_LIMITS)
     // Use a separate random generator, since races decide which entries are missing.
     const refills = new Requests(-SEED)
     const answered = async (ask: Ask): Promise<number> => {

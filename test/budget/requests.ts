@@ -69,6 +69,7 @@ export class Requests {
   /** The id of the linked node. */
   peer = ''
   readonly #random: Random
+  readonly #isAtLimits: boolean
   readonly #deck: (() => Ask)[] = []
   readonly #second = new Date().toISOString().replace(/[-:]|\..*/g, '')
   #stamp = 0n
@@ -228,8 +229,10 @@ export class Requests {
     'deliver, glob': () => this.#delivery(this.#offline('delete', '0', this.#pick(GLOBS))),
   }
 
-  constructor(seed: number) {
+  /** @param isAtLimits true makes each size the largest that is allowed */
+  constructor(seed: number, isAtLimits = false) {
     this.#random = new Random(seed)
+    this.#isAtLimits = isAtLimits
   }
 
   /** Draws from a shuffled deck, so that each way comes once before any comes again. */
@@ -313,6 +316,7 @@ export class Requests {
 
   /** Draws a size: tiny, anywhere up to the limit, or the limit itself. */
   #upTo(limit: number): number {
+    if (this.#isAtLimits) return limit
     return this.#pick([this.#random.below(20), this.#random.below(limit), limit])
   }
 
