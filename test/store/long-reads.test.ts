@@ -1,6 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Turns } from '../../src/core/turns.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -79,13 +79,13 @@ test('a scan of small rows pauses once they have taken a time slice', async () =
   const { engine, store } = await scene()
   const paths = Array.from({ length: 100 }, (_, at) => `small/${100 + at}`)
   await store.write(paths.map((path) => put(path, '1')))
-  await nextTurn()
+  await turnEnd()
   let nowMs = performance.now()
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => ++nowMs)
   const cursor = engine.walk({ by: 'path', pattern: 'small/*' })
   clock.mockRestore()
   const reading = allOf(cursor)
-  expect(await Promise.race([reading, nextTurn('paused')])).toBe('paused')
+  expect(await Promise.race([reading, turnEnd().then(() => 'paused')])).toBe('paused')
   await store.write([put(paths.at(-1)!, null)])
   expect((await reading).map(({ entry }) => entry.data && entry.path)).toEqual(paths)
 })
