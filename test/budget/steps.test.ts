@@ -184,18 +184,19 @@ test('a patch whose entry changes after its plan is applied again, in steps', as
   const store = await LocalStore.open(new MemoryEngine(), env)
   const state = new State({ store, env })
   await state.set('a', members(30_000))
+  let other = 0
   /** Lets another write come between the plan and its commit. */
   class Overtaken extends Turns {
     override async run<T>(steps: Steps<T>): Promise<T> {
       const plan = atOnce(steps)
-      await state.patch('a', '{"other":1}')
+      await state.patch('a', `{"other":${++other}}`)
       env.pauses = 0
       return plan
     }
   }
   await state.perform({ op: 'patch', path: 'a', data: '{"own":1}' }, {}, new Overtaken(env))
   expect(env.pauses).toBeGreaterThan(10)
-  expect(JSON.parse((await state.get('a'))!.data!)).toMatchObject({ own: 1, other: 1 })
+  expect(JSON.parse((await state.get('a'))!.data!)).toMatchObject({ own: 1, other })
 })
 
 test('the strings of a long text are parsed as JSON.parse parses them', () => {
