@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import type { FastifyReply } from 'fastify'
 import { hash } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
@@ -18,6 +19,7 @@ import { bytesOf, encodingUtf8 } from '../../src/runtime/utf8.ts'
 import { paced } from '../../src/server/http/ending.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
+import { sendText } from '../../src/server/rest/compression.ts'
 import { differing } from '../../src/state/live/patch.ts'
 import { restating } from '../../src/state/rules/exact.ts'
 import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
@@ -75,6 +77,21 @@ test('a long piece of a streamed answer is sent over several turns', async () =>
   }
   expect(Buffer.concat(bytes).toString() === `[${text}]end`).toBe(true)
   expect(turns.size).toBeGreaterThan(5)
+})
+
+test('a long answer is not encoded for a caller that has gone', async () => {
+  const node = await createServer({ port: 0, memory: true })
+  onTestFinished(() => node.close())
+  const sent = vi.fn()
+  const answer = (_request: unknown, reply: FastifyReply) => {
+    reply.raw.destroy()
+    void sendText(Object.assign(reply, { send: sent }), TEXT)
+  }
+  node.use({ name: 'gone', routes: (app) => void app.get('/_gone', answer) })
+  await node.listen()
+  const headers = { 'accept-encoding': 'identity' }
+  await expect(fetch(`${node.url}/_gone`, { headers })).rejects.toThrow('fetch failed')
+  await expect.poll(() => sent.mock.calls.map(([body]) => (body as string).length)).toEqual([0])
 })
 
 test('a text has the same bytes and hashes in steps', () => {

@@ -23,11 +23,7 @@ const PACKERS: Readonly<Record<string, () => Transform>> = {
 /** Chooses a response's encoding from `Accept-Encoding`. On a tie it prefers Brotli, then gzip, then none. */
 const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'identity'] })
 
-/**
- * Sends a text, compressed if it is large and the client accepts that. Never used for event streams.
- *
- * This is not a Fastify hook, because the many small responses would pay for it too.
- */
+/** Sends a text, compressed if it is large and the client accepts that. A hook would slow all small responses. */
 export function sendText(reply: FastifyReply, text: string): FastifyReply {
   if (text.length < COMPRESS_FROM_BYTES) return reply.send(text)
   if (text.length < SMALL_BYTES) return sendLong(reply, text)
@@ -35,9 +31,11 @@ export function sendText(reply: FastifyReply, text: string): FastifyReply {
   void reply.server.capacity
     .hold(reply, text.length)
     .then(() => nextSlice())
-    .then<string | Buffer>(() =>
-      text.length < TRANSCODED_BYTES ? text : new Turns(machineEnv).run(encodingUtf8(text)),
-    )
+    .then<string | Buffer>(() => {
+      // Encode nothing for a caller that has gone, since its memory is no longer reserved.
+      if (reply.raw.destroyed) return ''
+      return text.length < TRANSCODED_BYTES ? text : new Turns(machineEnv).run(encodingUtf8(text))
+    })
     .then((body) => sendLong(reply, body))
   return reply
 }

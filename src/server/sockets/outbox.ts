@@ -69,7 +69,7 @@ export class Outbox {
   #putAnswer(text: string): void {
     const isPlain = !this.#deflates && isShort(text) && this.#queued === undefined
     if (isPlain) this.#write(() => this.#socket.send(text))
-    else this.#put(payloadsOf({ text }), false)
+    else if (this.#socket.readyState === this.#socket.OPEN) this.#put(payloadsOf({ text }), false)
   }
 
   /** Sends a WebSocket message. A long message is sent in fragments, at the pace at which the client reads. */
