@@ -226,3 +226,16 @@ test(
     await node.assertShared('counters')
   },
 )
+
+test('callers that leave while they wait for a long entry fill no heap', PATIENCE, async () => {
+  const node = await CappedNode.start({ memory: false, data: await directory() })
+  await node.send('POST', 'film', JSON.stringify('x'.repeat(9_900_000)))
+  for (let round = 0; round < 5; round++) {
+    const asked = Array.from({ length: 60 }, () => get(`${node.url}/film`, { agent: false }))
+    for (const request of asked)
+      request.on('error', () => undefined).on('response', () => undefined)
+    await Promise.any(asked.map((request) => once(request, 'response')))
+    for (const request of asked) request.destroy()
+    expect(await node.status('GET', 'film')).toBe(200)
+  }
+})
