@@ -85,7 +85,9 @@ test('a scan of small rows pauses once they have taken a time slice', async () =
   const cursor = engine.walk({ by: 'path', pattern: 'small/*' })
   clock.mockRestore()
   const reading = allOf(cursor)
-  expect(await Promise.race([reading, turnEnd().then(() => 'paused')])).toBe('paused')
+  // A tick comes after all microtasks, and before any time slice.
+  const tick = new Promise((resolve) => process.nextTick(resolve, 'paused'))
+  expect(await Promise.race([reading, tick])).toBe('paused')
   await store.write([put(paths.at(-1)!, null)])
   expect((await reading).map(({ entry }) => entry.data && entry.path)).toEqual(paths)
 })
