@@ -23,7 +23,7 @@ export interface Env {
   readonly nextSlice?: (isUrgent: boolean) => Promise<void>
   /** Registers a small write. Background work pauses while that write is delayed. Default: no pause. */
   readonly awaitWrite?: (write: Promise<unknown>, isLate: boolean) => void
-  /** Decodes long UTF-8 in steps. Default: MessagePack's decoder, which takes up to six times as long. */
+  /** Decodes long UTF-8 text, and may pause once. Without it, callers use MessagePack's slower decoder. */
   readonly decodingUtf8?: (bytes: Uint8Array) => Generator<void, string, void>
   /** The next random number, at least 0 and less than 1. */
   random(): number

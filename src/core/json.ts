@@ -231,7 +231,7 @@ const ESCAPED = /[^"\\]*(?:\\[^][^"\\]*){0,1024}/y
 export function stringEnd(text: string, at: number): number {
   const quote = text.indexOf('"', ++at)
   if (quote !== -1 && codeAt(text, quote - 1) !== BACKSLASH) return quote + 1
-  // Advance by at least one character, since a truncated text may end in a backslash.
+  // Skip at least one character, or a trailing backslash in truncated text would make this loop endless.
   while (at < text.length && text[at] !== '"') at = Math.max(at + 1, runEnd(ESCAPED, text, at))
   return Math.min(at + 1, text.length)
 }

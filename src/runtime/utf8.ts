@@ -21,10 +21,10 @@ export function* encodingUtf8(text: string): Steps<Buffer> {
   return bytes
 }
 
-/** The results of {@link transcodeAhead}, until {@link textOf} takes them. */
+/** Caches the UTF-16 bytes from {@link transcodeAhead} until {@link textOf} makes a string of them. */
 const transcoded = new WeakMap<Uint8Array, Buffer>()
 
-/** Does the first half of decoding long non-ASCII text, so that the caller can yield before {@link textOf}. */
+/** Converts long non-ASCII UTF-8 to UTF-16 for a later {@link textOf}. Returns true if the caller should pause. */
 export function transcodeAhead(bytes: Uint8Array): boolean {
   if (bytes.length < TRANSCODED_BYTES) return false
   if (!transcoded.has(bytes) && !isAscii(bytes) && isUtf8(bytes))

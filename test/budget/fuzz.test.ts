@@ -31,7 +31,7 @@ const WAITS = ['readMs', 'writeMs', 'quietMs', 'syncMs'] as const
 /** BUDGET_ALIKE sends so many requests of one way at once, and makes each entry the largest before. */
 const ALIKE_AT_ONCE = Number(env['BUDGET_ALIKE'] ?? 0)
 
-/** BUDGET_LIMITS draws no sizes, but takes the largest each time. */
+/** Makes each size the largest allowed, instead of a random one. */
 const IS_AT_LIMITS = env['BUDGET_LIMITS'] !== undefined
 
 /** Requests that are under way at once. */

@@ -85,7 +85,7 @@ test('a scan of small rows pauses once they have taken a time slice', async () =
   const cursor = engine.walk({ by: 'path', pattern: 'small/*' })
   clock.mockRestore()
   const reading = allOf(cursor)
-  // A tick comes after all microtasks, and before any time slice.
+  // Race against a tick, since it comes after all microtasks and before any time slice.
   const tick = new Promise((resolve) => process.nextTick(resolve, 'paused'))
   expect(await Promise.race([reading, tick])).toBe('paused')
   await store.write([put(paths.at(-1)!, null)])

@@ -7,10 +7,10 @@ import { nextSlice } from '../../runtime/event-loop.ts'
 
 const WORD = /^[\w-]{1,64}$/
 
-/** The size from which a piece of a response is sent in its own time slice. Longer text is cut to this size. */
+/** Limits the characters of a response that are encoded in one time slice. */
 const LONG_PIECE = 512 * 1024
 
-/** The body of a streamed response. */
+/** Holds the body of a streamed HTTP response, as consecutive chunks. */
 export type Pieces = AsyncIterable<string | Uint8Array> | Iterable<string>
 
 /**

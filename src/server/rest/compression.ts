@@ -23,7 +23,7 @@ const PACKERS: Readonly<Record<string, () => Transform>> = {
 /** Chooses a response's encoding from `Accept-Encoding`. On a tie it prefers Brotli, then gzip, then none. */
 const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'identity'] })
 
-/** Sends a text, compressed if it is large and the client accepts that. A hook would slow all small responses. */
+/** Sends a text, compressed if it is large and the client accepts that. As a Fastify hook, it would slow small ones. */
 export function sendText(reply: FastifyReply, text: string): FastifyReply {
   if (text.length < COMPRESS_FROM_BYTES) return reply.send(text)
   if (text.length < SMALL_BYTES) return sendLong(reply, text)

@@ -143,7 +143,7 @@ export class View {
     if (seen.size === 0) return
     const operations = this.#contents!.apply(seen, yield* comparingEntries(this.#contents!, seen))
     if (operations?.length === 0) return
-    // Avoid `join` for a long value, since it copies the text and sending copies it again.
+    // Concatenate long operations instead of using `join`. V8 then copies their text only once, when it is sent.
     const isLong = operations?.some(({ length }) => length >= MAX_DETACHED)
     this.#publish(isLong ? operations!.reduce((all, one) => `${all},${one}`) : operations?.join())
   }

@@ -169,7 +169,7 @@ export class Planner {
     this.#assertWrites(request)
     const { store } = this.#options
     await turns.run(scanningData(request.data))
-    // Load a long entry in slices, right before the patch reads it. Leave any error to the write.
+    // Prefetch a long entry only now, or it could leave the cache again. The write itself reports a failed read.
     if (request.op === 'patch' && store.readNow && store.lengthOf?.(request.path))
       await store.read(request.path).catch(() => undefined)
     return this.#planOf(request, await turns.run(this.#planning(request, batch)), batch)

@@ -142,7 +142,7 @@ function* chunksOf<Item>(
   let [chunk, size, left, fromMs] = [[] as Item[], 0, limit, performance.now()]
   for (const row of left > 0 ? rows : []) {
     const long = row?.find((value) => value instanceof Uint8Array && value.length > 4 * CHUNK_SIZE)
-    // Watch the clock for small rows too. While V8 marks its heap, each blob of the driver can cost milliseconds.
+    // Pause after a long row, or when the time slice is over. Garbage collection can make even small rows slow.
     if (long || performance.now() - fromMs >= TURN_MS) {
       yield []
       if (long && transcodeAhead(long as Uint8Array)) yield []

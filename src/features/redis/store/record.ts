@@ -5,7 +5,7 @@ import { unpackHeld } from '../../../store/layout.ts'
 
 // A record in Redis is a sequence number, a space, and the MessagePack of `packHeld`.
 
-/** The type bytes of MessagePack. Those of short arrays and strings include the length in their low bits. */
+/** Lists MessagePack's type bytes. A short array or string adds its length to its type byte. */
 const TYPES = {
   shortArray: 0x90,
   shortString: 0xa0,
@@ -17,7 +17,7 @@ const TYPES = {
   string32: 0xdb,
 }
 
-/** The items before an entry's data: two array headers, the path, two timestamps and the origin. */
+/** Counts the encoded items before an entry's data: two array headers, path, two timestamps and origin. */
 const ITEMS_BEFORE_DATA = 6
 
 export function parseHeld(record: Buffer): Held {
@@ -28,7 +28,7 @@ export function seqOf(record: Buffer): number {
   return Number(record.toString('latin1', 0, record.indexOf(' ')))
 }
 
-/** Decodes like {@link parseHeld}, but cuts data of 64 KiB or more out first, and decodes that in steps. */
+/** Decodes a record like {@link parseHeld}. Data of 64 KiB or more is decoded separately, with a pause. */
 export function* parsingHeld(record: Buffer, { decodingUtf8 }: Env): Steps<Held> {
   let at = record.indexOf(' ') + 1
   for (let item = 0; item < ITEMS_BEFORE_DATA; item++) at += sizeAt(record, at)
@@ -40,7 +40,7 @@ export function* parsingHeld(record: Buffer, { decodingUtf8 }: Env): Steps<Held>
   return held
 }
 
-/** Measures the string, 64-bit integer or short array header at `at`. Returns Infinity for anything else. */
+/** Returns the byte length of the MessagePack item at `at`; of an array, only its header. Infinity if unknown. */
 function sizeAt(record: Buffer, at: number): number {
   if (at + 5 > record.length) return Infinity
   const type = record[at]!
