@@ -4,7 +4,9 @@ import ts from 'typescript'
 import { configs, parser } from 'typescript-eslint'
 
 /** The pure folders and, as its exclusions, the adapters among them. */
-const pure = ts.readConfigFile('tsconfig.pure.json', ts.sys.readFile).config
+const pure = ts.readConfigFile('scripts/tsconfig.pure.json', ts.sys.readFile).config
+
+const fromRoot = (path) => path.replace('../', '')
 
 const fromEnv = 'Time and chance come from the Env; IO belongs to an adapter.'
 
@@ -42,8 +44,8 @@ const everywhere = {
 }
 
 const library = {
-  files: ['src/**/*.{ts,tsx}', 'dashboard/**/*.{ts,tsx}'],
-  ignores: ['src/**/cli/**'],
+  files: ['src/**/*.{ts,tsx}'],
+  ignores: ['src/cli/**', 'src/sim/main.ts'],
   rules: {
     'no-console': 'error',
     'no-restricted-syntax': [
@@ -55,8 +57,8 @@ const library = {
 }
 
 const purity = {
-  files: pure.include.map((folder) => `${folder}/**/*.ts`),
-  ignores: pure.exclude,
+  files: pure.include.map((folder) => `${fromRoot(folder)}/**/*.ts`),
+  ignores: pure.exclude.map(fromRoot),
   rules: {
     'no-restricted-globals': [
       'error',
@@ -84,7 +86,7 @@ const purity = {
 
 /** A seed must decide everything in a simulation, so no reading may come from the machine. */
 const simulation = {
-  files: ['sim/**/*.ts'],
+  files: ['src/sim/**/*.ts', 'test/*/sim/**/*.ts'],
   rules: {
     'no-restricted-globals': [
       'error',
@@ -103,7 +105,7 @@ const simulation = {
 }
 
 const tests = {
-  files: ['test/**/*.ts', '**/*.test.ts'],
+  files: ['test/**/*.ts'],
   rules: {
     'no-restricted-syntax': [
       'error',

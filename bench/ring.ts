@@ -3,9 +3,9 @@
  * ring by binary search, in one run. Absolute figures drift with the machine: look at the ratios.
  */
 import HashRing from 'hashring'
-import { createRing } from '../src/features/cluster/ring/create.ts'
-import { murmur3 } from '../src/features/cluster/ring/hash.ts'
-import type { Ring } from '../src/features/cluster/ring/ring.ts'
+import { createRing } from '../src/cluster/ring/create.ts'
+import { murmur3 } from '../src/cluster/ring/hash.ts'
+import type { Ring } from '../src/cluster/ring/ring.ts'
 
 const NODES = 100
 const KEYS = 1_000_000

@@ -7,7 +7,7 @@ const resolved = (source: string) => builtSources.resolveId(source, pathOf('core
 
 test('sources of the package and of the simulator resolve to their compiled files', () => {
   expect(resolved('../../src/index.ts')).toBe(pathOf('../dist/src/index.js'))
-  expect(resolved('../../sim/scenario.ts')).toBe(pathOf('../dist/sim/scenario.js'))
+  expect(resolved('../../src/sim/scenario.ts')).toBe(pathOf('../dist/src/sim/scenario.js'))
 })
 
 test.each(['../../src/cli/main.ts', '../free-port.ts', 'vitest'])(

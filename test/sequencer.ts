@@ -10,25 +10,15 @@ const CALCULATE = [
     '/test/sim/deletes',
   ],
   ...['/test/sim/', '/test/features/rollouts/simulation'],
-  ...[
-    '/test/features/cluster/simulation',
-    '/test/features/cluster/keepers',
-    '/test/features/cluster/worlds',
-    '/sim/events/',
-  ],
+  ...['/test/cluster/simulation', '/test/cluster/keepers', '/test/cluster/worlds', '/sim/events/'],
   ...['/test/store/sqlite', '/test/store/conversion/conversion', '/test/released/'],
 ]
 /** Paths of the files that wait longest for processes, browsers and sockets. */
 const WAIT = [
-  ...['/test/features/cluster/restarts', '/chaos.test', '/test/guides/', '/test/operation/'],
+  ...['/test/cluster/restarts', '/chaos.test', '/test/guides/', '/test/operation/'],
+  ...['/test/dashboard/', '/test/events/six-nodes', '/test/events/nodes', '/test/cluster/example'],
   ...[
-    '/test/dashboard/',
-    '/test/features/events/six-nodes',
-    '/test/features/events/nodes',
-    '/test/features/cluster/example',
-  ],
-  ...[
-    '/test/features/cluster/together',
+    '/test/cluster/together',
     '/test/features/pivot/interop/',
     '/test/features/redis/',
     '/test/budget/',
@@ -36,7 +26,7 @@ const WAIT = [
   ],
   ...[
     '/test/store/backup/',
-    '/test/features/events/server',
+    '/test/events/server',
     '/test/features/pivot/defects',
     '/test/features/pivot/operation',
   ],

@@ -1,4 +1,4 @@
-import { ThinLine } from '../../sim/thin-line.ts'
+import { ThinLine } from '../../test/sim/thin-line.ts'
 import type { CompressMode } from '../../src/sync/protocol/settings.ts'
 import { lineWithSetting } from '../../test/features/rollouts/metered-line.ts'
 import type { Row } from './row.ts'

@@ -12,7 +12,7 @@ interface CommandFile {
 const TASKS: Record<string, readonly CommandFile[]> = {
   'Get started': [
     { names: ['serve'], load: async () => (await import('./serve.ts')).addServe },
-    { names: ['demo'], load: async () => (await import('../../tools/demo/command.ts')).addDemo },
+    { names: ['demo'], load: async () => (await import('./demo/command.ts')).addDemo },
     { names: ['new'], load: async () => (await import('./new.ts')).addNew },
   ],
   'Read and write data': [
@@ -25,18 +25,18 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['history'], load: async () => (await import('./data/history.ts')).addHistory },
     {
       names: ['file'],
-      load: async () => (await import('../features/files/cli/commands.ts')).addFile,
+      load: async () => (await import('./data/files.ts')).addFile,
     },
-    { names: ['sql'], load: async () => (await import('../features/transfer/cli/sql.ts')).addSql },
+    { names: ['sql'], load: async () => (await import('./transfer/sql.ts')).addSql },
   ],
   'Move and protect data': [
     {
       names: ['export'],
-      load: async () => (await import('../features/transfer/cli/export.ts')).addExport,
+      load: async () => (await import('./transfer/export.ts')).addExport,
     },
     {
       names: ['import'],
-      load: async () => (await import('../features/transfer/cli/import.ts')).addImport,
+      load: async () => (await import('./transfer/import.ts')).addImport,
     },
     {
       names: ['backup', 'restore'],
@@ -47,7 +47,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
   'Operate a fleet': [
     {
       names: ['status'],
-      load: async () => (await import('../features/status/cli/commands.ts')).addStatus,
+      load: async () => (await import('./status/commands.ts')).addStatus,
     },
     { names: ['token'], load: async () => (await import('./admin/token.ts')).addToken },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
@@ -57,25 +57,25 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     },
     {
       names: ['applied', 'rollout'],
-      load: async () => (await import('../features/rollouts/cli/commands.ts')).addRollout,
+      load: async () => (await import('./admin/rollout.ts')).addRollout,
     },
   ],
   'Share work and events': [
     {
       names: ['cluster'],
-      load: async () => (await import('../features/cluster/cli/commands.ts')).addCluster,
+      load: async () => (await import('./cluster/commands.ts')).addCluster,
     },
     {
       names: ['events'],
-      load: async () => (await import('../features/events/cli/commands.ts')).addEvents,
+      load: async () => (await import('./admin/events.ts')).addEvents,
     },
   ],
   'Measure and test': [
     {
       names: ['bench', 'bench-bare'],
-      load: async () => (await import('../../tools/bench/command.ts')).addBench,
+      load: async () => (await import('./bench/command.ts')).addBench,
     },
-    { names: ['sim'], load: async () => (await import('../../tools/sim/command.ts')).addSim },
+    { names: ['sim'], load: async () => (await import('./sim.ts')).addSim },
   ],
 }
 

@@ -1,5 +1,5 @@
 import type { CancelTimer } from '../../src/core/env.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 /** Simulated time in which each slice is over at once, so that sliced work pauses wherever it can. */
 export class HurriedEnv extends VirtualEnv {

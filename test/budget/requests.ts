@@ -1,4 +1,4 @@
-import { Random } from '../../sim/random.ts'
+import { Random } from '../../src/sim/random.ts'
 import type { Plain } from './node.ts'
 import { many, SHAPES } from './shapes.ts'
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { Load } from '../../tools/bench/load.ts'
+import { Load } from '../../src/cli/bench/load.ts'
 import { runningNode } from '../server/running.ts'
 
 test('a measurement that is shorter than an answer lasts until there is one', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { Journal, type Write } from '../../tools/demo/journal.ts'
-import { readListing } from '../../tools/demo/listing.ts'
+import { Journal, type Write } from '../../src/cli/demo/journal.ts'
+import { readListing } from '../../src/cli/demo/listing.ts'
 
 const at = (stamp: bigint): readonly [bigint, bigint] => [stamp, stamp]
 const older: Write = { path: 'a', by: 'north', kind: 'created', stamp: at(10n), data: '1' }

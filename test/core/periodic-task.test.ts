@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { PeriodicTask } from '../../src/core/periodic-task.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 test('wakes during a step cause one more step at once, and a stop ends all steps', async () => {
   const env = new VirtualEnv()

@@ -8,7 +8,7 @@ import { PeriodicTask } from '../../src/core/periodic-task.ts'
 import { serial } from '../../src/core/serial.ts'
 import { isCollected } from '../garbage.ts'
 import { TimeSlice } from '../../src/core/time-slice.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 test('a task is shared while it runs, repeated after a failure, and never after a success', async () => {

@@ -22,7 +22,7 @@ import { silent } from '../../src/server/log.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { failure, runningNode } from '../server/running.ts'
 
 /** The journal of an office in simulated time. A test sets the reports that it sees. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { faultOf } from '../../dashboard/data/fault.ts'
-import { compare, mergePatchOf } from '../../dashboard/data/merge.ts'
+import { faultOf } from '../../src/page/data/fault.ts'
+import { compare, mergePatchOf } from '../../src/page/data/merge.ts'
 
 test.each([
   ['', 1, 1, 'a value should'],

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
-import { LinkProxy } from '../../tools/testing/proxy.ts'
+import { LinkProxy } from '../../src/testing/proxy.ts'
 import { launchChromium } from '../browser/chromium.ts'
 import { animatedPng, type Frame } from './animated-png.ts'
 

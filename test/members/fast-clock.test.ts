@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { stampOf } from '../../src/core/entry.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { meet, PATH, shop, type Shop, twoShops } from './shop.ts'
 
 const YEAR_MS = 365 * 86_400_000

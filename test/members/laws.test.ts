@@ -9,7 +9,7 @@ import {
 } from '../../src/core/members/entries.ts'
 import { ledgerIn } from '../../src/core/members/pages.ts'
 import { join } from '../../src/core/members/version.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { PATH, type Shop, shop, Till } from './shop.ts'
 
 // Random histories of four stores and a client that wanders between them. Time stands still, so that stamps collide.

@@ -25,7 +25,7 @@ import {
 } from '../../src/core/members/tally.ts'
 import { MemberTree } from '../../src/core/members/tree.ts'
 import { lastWrite, type Version } from '../../src/core/members/version.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const { hash } = new VirtualEnv()
 const BASE: Entry = { path: 'a', created: 10n, updated: 0n, origin: 'w', data: '{"n":1,"m":1}' }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { entryTuple, pack } from '../../src/core/codec.ts'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
 import { membersFault } from '../../src/core/members/entries.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { meet, PATH, type Shop, shop, Till, twoShops } from './shop.ts'
 
 const LAMP = '{"price":20,"shelf":"A1","left":10}'

@@ -5,7 +5,7 @@ import { State } from '../../src/state/state.ts'
 import type { ClientWrite } from '../../src/state/writes/client-write.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 export const PATH = 'stock/lamp'
 

@@ -4,12 +4,12 @@ import { expect, test } from 'vitest'
 import { importGraph, packageFile, root } from './sources.ts'
 
 const FEATURES = readdirSync(join(root, 'src/features'))
+/** All that plugs into a node. */
+const PARTS = ['cluster', 'events', ...FEATURES]
 
 /** The features that a feature may import. */
 const NEEDS: Record<string, readonly string[]> = {
-  cluster: ['postgres', 'redis'],
   dashboard: ['status'],
-  events: ['cluster'],
   rollouts: ['status'],
 }
 
@@ -24,17 +24,18 @@ const arrows: Record<string, readonly string[]> = {
   state: ['store', 'core'],
   sync: ['state', 'store', 'core'],
   server: ['sync', 'state', 'store', 'runtime', 'core'],
+  cluster: ['postgres', 'redis', 'sync', 'state', 'store', 'core'],
+  events: ['cluster', 'sync', 'state', 'store', 'core'],
   assembly: ['server', 'state', 'store', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
   testing: ['client', 'cluster', 'store', 'core'],
-  door: ['testing', 'assembly', 'server', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
+  door: ['testing', 'assembly', 'server', 'client', 'sync', 'state', 'store', 'core', ...PARTS],
   // The commands stand above all that they use. `startup.test.ts` holds that each loads only what it needs.
-  cli: ['door', 'assembly', 'server', 'store', 'runtime', 'core', ...FEATURES],
-  tools: ['cli', 'testing', 'core'],
-  sim: ['testing', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
+  cli: ['sim', 'testing', 'door', 'assembly', 'server', 'store', 'runtime', 'core', ...PARTS],
+  sim: ['testing', 'client', 'sync', 'state', 'store', 'core', ...PARTS],
   examples: ['door'],
-  // The folder `dashboard`. Of the doors it imports only that of clients, see below. It shares the verdict on a
+  // The web page. Of the doors it imports only that of clients, see below. It shares the verdict on a
   // fleet with the command line, and the journal's format and search terms with its server side.
   page: ['door', 'core', 'status', 'dashboard', 'rollouts'],
 }
@@ -44,31 +45,23 @@ for (const name of FEATURES)
 
 /** Single files that may import more than their folder. */
 const exceptions: Record<string, readonly string[]> = {
-  // What users test their own code with: conformance suites and the simulator.
-  'src/testing.ts': ['sim'],
   // Allow the export of events to use the file writer in `runtime/large-file.ts`.
-  'src/features/events/reading/export.ts': ['runtime'],
-  // The lists of all parts of a node, and of all commands.
-  'src/assembly/plugins.ts': FEATURES,
-  'src/cli/commands.ts': ['tools'],
-  // The command that runs it.
-  'tools/sim/command.ts': ['sim'],
+  'src/events/reading/export.ts': ['runtime'],
+  // The list of all parts of a node.
+  'src/assembly/plugins.ts': PARTS,
 }
 
-/** `src/core/path.ts` → `core`, `src/index.ts` → `door`, `sim/net/link.ts` → `sim`. */
+/** `src/core/path.ts` → `core`, `src/index.ts` → `door`, `src/features/app/plugin.ts` → `app`. */
 function folderOf(path: string): string {
-  const [top = '', second = '', ...rest] = path
-    .replace(/^(src\/features|tools(?=\/testing))/, 'src')
-    .split('/')
-  if (top !== 'src') return top === 'dashboard' ? 'page' : top
+  const [top = '', second = '', ...rest] = path.replace('src/features', 'src').split('/')
+  if (top !== 'src') return top
   return rest.length > 0 ? second : 'door'
 }
 
-/** The parts of a feature that plug it into a node, the client or the command line may import those. */
+/** The parts of a feature that plug it into a node or the client may import those. */
 function plugsInto(path: string): readonly string[] {
-  if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door', 'runtime']
   if (/^src\/features\/\w+\/client\//.test(path)) return ['client']
-  return /^src\/features\/\w+\/(server\/|metrics\/|plugin\.ts)/.test(path)
+  return /^src\/(features\/\w+|cluster|events)\/(server\/|metrics\/|plugin\.ts)/.test(path)
     ? ['server', 'runtime']
     : []
 }
@@ -99,7 +92,7 @@ test('a file imports only along the arrows', () => {
 
 test('the dashboard reaches a node only as its clients do', () => {
   const doors = [...graph]
-    .filter(([path]) => path.startsWith('dashboard/'))
+    .filter(([path]) => path.startsWith('src/page/'))
     .flatMap(([, { files }]) => files.filter((target) => folderOf(target) === 'door'))
   expect(new Set(doors)).toEqual(new Set(['src/client.ts']))
 })
@@ -108,18 +101,14 @@ test('what is published imports only packages it depends on', () => {
   const { dependencies, devDependencies, peerDependencies } = packageFile()
   const missing: string[] = []
   for (const [path, { packages }] of graph) {
-    if (!/^(src|sim|tools\/testing)\//.test(path) || path.endsWith('.test.ts')) continue
+    if (!path.startsWith('src/') || path.startsWith('src/page/')) continue
     for (const name of packages) {
       const [scope, second] = name.split('/')
       const dependency = name.startsWith('@') ? `${scope}/${second}` : (scope ?? '')
       if (name.startsWith('node:') || dependency in dependencies) continue
       if (dependency in peerDependencies) continue
       // The command line is bundled with its packages.
-      if (
-        /^(src\/(features\/\w+\/)?cli\/|sim\/main\.ts$)/.test(path) &&
-        dependency in devDependencies
-      )
-        continue
+      if (/^src\/(cli\/|sim\/main\.ts$)/.test(path) && dependency in devDependencies) continue
       missing.push(`${path} imports ${name}, which is not in "dependencies"`)
     }
   }

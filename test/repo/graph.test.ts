@@ -37,7 +37,7 @@ function cyclesIn(imports: ReadonlyMap<string, Iterable<string>>): string[] {
 test('folders import each other in one direction, also by way of the files beside them', () => {
   const imports = new Map<string, Set<string>>()
   for (const [path, { files }] of graph) {
-    if (!/^(src|sim|dashboard)\//.test(path)) continue
+    if (!path.startsWith('src/')) continue
     const from = folderOrFile(path)
     const targets = imports.get(from) ?? new Set()
     imports.set(from, targets)
@@ -49,10 +49,7 @@ test('folders import each other in one direction, also by way of the files besid
 
 /** `src/store/feed/changelog.ts` → `src/store/feed`, and `src/store/store.ts` as it is. */
 function folderOrFile(path: string): string {
-  return (
-    /^(?:src\/(?:features\/|(?!features\/))[^/]+|sim|dashboard)\/[^/]+(?=\/)/.exec(path)?.[0] ??
-    path
-  )
+  return /^src\/(?:features\/|(?!features\/))[^/]+\/[^/]+(?=\/)/.exec(path)?.[0] ?? path
 }
 
 test('walks through ARCHITECTURE.md follow the imports down, and never turn back', () => {
@@ -93,16 +90,15 @@ function isEntry(path: string): boolean {
   return (
     /^src\/[^/]+\.ts$/.test(path) || // a door
     path === 'src/cli/main.ts' ||
-    path === 'sim/run.ts' || // npm run sim
-    path === 'dashboard/main.tsx' || // bundled by npm run build
+    path === 'src/page/main.tsx' || // bundled by npm run build
     path === 'test/properties.ts' || // set up by vitest before each test file
     /^(bench|examples(\/[^/]+)?)\/[^/]+\.ts$/.test(path) || // run by hand
     /^test\/.*\/processes\//.test(path) || // started by a test as a process of its own
     /^test\/.*\/pages\//.test(path) || // bundled for a browser by a test
     path === 'test/dashboard/picture.ts' || // npm run picture
     /^test\/operation\/day\./.test(path) || // npm run day
-    path === 'test/install.ts' || // named in vitest.short.config.ts
-    path === 'test/memory-disk.ts' || // named in vitest.short.config.ts
+    path === 'test/install.ts' || // named in vitest.config.ts
+    path === 'test/memory-disk.ts' || // named in vitest.config.ts
     path === 'test/reporter.ts' || // named in vitest.config.ts
     path.endsWith('.test.ts')
   )

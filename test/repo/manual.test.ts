@@ -100,7 +100,7 @@ test('each guarantee has a limit, and names a test', () => {
 })
 
 test('each page that code, deployment or a starter names is there', () => {
-  const files = ['src', 'sim', 'dashboard', 'deploy', 'starters'].flatMap((dir) => filesBelow(dir))
+  const files = ['src', 'deploy', 'starters'].flatMap((dir) => filesBelow(dir))
   const named = files.flatMap((path) => read(path).match(/\bdocs\/[\w/-]+\.md/g) ?? [])
   expect(named.length).toBeGreaterThan(10)
   expect(named.filter((path) => !pages.has(path))).toEqual([])

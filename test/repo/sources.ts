@@ -23,7 +23,7 @@ export function filesBelow(folder: string): string[] {
 /** The TypeScript files of the repository's own code. */
 export function sources(): string[] {
   return filesBelow('.').filter((path) =>
-    /^(src|sim|tools|test|bench|examples|dashboard)\/.*(?<!\.d)\.tsx?$/.test(path),
+    /^(src|test|bench|examples)\/.*(?<!\.d)\.tsx?$/.test(path),
   )
 }
 

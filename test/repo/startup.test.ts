@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BARE_COMMAND } from '../../tools/bench/flags.ts'
+import { BARE_COMMAND } from '../../src/cli/bench/flags.ts'
 import { commandFiles } from '../../src/cli/commands.ts'
 import { Command } from 'commander'
 import { importGraph, loadedWith } from './sources.ts'
@@ -45,10 +45,10 @@ test('a command that asks a node never loads one', () => {
     'src/cli/data/data.ts',
     'src/cli/data/history.ts',
     'src/cli/admin/withheld.ts',
-    'src/features/events/cli/commands.ts',
-    'src/features/transfer/cli/export.ts',
-    'src/features/transfer/cli/import.ts',
-    'src/features/status/cli/commands.ts',
+    'src/cli/admin/events.ts',
+    'src/cli/transfer/export.ts',
+    'src/cli/transfer/import.ts',
+    'src/cli/status/commands.ts',
   ]) {
     const { files } = reached(path, loadedWith)
     const all = files.flatMap((file) => graph.get(file)!.packages)
@@ -56,9 +56,7 @@ test('a command that asks a node never loads one', () => {
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
     const folders = files.filter(
       (file) =>
-        !/^src\/(cli|core|runtime|features\/(transfer|events|status|cluster\/(cli|ring)))\//.test(
-          file,
-        ),
+        !/^src\/(cli|core|runtime|events|cluster\/ring|features\/(transfer|status))\//.test(file),
     )
     expect({ path, folders }).toEqual({ path, folders: [] })
   }
@@ -68,9 +66,9 @@ test('a node loads what only some nodes need when it turns out to be one of them
   const { files, packages } = reached('src/cli/serve/service.ts', loadedWith)
   const rare = ['ajv', 'ajv/dist/2020.js', 'ajv-formats', 'ioredis', 'jose', 'undici']
   expect(packages.filter((name) => rare.includes(name))).toEqual([])
-  expect(files.filter((path) => /^src\/features\/(events|redis\/store)\//.test(path))).toEqual([
-    'src/features/events/plugin.ts',
-    'src/features/events/server/table.ts',
+  expect(files.filter((path) => /^src\/(events|features\/redis\/store)\//.test(path))).toEqual([
+    'src/events/plugin.ts',
+    'src/events/server/table.ts',
   ])
   expect(packages).toContain('fastify')
 })

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Cluster } from '../../src/features/cluster/cluster.ts'
-import { resolveClusterOptions } from '../../src/features/cluster/options.ts'
-import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
+import { Cluster } from '../../src/cluster/cluster.ts'
+import { resolveClusterOptions } from '../../src/cluster/options.ts'
+import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import type { Env } from '../../src/core/env.ts'
 import { Lease } from '../../src/features/redis/store/lease.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
@@ -24,7 +24,7 @@ const env: Env = {
 }
 
 const HOLDERS: Readonly<Record<string, Holder>> = {
-  'src/features/cluster/work/worker.ts': async (travel) => {
+  'src/cluster/work/worker.ts': async (travel) => {
     const registry = new EmbeddedRegistry(env)
     const [open, beat] = [registry.openSession.bind(registry), registry.beatSession.bind(registry)]
     registry.openSession = (...given) => travel().then(() => open(...given))
@@ -58,7 +58,7 @@ const HOLDERS: Readonly<Record<string, Holder>> = {
 }
 
 /** This one only repeats a request for the time of a lease. */
-const NO_HOLDER = 'src/features/cluster/work/checkpoints.ts'
+const NO_HOLDER = 'src/cluster/work/checkpoints.ts'
 
 test('the table has each source that works out the end of a lease', () => {
   const found = filesBelow('src').filter((path) => /\+ [\w.#]*leaseMs/.test(read(path)))

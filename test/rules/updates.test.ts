@@ -3,7 +3,7 @@ import { pack } from '../../src/core/codec.ts'
 import { sharedValue } from '../../src/core/copy.ts'
 import { Horizons } from '../../src/store/tombstones/horizons.ts'
 import { Partials } from '../../src/sync/parts/partials.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 // An update that meets earlier state keeps the right part of each: nothing stale, nothing twice.
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { TimeBudget } from '../../src/server/http/budget.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 test('steps that hang take no longer together than there is time, and those that end take none', async () => {
   const env = new VirtualEnv(1)

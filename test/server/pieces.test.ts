@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 import { Client } from './client.ts'
 import { runningNode } from './running.ts'
 

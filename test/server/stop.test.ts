@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { StoreOpener } from '../../src/store/opener.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { Client } from './client.ts'
 import { runningNode } from './running.ts'
 

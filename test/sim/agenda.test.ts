@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { Agenda } from '../../sim/agenda.ts'
+import { Agenda } from '../../src/sim/agenda.ts'
 
 const step = fc.tuple(fc.constantFrom('add', 'add', 'add', 'cancel', 'take'), fc.nat(20))
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { flapping, unforgotten } from '../../sim/comebacks.ts'
+import { flapping, unforgotten } from '../../src/sim/comebacks.ts'
 import { Dialer } from '../../src/sync/link/dialer.ts'
 import { KnownPeers } from '../../src/sync/peers/known.ts'
 import { expectFoundOut, failures, RUNS } from './seeds.ts'

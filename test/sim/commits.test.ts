@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { commitScenario } from '../../sim/commits.ts'
+import { commitScenario } from '../../src/sim/commits.ts'
 import { failures, RUNS } from './seeds.ts'
 
 test(

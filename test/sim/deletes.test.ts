@@ -1,4 +1,4 @@
-import { deletes } from '../../sim/scenarios.ts'
+import { deletes } from '../../src/sim/scenarios.ts'
 import { shareOfSeeds } from './seeds.ts'
 
 shareOfSeeds(deletes)

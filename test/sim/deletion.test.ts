@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { deletionScenarios } from '../../sim/deletion.ts'
-import { simulate } from '../../sim/scenario.ts'
+import { deletionScenarios } from '../../src/sim/deletion.ts'
+import { simulate } from '../../src/sim/scenario.ts'
 import { FIRST_SEED } from './seeds.ts'
 
 test.each(deletionScenarios())('$name: $summary', async (scenario) => {

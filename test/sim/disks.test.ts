@@ -1,4 +1,4 @@
-import { disks } from '../../sim/scenarios.ts'
+import { disks } from '../../src/sim/scenarios.ts'
 import { shareOfSeeds } from './seeds.ts'
 
 shareOfSeeds(disks)

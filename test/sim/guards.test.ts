@@ -1,5 +1,5 @@
-import { backups } from '../../sim/scenes/backups.ts'
-import { rights } from '../../sim/scenes/rights.ts'
+import { backups } from '../../src/sim/scenes/backups.ts'
+import { rights } from '../../src/sim/scenes/rights.ts'
 import { shareOfSeeds } from './seeds.ts'
 
 shareOfSeeds([rights, backups])

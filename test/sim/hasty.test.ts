@@ -1,5 +1,5 @@
 import { test } from 'vitest'
-import { commitScenario, ackBeforeMerge } from '../../sim/commits.ts'
+import { commitScenario, ackBeforeMerge } from '../../src/sim/commits.ts'
 import { expectFoundOut } from './seeds.ts'
 
 test('a node that acknowledges before its disk has it is found out', { timeout: 300_000 }, () =>

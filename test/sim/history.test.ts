@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { RequestedDeletes } from '../../sim/requested-deletes.ts'
-import { Disk } from '../../sim/disk.ts'
+import { RequestedDeletes } from '../../src/sim/requested-deletes.ts'
+import { Disk } from '../../src/sim/disk.ts'
 import { OLD, PATH, Stage, version } from './stage.ts'
 
 // What the history excuses, and that it still finds what is broken next to each excuse.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { laterScenario } from '../../sim/later.ts'
-import { override } from '../../sim/override.ts'
+import { laterScenario } from '../../src/sim/later.ts'
+import { override } from '../../src/sim/override.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { expectFoundOut, failures } from './seeds.ts'
 

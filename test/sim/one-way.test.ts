@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { replaced } from '../../sim/canary.ts'
-import type { ClusterPlan } from '../../sim/cluster.ts'
-import { oneWayScenario } from '../../sim/one-way.ts'
-import { override } from '../../sim/override.ts'
+import { replaced } from './canary.ts'
+import type { ClusterPlan } from '../../src/sim/cluster.ts'
+import { oneWayScenario } from '../../src/sim/one-way.ts'
+import { override } from '../../src/sim/override.ts'
 import type { CollectionRule } from '../../src/store/replication.ts'
 import { expectFoundOut, failures, RUNS } from './seeds.ts'
 

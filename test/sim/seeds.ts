@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { type Scenario, simulate } from '../../sim/scenario.ts'
-import { played, type Scene } from '../../sim/scene.ts'
+import { type Scenario, simulate } from '../../src/sim/scenario.ts'
+import { played, type Scene } from '../../src/sim/scene.ts'
 
 /** The same code must be judged alike on each day; `npm run sim` and SKERRY_SEED try fresh seeds. */
 export const FIRST_SEED = Number(process.env['SKERRY_SEED'] ?? 20_778_001)

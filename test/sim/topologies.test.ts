@@ -1,4 +1,4 @@
-import { topologies } from '../../sim/scenarios.ts'
+import { topologies } from '../../src/sim/scenarios.ts'
 import { shareOfSeeds } from './seeds.ts'
 
 shareOfSeeds(topologies)

@@ -1,4 +1,4 @@
-import { upheavals } from '../../sim/scenarios.ts'
+import { upheavals } from '../../src/sim/scenarios.ts'
 import { shareOfSeeds } from './seeds.ts'
 
 shareOfSeeds(upheavals)

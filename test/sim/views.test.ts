@@ -1,4 +1,4 @@
-import { views } from '../../sim/scenarios.ts'
+import { views } from '../../src/sim/scenarios.ts'
 import { shareOfSeeds } from './seeds.ts'
 
 shareOfSeeds(views)

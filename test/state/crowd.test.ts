@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Random } from '../../sim/random.ts'
+import { Random } from '../../src/sim/random.ts'
 import { entryJson, MISSING_ENTRY_JSON } from '../../src/core/entry.ts'
 import { isGlob } from '../../src/core/path.ts'
 import { State } from '../../src/state/state.ts'
@@ -7,7 +7,7 @@ import type { Subscription } from '../../src/state/live/subscription.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { ManualEnv } from './manual-env.ts'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 
 /** The same code must be judged alike on each day; SKERRY_SEED plays another crowd. */
 const SEED = Number(process.env['SKERRY_SEED'] ?? 20_778)

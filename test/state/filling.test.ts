@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'

@@ -1,12 +1,12 @@
 import { expect, test, vi } from 'vitest'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 import { printLike } from '../../src/state/rules/exact.ts'
 import type { Filters } from '../../src/state/rules/filters.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 import { Rules, type StateVerb } from '../../src/state/rules/rules.ts'
 import { Schema } from '../../src/state/rules/schema.ts'
 import type { State } from '../../src/state/state.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { code, outcomeOf, pathsOf, scene, type SceneOptions } from './scene.ts'
 
 test.each<unknown>([

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 import { HurriedEnv } from '../budget/hurried.ts'
 import { scene } from './scene.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 import type { CancelTimer } from '../../src/core/env.ts'
 import { entryJson } from '../../src/core/entry.ts'
 import { State } from '../../src/state/state.ts'

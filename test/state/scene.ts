@@ -8,7 +8,7 @@ import { ValueState } from '../../src/state/values.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Commit } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { passTime } from '../rules/time.ts'
 
 export interface SceneOptions extends Partial<StateOptions> {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Watcher } from '../../sim/watcher.ts'
+import { Watcher } from '../../src/sim/watcher.ts'
 import { entryJson } from '../../src/core/entry.ts'
 import type { Filter } from '../../src/state/rules/filters.ts'
 import { State } from '../../src/state/state.ts'

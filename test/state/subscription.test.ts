@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Subscription } from '../../src/state/live/subscription.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 test('a subscriber that was slow once and has caught up stays', () => {
   const env = new VirtualEnv(1)

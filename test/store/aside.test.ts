@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { GatedEngine } from './gate.ts'
 
 const NS_PER_MIN = 60_000_000_000n

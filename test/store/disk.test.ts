@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { LossListener, Trouble, TroubleListener } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { GatedEngine } from './gate.ts'
 
 test('a disk that stays full is told once, however often that is found', async () => {

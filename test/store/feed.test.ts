@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { Feed } from '../../src/store/feed/feed.ts'
 import { MAX_PAGE_CHARACTERS } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
-import { version } from '../../tools/testing/store/scene.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
+import { version } from '../../src/testing/store/scene.ts'
 
 function publish(feed: Feed, seq: number, path: string, data = '1'): void {
   const entry = version(path, seq, data)

@@ -4,7 +4,7 @@ import { HybridClock } from '../../src/core/hlc.ts'
 import { TimeSlice } from '../../src/core/time-slice.ts'
 import { Group } from '../../src/store/commit/group.ts'
 import type { StoredVersion } from '../../src/store/stored-version.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 const env = new VirtualEnv()
 

@@ -5,7 +5,7 @@ import { packHeld, unpackHeld } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import type { Change } from '../../src/store/store.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { directory } from '../server/directory.ts'
 
 /** V8 may change a class while it optimises the code that makes the objects. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { Loop, loopNode, put, rootOf } from './loop.ts'
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
 import { SkerryError } from '../../src/core/errors.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 
 const entry = {

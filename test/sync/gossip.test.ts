@@ -5,7 +5,7 @@ import { Gossip } from '../../src/sync/fleet/gossip.ts'
 import type { Link } from '../../src/sync/link/link.ts'
 import { KnownPeers } from '../../src/sync/peers/known.ts'
 import { NO_UNLINKED_PEERS } from '../../src/sync/peers/unlinked.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 test('one shop can not report for another', async () => {
   const env = new VirtualEnv(1)

@@ -1,6 +1,6 @@
 import type { Refer } from '../../src/sync/protocol/fields.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import type { PeerRights } from '../../src/sync/protocol/sharing.ts'
 import type { Hello, Message } from '../../src/sync/protocol/messages.ts'
 import { type Loop, LoopChannel, type LoopNode } from './loop.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ThinLine } from '../../sim/thin-line.ts'
+import { ThinLine } from '../sim/thin-line.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 
 const PATH = 'prices/bad'

@@ -3,7 +3,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { Sync } from '../../src/sync/sync.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import type { Channel, ChannelListener, Transport } from '../../src/sync/protocol/transport.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 
 /** One end of a channel inside this process. */
 export class LoopChannel implements Channel {

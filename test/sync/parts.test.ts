@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { SILENCE_LIMIT_MS } from '../../src/sync/link/wire.ts'
 import { HandPeer, hello } from './hand.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import { HandPeer } from './hand.ts'
 import { Loop, loopNode, put } from './loop.ts'
 

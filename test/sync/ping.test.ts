@@ -3,7 +3,7 @@ import { PeerClock } from '../../src/sync/clock/peer-clock.ts'
 import { PING_INTERVAL_MS, Wire } from '../../src/sync/link/wire.ts'
 import { Partials } from '../../src/sync/parts/partials.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { Loop, LoopChannel } from './loop.ts'
 

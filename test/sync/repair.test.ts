@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { packItems } from '../../src/sync/repair/items.ts'
 import { childrenOf, Repair, type Request } from '../../src/sync/repair/repair.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import { fill, Loop, type LoopNode, loopNode, rootOf } from './loop.ts'
 
 const ENTRIES = 4000

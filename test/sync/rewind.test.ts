@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 

@@ -5,7 +5,7 @@ import type { Channel, ChannelListener } from '../../src/sync/protocol/transport
 import { SealedChannel } from '../../src/sync/trust/channel.ts'
 import { linkKeys, Opener, Seal } from '../../src/sync/trust/seal.ts'
 import { readSecrets, type Secret } from '../../src/sync/trust/secrets.ts'
-import { VirtualEnv } from '../../tools/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { Loop, LoopChannel, loopNode, type LoopNode, put, rootOf } from './loop.ts'
 
 const OLD = 'the first secret of the cluster, long enough'

@@ -5,7 +5,7 @@ import { nodeZlib } from '../../src/sync/link/zlib.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import { EntryCarrier } from '../../src/sync/protocol/carrier.ts'
 import { encodeFrame } from '../../src/sync/protocol/frame.ts'
-import { decodeFrame } from '../../sim/frames.ts'
+import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { bothWays, offerWithin } from '../../src/sync/protocol/sharing.ts'
 import {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { skerryError } from '../../core/errors.ts'
 import { followerWords } from '../../features/status/verdict.ts'
-import { type LeaderStatus, relocationRows } from '../../features/status/cli/relocation.ts'
+import { type LeaderStatus, relocationRows } from '../status/relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
 

@@ -1,6 +1,6 @@
 import { type DatabaseFactory, IndexedEngine } from '../../../src/client/offline/indexeddb.ts'
 import { globals } from '../../../src/client/offline/platform.ts'
-import { deviceStorageSuite } from '../../../tools/testing/device-storage.ts'
+import { deviceStorageSuite } from '../../../src/testing/device-storage.ts'
 
 const runs: Promise<string>[] = []
 deviceStorageSuite({

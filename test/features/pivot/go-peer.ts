@@ -7,7 +7,7 @@ import {
   GoServer,
   type GoServerOptions,
   type PeerRequest,
-} from '../../../sim/replacement/go-server.ts'
+} from '../../../src/sim/replacement/go-server.ts'
 import { type HttpAnswer, ORIGINATOR_HEADER } from '../../../src/features/pivot/protocol/http.ts'
 
 /** The configuration of a {@link GoPeer}. */

@@ -5,7 +5,7 @@ import type { HttpAnswer, HttpRequest } from '../../../src/features/pivot/protoc
 import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { Leader } from '../../../src/features/pivot/leading/leader.ts'
 import { PivotPeers } from '../../../src/features/pivot/protocol/peers.ts'
-import { VirtualEnv } from '../../../tools/testing/env.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 const NODE = '10.0.0.7:8800'
 const CHECK_INTERVAL_MS = 30_000

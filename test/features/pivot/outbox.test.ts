@@ -5,7 +5,7 @@ import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { Outbox } from '../../../src/features/pivot/following/outbox.ts'
-import { VirtualEnv } from '../../../tools/testing/env.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 
 test('what comes due, or is to go again, while a page is pushed is pushed after it', async () => {
   const env = new VirtualEnv(1)

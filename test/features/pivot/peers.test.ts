@@ -4,7 +4,7 @@ import { MemoryEngine } from '../../../src/store/memory.ts'
 import { ANONYMOUS, peerName } from '../../../src/features/pivot/protocol/address.ts'
 import { pivotKey } from '../../../src/features/pivot/protocol/keys.ts'
 import { MAX_PIVOT_PEERS, PivotPeers } from '../../../src/features/pivot/protocol/peers.ts'
-import { VirtualEnv } from '../../../tools/testing/env.ts'
+import { VirtualEnv } from '../../../src/testing/env.ts'
 import { Loop, loopNode } from '../../sync/loop.ts'
 
 const GO = peerName('10.0.0.7:8800')

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { generateKey } from '../../../src/events.ts'
-import { PostgresRegistry } from '../../../src/features/cluster/postgres/registry.ts'
+import { PostgresRegistry } from '../../../src/cluster/postgres/registry.ts'
 import { createServer } from '../../../src/index.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { registrySuite } from '../../../src/testing.ts'

@@ -3,7 +3,7 @@ import { type Entry, stampOf } from '../../../src/core/entry.ts'
 import { skerryErrorFrom } from '../../../src/core/errors.ts'
 import { HybridClock } from '../../../src/core/hlc.ts'
 import { GroupClock, StampsExhausted } from '../../../src/features/redis/store/clock.ts'
-import { dataAt, merge, put, set, version } from '../../../tools/testing/store/scene.ts'
+import { dataAt, merge, put, set, version } from '../../../src/testing/store/scene.ts'
 import {
   aroundCommits,
   BASE,

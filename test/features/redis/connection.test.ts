@@ -20,12 +20,12 @@ import {
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { RedisStore } from '../../../src/features/redis/store/store.ts'
 import { resolveRedisOptions } from '../../../src/features/redis/store/options.ts'
-import { seen, set } from '../../../tools/testing/store/scene.ts'
+import { seen, set } from '../../../src/testing/store/scene.ts'
 import { RedisKind, startSentinelBeside, startTls } from './kinds.ts'
 import { freePort } from '../../free-port.ts'
 import { RedisServer, until, whyNoRedis } from '../../redis-server.ts'
 import { HeldLink } from '../../store/held-link.ts'
-import { RedisRegistry } from '../../../src/features/cluster/redis/registry.ts'
+import { RedisRegistry } from '../../../src/cluster/redis/registry.ts'
 
 const cleanUp: (() => unknown)[] = []
 beforeEach((context) => {

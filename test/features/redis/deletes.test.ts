@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Rows } from '../../../src/features/redis/store/rows.ts'
-import { put, set } from '../../../tools/testing/store/scene.ts'
+import { put, set } from '../../../src/testing/store/scene.ts'
 import { BASE, beforeNextCommit, COLLECT_ALL, sharedRedis } from './scene.ts'
 
 const { open, admin } = sharedRedis()

@@ -166,7 +166,7 @@ describe('on Redis', () => {
   })
 
   async function registry() {
-    const { RedisRegistry } = await import('../../../src/features/cluster/redis/registry.ts')
+    const { RedisRegistry } = await import('../../../src/cluster/redis/registry.ts')
     const opened = new RedisRegistry({ url: redis!.url }, 'skerry', 'test')
     onTestFinished(() => opened.close())
     await opened.open(1)

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { checkDurability } from '../../../src/features/redis/store/durability.ts'
 import { RedisHealth } from '../../../src/features/redis/store/health.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
-import { merge, seen, set, version } from '../../../tools/testing/store/scene.ts'
+import { merge, seen, set, version } from '../../../src/testing/store/scene.ts'
 import { BASE, code, holdNotices, HOUR_MS, sharedRedis, soon } from './scene.ts'
 
 const { open, admin } = sharedRedis()

@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { Watcher } from '../../../sim/watcher.ts'
+import { Watcher } from '../../../src/sim/watcher.ts'
 import { stampOf } from '../../../src/core/entry.ts'
 import type { Keyspace } from '../../../src/features/redis/store/keyspace.ts'
 import { State } from '../../../src/state/state.ts'
 import { ValueState } from '../../../src/state/values.ts'
 import { Digest } from '../../../src/store/digest.ts'
 import type { Commit, Store } from '../../../src/store/store.ts'
-import { dataAt, merge, put, seen, set, version } from '../../../tools/testing/store/scene.ts'
+import { dataAt, merge, put, seen, set, version } from '../../../src/testing/store/scene.ts'
 import { BASE, code, COLLECT_ALL, holdNotices, HOUR_MS, sharedRedis, soon } from './scene.ts'
 
 const { open, admin } = sharedRedis()

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { skerryError } from '../../../src/core/errors.ts'
 import { Imports, PART_ENTRIES, WATCH_MS } from '../../../src/features/transfer/parts.ts'
-import { version } from '../../../tools/testing/store/scene.ts'
+import { version } from '../../../src/testing/store/scene.ts'
 import { aroundCommits, sharedRedis, soon } from './scene.ts'
 
 const { open } = sharedRedis()

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { skerryError } from '../../../src/core/errors.ts'
 import { Lease } from '../../../src/features/redis/store/lease.ts'
-import { dataAt, merge, said, set, version } from '../../../tools/testing/store/scene.ts'
+import { dataAt, merge, said, set, version } from '../../../src/testing/store/scene.ts'
 import { BASE, HOUR_MS, sharedRedis, soon } from './scene.ts'
 
 const { connected, open, admin } = sharedRedis()

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import type { Entry } from '../../../src/core/entry.ts'
 import type { RedisStore } from '../../../src/features/redis/store/store.ts'
-import { set, version } from '../../../tools/testing/store/scene.ts'
+import { set, version } from '../../../src/testing/store/scene.ts'
 import { HOUR_MS, sharedRedis, soon } from './scene.ts'
 
 const { open } = sharedRedis()

@@ -4,7 +4,7 @@ import {
   type RedisStoreOptions,
   resolveRedisOptions,
 } from '../../../src/features/redis/store/options.ts'
-import type { StorePlace } from '../../../tools/testing/store/scene.ts'
+import type { StorePlace } from '../../../src/testing/store/scene.ts'
 
 let places = 0
 

@@ -2,9 +2,9 @@ import type { Redis } from 'ioredis'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../../src/core/entry.ts'
 import { GATHER_MS } from '../../../src/store/commit/queue.ts'
-import type { VirtualEnv } from '../../../tools/testing/env.ts'
+import type { VirtualEnv } from '../../../src/testing/env.ts'
 import type { Commit } from '../../../src/store/store.ts'
-import { dataAt, put, set, version } from '../../../tools/testing/store/scene.ts'
+import { dataAt, put, set, version } from '../../../src/testing/store/scene.ts'
 import { aroundCommits, beforeNextCommit, code, holdNotices, sharedRedis, soon } from './scene.ts'
 
 const { open, admin } = sharedRedis()

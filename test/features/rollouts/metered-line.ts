@@ -1,4 +1,4 @@
-import { ThinLine } from '../../../sim/thin-line.ts'
+import { ThinLine } from '../../sim/thin-line.ts'
 import { Rollouts } from '../../../src/features/rollouts/rollouts.ts'
 import type { Sync } from '../../../src/sync/sync.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ThinLine } from '../../../sim/thin-line.ts'
+import type { ThinLine } from '../../sim/thin-line.ts'
 import type { Rollouts } from '../../../src/features/rollouts/rollouts.ts'
 import { lineWithSetting } from './metered-line.ts'
 

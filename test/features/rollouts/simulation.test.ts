@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { rolloutScenario } from '../../../sim/rollout.ts'
+import { rolloutScenario } from '../../../src/sim/rollout.ts'
 import { failures, RUNS } from '../../sim/seeds.ts'
 
 const LONG = { timeout: 900_000 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { relocationRows } from '../../../src/features/status/cli/relocation.ts'
+import { relocationRows } from '../../../src/cli/status/relocation.ts'
 import { followerWords } from '../../../src/features/status/verdict.ts'
 
 test.each([

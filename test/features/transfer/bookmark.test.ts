@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Bookmark, type Destination } from '../../../src/features/transfer/cli/import/bookmark.ts'
+import { Bookmark, type Destination } from '../../../src/cli/transfer/import/bookmark.ts'
 import { scratchDir } from '../../cli/command.ts'
 
 const TO = { url: 'http://ada:secret@127.0.0.1:1', epoch: 'e' }

@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { addImport } from '../../../src/features/transfer/cli/import.ts'
+import { addImport } from '../../../src/cli/transfer/import.ts'
 import { createServer, type Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 

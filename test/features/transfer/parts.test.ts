@@ -3,7 +3,7 @@ import { Imports, PART_ENTRIES } from '../../../src/features/transfer/parts.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
-import { put, version } from '../../../tools/testing/store/scene.ts'
+import { put, version } from '../../../src/testing/store/scene.ts'
 import { runningNode } from '../../server/running.ts'
 
 const ENTRIES = Array.from({ length: 2 * PART_ENTRIES + 1 }, (_, at) => version(`a/${at}`, 1, '1'))

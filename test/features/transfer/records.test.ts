@@ -1,8 +1,5 @@
 import { expect, test } from 'vitest'
-import {
-  pathRecords,
-  type RecordOptions,
-} from '../../../src/features/transfer/cli/import/placing.ts'
+import { pathRecords, type RecordOptions } from '../../../src/cli/transfer/import/placing.ts'
 
 /** The line, path and data of each record of a file, or why it is refused. */
 function read(file: string, text: string, options: Partial<RecordOptions> = {}): Promise<string> {

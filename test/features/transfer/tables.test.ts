@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { addImport } from '../../../src/features/transfer/cli/import.ts'
+import { addImport } from '../../../src/cli/transfer/import.ts'
 import { scratchDir } from '../../cli/command.ts'
 
 // Tables as spreadsheets and people save them. A dry run shows what would be imported.

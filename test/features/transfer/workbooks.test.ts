@@ -1,9 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import {
-  pathRecords,
-  type RecordOptions,
-} from '../../../src/features/transfer/cli/import/placing.ts'
+import { pathRecords, type RecordOptions } from '../../../src/cli/transfer/import/placing.ts'
 import { textCell, workbookOf } from './workbooks/workbook.ts'
 
 async function read(bytes: Buffer, options: Partial<RecordOptions> = {}) {

@@ -1,4 +1,4 @@
-// The two scripts that the node adds to an app. They run in browsers; test/features/app/browser.test.ts covers them.
+// The two scripts that the node adds to an app. They run in browsers; test/features/app/browser.long.test.ts covers them.
 
 import { RESERVED_NAMES } from '../../../core/path.ts'
 

@@ -1,0 +1,117 @@
+import { rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { skerryError } from '../../core/errors.ts'
+import { stopRequest } from '../stop.ts'
+import type { Trio } from './divergence.ts'
+import { NodeProcess } from './node.ts'
+import { LinkProxy } from '../../testing/proxy.ts'
+import { Screen } from './screen.ts'
+import { Story } from './story.ts'
+
+export interface DemoFlags {
+  readonly once?: true
+  readonly port: number
+}
+
+export class Demo {
+  readonly #main: string
+  readonly #flags: DemoFlags
+  readonly #screen = new Screen(process.stdout, process.env)
+  readonly #processes: NodeProcess[] = []
+  readonly #nodeFailed: Promise<never>
+  #nodeFails: (error: unknown) => void = () => undefined
+  #proxy: LinkProxy | undefined
+  #dir: string | undefined
+  #stopping = false
+
+  constructor(main: string, flags: DemoFlags) {
+    this.#main = main
+    this.#flags = flags
+    this.#nodeFailed = new Promise((_, reject) => (this.#nodeFails = reject))
+    // A node that ends after the demo must not cause an unhandled rejection.
+    this.#nodeFailed.catch(() => undefined)
+  }
+
+  async run(): Promise<void> {
+    const stop = stopRequest()
+    // Clean up after a second signal or an uncaught error too.
+    process.once('exit', () => this.#cleanUpNow())
+    const interrupted = stop.then(() => {
+      throw skerryError('DEMO_FAILED', 'it was stopped before its end')
+    })
+    try {
+      await Promise.race([this.#play(), interrupted, this.#nodeFailed])
+      if (this.#flags.once !== true) await Promise.race([stop, this.#nodeFailed])
+    } finally {
+      await this.#cleanUp()
+    }
+  }
+
+  async #play(): Promise<void> {
+    const screen = this.#screen
+    screen.title('Skerry: three nodes, real data, and a link that breaks')
+    const nodes = await this.#start()
+    await new Story(screen, nodes, this.#proxy!).run()
+    screen.good('Converged: the three nodes are equal, and nothing that was acknowledged is lost.')
+    if (this.#flags.once !== true) this.#invite(nodes)
+    else screen.line(`Without --once the nodes stay up, with a dashboard at ${nodes.leader.url}`)
+  }
+
+  async #start(): Promise<Trio<NodeProcess>> {
+    this.#screen.step('Start a leader and two nodes: three processes, each with a disk of its own')
+    this.#dir = await mkdtemp(join(tmpdir(), 'skerry-demo-'))
+    const leader = await this.#node('leader', 0)
+    this.#proxy = await LinkProxy.open(leader.url)
+    const [north, south] = await Promise.all([
+      this.#node('north', 1, this.#proxy.url),
+      this.#node('south', 2, this.#proxy.url),
+    ])
+    const through = 'follows the leader, through a proxy that can cut the link'
+    this.#screen.table([
+      ['leader', leader.url, `pid ${leader.pid}`, ''],
+      ['north', north.url, `pid ${north.pid}`, through],
+      ['south', south.url, `pid ${south.pid}`, through],
+    ])
+    return { leader, north, south }
+  }
+
+  #node(name: string, offset: number, leader?: string): Promise<NodeProcess> {
+    if (this.#stopping) throw skerryError('DEMO_FAILED', 'it was stopped before its end')
+    const port = this.#flags.port === 0 ? 0 : this.#flags.port + offset
+    const dir = join(this.#dir!, name)
+    const start = { name, main: this.#main, port, dir, ...(leader && { leader }) }
+    const node = new NodeProcess(start)
+    this.#processes.push(node)
+    node.failed().catch(this.#nodeFails)
+    return node.listening()
+  }
+
+  #invite({ leader, north, south }: Trio<NodeProcess>): void {
+    const screen = this.#screen
+    screen.step('Your turn: the nodes stay up until you press Ctrl-C')
+    screen.table([
+      ['read on the leader', `curl ${leader.url}/countries/FR`],
+      ['write on north', `curl -d '{"name":"Atlantis"}' ${north.url}/countries/XA`],
+      ['read it on south', `curl ${south.url}/countries/XA`],
+      ['delete it there', `curl -X DELETE ${south.url}/countries/XA`],
+      ['list everything', `curl '${north.url}/countries/*'`],
+      ['see the links', `curl ${south.url}/_skerry/status`],
+    ])
+    screen.good(`Open ${leader.url} in a browser to see the dashboard.`)
+  }
+
+  async #cleanUp(): Promise<void> {
+    this.#stopping = true
+    this.#proxy?.close()
+    await Promise.all(this.#processes.map((node) => node.stop()))
+    this.#cleanUpNow()
+  }
+
+  #cleanUpNow(): void {
+    this.#stopping = true
+    for (const node of this.#processes) node.kill()
+    if (this.#dir !== undefined) rmSync(this.#dir, { recursive: true, force: true })
+  }
+}

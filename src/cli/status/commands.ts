@@ -1,0 +1,279 @@
+import type { Command } from 'commander'
+import type { Item } from '../../features/status/item.ts'
+import { type Verdict, verdictOf } from '../../features/status/verdict.ts'
+import type { NodeStatus } from '../../index.ts'
+import { count } from '../output.ts'
+import { fileWords } from '../../features/status/words.ts'
+import { relocationRows } from './relocation.ts'
+import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
+import { table } from '../table.ts'
+
+interface StatusFlags extends RemoteFlags {
+  readonly json?: true
+  readonly check?: true
+}
+
+type SyncStatus = NodeStatus['sync']
+
+/** The maximum number of lost conflicts that `skerry status` prints; `--json` lists more. */
+const MAX_OVERRULED = 5
+
+/** An empty status, used for nodes built without support for the pivot HTTP replication protocol. */
+const NO_PIVOT: PivotStatus = { nodes: [], leaders: [] }
+
+export function addStatus(program: Command): void {
+  addRemoteFlags(program.command('status'))
+    .description('show what is wrong in the fleet, how a node is and how its links are')
+    .option('--check', 'print only what needs attention, and exit with 1 if there is anything')
+    .option('--json', 'print what GET /_skerry/status answers, as it is')
+    .action(showStatus)
+}
+
+async function showStatus(flags: StatusFlags): Promise<void> {
+  const text = await new Remote(flags).text('GET', '/_skerry/status')
+  const status = JSON.parse(text) as NodeStatus
+  const now = new Date()
+  const verdict = verdictOf(status, now.getTime(), (ms) => momentOf(new Date(ms), now))
+  const words = flags.check === true ? [] : ['', ...statusLines(status)]
+  const shown = flags.json === true ? text : [...verdictLines(verdict), ...words].join('\n')
+  process.stdout.write(`${shown}\n`)
+  if (flags.check === true && verdict.items.length > 0) process.exitCode = 1
+}
+
+/** Lists each version of the app, with the nodes that serve it. */
+function appRows({ app, fleet = [] }: NodeStatus): string[][] {
+  const versions = new Set(fleet.flatMap((node) => node.app ?? []))
+  const rows = [...versions].map((version) => {
+    const ids = fleet.filter((node) => node.app === version).map(({ id }) => id)
+    return ['app', `${version} at ${ids.join(', ')}`]
+  })
+  return app?.problem === undefined ? rows : [...rows, ['app', `not updated: ${app.problem}`]]
+}
+
+function statusLines(status: NodeStatus): string[] {
+  const { id, version, url, ready, durable, seq, uptimeMs, sync, pivot = NO_PIVOT } = status
+  // Older nodes lack these fields.
+  const { accessErrors = [], damagedCount = 0, deferred = 0, diskError, lostWrites } = status
+  const state = ready ? 'ready' : 'not ready'
+  const disk = durable ? 'on disk' : 'in memory only'
+  return [
+    ...table([
+      ['node', `${id} at ${url}, Skerry ${version}`],
+      ['state', `${state}, up ${uptime(uptimeMs)}, data ${disk}, ${count(seq, 'change')} so far`],
+      ['shares', sync.keys.join(' ')],
+      ...appRows(status),
+      ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
+      ...decisionRows(sync),
+      // Older nodes lack this field.
+      ...(status.overruled ?? []).slice(0, MAX_OVERRULED).map(({ path, writtenMs, members }) => {
+        const part = members === undefined ? '' : ` ${JSON.stringify(members)}`
+        return ['overruled', `${path}${part}, written ${new Date(writtenMs).toISOString()}`]
+      }),
+      ...(status.belowZero ?? []).map(({ path, member, value }) => {
+        return ['below 0', `${path}: ${JSON.stringify(member)} is ${value}`]
+      }),
+      ...(status.inDoubt ?? []).map(({ path, member }) => {
+        return ['in doubt', `${path}: ${JSON.stringify(member)} may be wrong; take stock`]
+      }),
+      ...relocationRows(sync),
+      ...accessErrors.map((error) => ['not read', error]),
+      ...(deferred === 0 ? [] : [['deferred', `${count(deferred, 'version')} stamped ahead`]]),
+      ...(diskError === undefined ? [] : [['disk', diskError]]),
+      ...(damagedCount === 0 ? [] : [['damaged', `${count(damagedCount, 'record')} on the disk`]]),
+      ...(lostWrites === undefined ? [] : [['lost', `acknowledged writes: ${lostWrites}`]]),
+    ]),
+    ...table([
+      ...sync.links.map((link) => linkRow(link, sync)),
+      ...sync.waiting.map(waitingRow),
+      ...pivotRows(pivot),
+    ]),
+    ...table(sync.peers.filter(({ linked }) => !linked).map(knownRow)),
+    ...lagLines(sync, pivot),
+    ...table(trafficRows(sync)),
+  ]
+}
+
+function decisionRows({ withheld, conflicts, links, clones }: SyncStatus): string[][] {
+  const rows: string[][] = []
+  // Older nodes report neither `clones` nor `unaccepted`.
+  for (const { peer, holders } of clones ?? []) rows.push(['runs twice', cloneFact(peer, holders)])
+  for (const { peer = 'unknown', unaccepted } of links) {
+    if (unaccepted?.count)
+      rows.push(['not taken', `${count(unaccepted.count, 'version')}, by ${peer}`])
+  }
+  if (withheld > 0) rows.push(['withheld', `${count(withheld, 'version')}; see skerry withheld`])
+  if (conflicts > 0) rows.push(['conflicts', `${count(conflicts, 'version')} overruled unseen`])
+  return rows
+}
+
+function cloneFact(peer: string, holders: SyncStatus['clones'][number]['holders']): string {
+  const places = holders.map(({ address = 'an unknown address', linked }) => {
+    return `${linked ? 'linked' : 'refused'} at ${address}`
+  })
+  return `${peer}: ${places.join(', ')}`
+}
+
+function knownRow(known: SyncStatus['peers'][number]): string[] {
+  const { peer, durable, forgotten, sinceMs, endedMs = sinceMs, lag, withheld } = known
+  const [since, ended] = [sinceMs, Math.max(sinceMs, endedMs)].map((ms) =>
+    new Date(ms).toISOString(),
+  )
+  const facts = [forgotten ? `forgotten on ${since}` : `last linked on ${ended}`]
+  if (!durable) facts.push('in memory only')
+  if (lag.length > 0) facts.push(lagFact(lag))
+  if (withheld > 0) facts.push(withheldFact(withheld))
+  return ['known', peer, facts.join(', ')]
+}
+
+function linkRow(link: SyncStatus['links'][number], { peers }: SyncStatus): string[] {
+  const { peer = 'unknown', url, leads, open, repairing, refused, clockOffsetMs } = link
+  const known = peers.find((one) => one.peer === link.peer)
+  const lag = lagFact(known?.lag ?? [])
+  // Omit "has all" during a repair: it would suggest that this node is complete too.
+  const facts = [open ? 'open' : 'greeting', ...(repairing && lag === 'has all' ? [] : [lag])]
+  if (repairing !== undefined) {
+    facts.push(`repairing ${repairing.key}: ${repairing.done} of ${repairing.total}`)
+  }
+  if (known?.withheld) facts.push(withheldFact(known.withheld))
+  if (refused.count > 0) facts.push(`${count(refused.count, 'entry', 'entries')} refused`)
+  // Older nodes lack this field.
+  if (link.oversized?.count) {
+    facts.push(`${count(link.oversized.count, 'entry', 'entries')} too large for its version`)
+  }
+  if (link.unsupportedPaths?.count) {
+    facts.push(`${count(link.unsupportedPaths.count, 'path')} that its version does not take`)
+  }
+  if (clockOffsetMs !== undefined) facts.push(`clock ${Math.round(clockOffsetMs)} ms off`)
+  return [
+    leads ? 'leader' : 'peer',
+    `${peer}${url === undefined ? '' : ` at ${url}`}`,
+    facts.join(', '),
+  ]
+}
+
+function withheldFact(versions: number): string {
+  return `${count(versions, 'version')} of it withheld`
+}
+
+function waitingRow({ url, leads, failures, lastError }: SyncStatus['waiting'][number]): string[] {
+  // Drop the error's prefix, which the row has already.
+  const why = lastError === undefined ? '' : `, ${lastError.replace(`no link to '${url}': `, '')}`
+  return [leads ? 'leader' : 'peer', url, `no link, ${count(failures, 'attempt')} failed${why}`]
+}
+
+/** Formats a duration in its two largest units: `93784000` → `1 d 2 h`. */
+function uptime(ms: number): string {
+  const seconds = Math.floor(ms / 1000)
+  const units: [number, string][] = [
+    [Math.floor(seconds / 86_400), 'd'],
+    [Math.floor(seconds / 3600) % 24, 'h'],
+    [Math.floor(seconds / 60) % 60, 'min'],
+    [seconds % 60, 's'],
+  ]
+  const first = units.findIndex(([n]) => n > 0)
+  const shown = first === -1 ? units.slice(-1) : units.slice(first, first + 2)
+  return shown.map(([n, unit]) => `${n} ${unit}`).join(' ')
+}
+
+type Lag = SyncStatus['peers'][number]['lag'][number]
+
+/** The maximum number of rows about replication lag that `skerry status` prints; `--json` lists all. */
+const MAX_LAG_ROWS = 100
+
+function lagFact(lag: readonly Lag[]): string {
+  const entries = lag.reduce((sum, one) => sum + one.entries, 0)
+  const more = lag.some((one) => one.more)
+  if (entries === 0) return more ? 'lacks what was not counted yet' : 'has all'
+  const seconds = Math.max(...lag.map((one) => one.seconds))
+  return `lacks ${lagFigures({ entries, seconds, more })}`
+}
+
+function lagFigures({ entries, seconds, more }: Omit<Lag, 'key'>): string {
+  const changes = more ? `${entries} or more changes` : count(entries, 'change')
+  return `${changes}, the oldest written ${uptime(seconds * 1000)} ago`
+}
+
+/** Formats the replication lag per path or glob. Skips peers that replicate only one path or glob. */
+function lagLines(sync: SyncStatus, pivot: PivotStatus): string[] {
+  const peers = sync.peers.map(({ peer, lag }) => ({ peer, lag }))
+  const nodes = pivot.nodes.map(({ address, lag }) => ({ peer: address, lag }))
+  const rows = [...peers, ...nodes]
+    .filter(({ lag }) => lag.length > 1)
+    .flatMap(({ peer, lag }) => {
+      const lacking = lag.filter(({ entries }) => entries > 0)
+      return lacking.map((one) => [`${peer} lacks`, one.key, lagFigures(one)])
+    })
+  const lines = table(rows.slice(0, MAX_LAG_ROWS))
+  if (rows.length > MAX_LAG_ROWS) lines.push(`and ${rows.length - MAX_LAG_ROWS} more; see --json`)
+  return lines
+}
+
+/** Formats one row per metered (pay-per-byte) connection: its traffic, and its three costliest paths or globs. */
+function trafficRows({ links, traffic }: SyncStatus): string[][] {
+  const sum = (days: readonly number[]) => days.reduce((total, bytes) => total + bytes, 0)
+  const kB = (bytes = 0) => `${Math.ceil(bytes / 1000).toLocaleString('en-GB')} kB`
+  const metered = new Set(links.filter((link) => link.metered).map(({ peer }) => peer))
+  // Older nodes lack this field.
+  return (traffic ?? [])
+    .filter(({ peer }) => metered.has(peer))
+    .map(({ peer, days, keys }) => {
+      const costliest = keys.toSorted((a, b) => sum(b.days) - sum(a.days)).slice(0, 3)
+      const byKey = costliest.map(({ key, days }) => `${key} ${kB(sum(days))}`).join(', ')
+      return ['metered', peer, `${kB(days[0])} today, ${kB(sum(days))} in 31 days: ${byKey}`]
+    })
+}
+
+type PivotStatus = Pick<NodeStatus['pivot'], 'nodes' | 'leaders'>
+
+function pivotRows({ nodes, leaders }: PivotStatus): string[][] {
+  return [
+    ...nodes.map(({ address, healthy, compatible, reason, lag, lastCheck }) => {
+      const state = healthy && compatible ? 'healthy' : reason
+      const checked = lastCheck === null ? '' : `, checked on ${lastCheck}`
+      return ['pivot node', address, `${state}, ${lagFact(lag)}${checked}`]
+    }),
+    ...leaders
+      .filter(({ active, keys }) => active || keys.some(({ lag }) => lag.entries > 0))
+      .flatMap(leaderRows),
+  ]
+}
+
+function leaderRows({
+  leader,
+  keys,
+  lastError,
+  lastCheck,
+}: PivotStatus['leaders'][number]): string[][] {
+  return keys.map(({ key, lag, rewound, undeliverable }) => {
+    const facts = [`${key}: ${lagFact([lag])}`]
+    if (rewound) facts.push('the leader lost entries and gets them again')
+    if (undeliverable.count > 0) facts.push(`${undeliverable.count} undeliverable`)
+    if (lastError !== null) facts.push(lastError)
+    if (lastCheck !== null) facts.push(`checked on ${lastCheck}`)
+    return ['pivot leader', leader, facts.join(', ')]
+  })
+}
+
+/** The maximum number of problems that `skerry status` prints. Its headline still counts all. */
+const MAX_ITEMS = 20
+
+function verdictLines({ headline, tally, items }: Verdict): string[] {
+  const lines = [`${headline}. ${tally}`, ...items.slice(0, MAX_ITEMS).flatMap(itemLines)]
+  if (items.length > MAX_ITEMS) lines.push(`and ${items.length - MAX_ITEMS} more`)
+  return lines
+}
+
+function itemLines({ urgency, node, says, advice, command }: Item): string[] {
+  return [
+    `${urgency.padEnd(5)}  ${node === undefined ? '' : `${node} `}${says}`,
+    `       ${advice}${command === undefined ? '' : ` (${command})`}`,
+  ]
+}
+
+/** Formats a time as `13:52` if it is today, else as `3 Dec`. */
+function momentOf(at: Date, now: Date): string {
+  if (at.toDateString() !== now.toDateString()) {
+    return at.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })
+  }
+  return at.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })
+}

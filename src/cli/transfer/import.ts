@@ -1,0 +1,135 @@
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { skerryError } from '../../core/errors.ts'
+import { Bookmark } from './import/bookmark.ts'
+import { batchesOf } from './import/batches.ts'
+import { ImportRequests } from './import/requests.ts'
+import { count } from '../output.ts'
+import { Progress } from '../progress.ts'
+import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
+import { isEncoding } from './import/encoding.ts'
+
+interface RecordFlags {
+  readonly id?: string
+  readonly encoding?: string
+  readonly sheet?: string
+  readonly columns?: readonly string[]
+  readonly number?: readonly string[]
+  readonly decimal?: string
+  readonly delimiter?: string
+  readonly skipLines?: readonly string[]
+  readonly allRows?: true
+  readonly dryRun?: true
+}
+
+interface ImportFlags extends RemoteFlags, RecordFlags {
+  readonly key?: readonly string[]
+  readonly into?: string
+}
+
+const RECORD_FLAGS = {
+  ...{ id: '--id', encoding: '--encoding', sheet: '--sheet', columns: '--columns' },
+  ...{ number: '--number', decimal: '--decimal', allRows: '--all-rows', dryRun: '--dry-run' },
+  ...{ delimiter: '--delimiter', skipLines: '--skip-lines' },
+} as const satisfies Record<keyof RecordFlags, string>
+
+const DECIMAL_SEPARATORS = ['.', ',']
+
+export function addImport(program: Command): void {
+  addRemoteFlags(program.command('import'))
+    .description('merge what export wrote into a node, or write records of your own: see --into')
+    .argument('<file>', 'also compressed by gzip; - for stdin')
+    .option('--key <path...>', 'of what export wrote, only what these paths or globs cover')
+    .option(
+      '--into <glob>',
+      "take JSON, CSV, TSV or .xlsx of your own, one entry a record, such as 'users/*'; " +
+        "'*' takes a json-server file",
+    )
+    .option('--id <field>', 'with --into: the field with the id; by default id, else a fresh index')
+    .option(
+      '--columns <names>',
+      'of a table: take only these fields; price:number is a number',
+      list,
+    )
+    .option('--number <names>', 'of a table: make numbers of these fields', list)
+    .addOption(
+      new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(
+        DECIMAL_SEPARATORS,
+      ),
+    )
+    .option('--all-rows', 'of a table: also take rows that look like units or totals')
+    .option('--skip-lines <lines>', 'of a table: leave out these lines, such as 2,last', list)
+    .option(
+      '--delimiter <sign>',
+      "of CSV: what stands between fields, such as ';' or tab",
+      delimiterNamed,
+    )
+    .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
+    .option('--encoding <name>', 'how the text is written, such as windows-1250', encodingNamed)
+    .option('--dry-run', 'with --into: check the file and print the entries, write nothing')
+    .action(importFrom)
+}
+
+async function importFrom(file: string, flags: ImportFlags): Promise<void> {
+  const { into, key, dryRun } = flags
+  if (into === undefined) {
+    for (const [name, flag] of Object.entries(RECORD_FLAGS)) {
+      const value = flags[name as keyof RecordFlags]
+      if (value !== undefined)
+        throw skerryError('OPTION_INVALID', flag, value, 'it goes with --into')
+    }
+    return mergeFrom(file, flags)
+  }
+  if (key !== undefined) {
+    throw skerryError('OPTION_INVALID', '--key', key, 'it does not go with --into')
+  }
+  const { importRecords } = await import('./import/records.ts')
+  await importRecords(file, { ...flags, into }, dryRun ? undefined : new Remote(flags))
+}
+
+function list(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, ...text.split(',').map((name) => name.trim())]
+}
+
+function delimiterNamed(text: string): string {
+  if (text === 'tab' || text === '\\t') return '\t'
+  if (/^[^"\r\n]$/u.test(text)) return text
+  throw new InvalidArgumentError("give one character, such as ';', or the word tab.")
+}
+
+function encodingNamed(text: string): string {
+  if (isEncoding(text)) return text
+  throw new InvalidArgumentError('give one such as utf-8, windows-1250, windows-1252 or shift_jis.')
+}
+
+async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
+  const remote = new Remote(flags)
+  const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
+  const requests = new ImportRequests(remote, withQuery('/_skerry/import', { key: flags.key }))
+  const progress = new Progress('lines', undefined)
+  let [entries, changed] = [0, 0]
+  try {
+    for await (const merged of requests.merge(batchesOf(file, bookmark?.lines ?? 0), file)) {
+      entries += merged.entries
+      changed += merged.changed
+      await bookmark?.move(merged.upTo)
+      progress.reach(merged.upTo)
+    }
+  } catch (error) {
+    await bookmark?.save()
+    throw error
+  } finally {
+    progress.end()
+  }
+  await bookmark?.remove()
+  process.stderr.write(`${count(entries, 'entry', 'entries')} imported, ${changed} of them new\n`)
+}
+
+async function bookmarkOf(file: string, remote: Remote, { key }: ImportFlags): Promise<Bookmark> {
+  // A token may import without the right to read the status. Any other error comes again from the import itself.
+  const epoch = await epochOf(remote).catch(() => undefined)
+  return Bookmark.of(file, { url: remote.url, epoch, ...(key && { key }) })
+}
+
+async function epochOf(remote: Remote): Promise<string> {
+  return (JSON.parse(await remote.text('GET', '/_skerry/status')) as { epoch: string }).epoch
+}

@@ -1,0 +1,109 @@
+import { skerryError } from '../../../core/errors.ts'
+import { type Decoded, decodedFile } from './encoding.ts'
+import { csvLines } from './csv.ts'
+import { unguarded } from '../csv-cell.ts'
+import { isExport } from './layout.ts'
+import { assertNoPrintout } from './printouts.ts'
+import { lineFault, type Row, type TableLine } from './row.ts'
+import { type TableOptions, tableRows } from './table.ts'
+
+export interface ReadOptions extends Omit<TableOptions, 'favoursPoint'> {
+  readonly encoding?: string | undefined
+  readonly delimiter?: string | undefined
+  /** The sheet of a workbook; by default the only visible one that is not empty. */
+  readonly sheet?: string | undefined
+}
+
+/** The flags that mean something only for one kind of file. */
+const FLAGS = [
+  ['columns', '--columns', 'a table'],
+  ['number', '--number', 'a table'],
+  ['decimal', '--decimal', 'a table'],
+  ['allRows', '--all-rows', 'a table'],
+  ['skipLines', '--skip-lines', 'a table'],
+  ['delimiter', '--delimiter', 'CSV'],
+  ['sheet', '--sheet', 'a workbook'],
+  ['encoding', '--encoding', 'a text file'],
+] as const
+
+/**
+ * Reads a table into rows, or returns the text of a JSON file.
+ * @throws SKERRY_FILE_INVALID, SKERRY_OPTION_INVALID
+ */
+export async function contentsOf(
+  bytes: Buffer,
+  file: string,
+  reading: ReadOptions,
+): Promise<readonly Row[] | string> {
+  if (isWorkbook(bytes, file)) {
+    assertFlagsFit(reading, 'a table', 'a workbook')
+    const { sheetLines } = await import('./workbook/workbook.ts')
+    const lines = await sheetLines(bytes, file, reading.sheet)
+    return tableRows(isExport(lines[0]!) ? withoutGuards(lines, reading) : lines, file, reading)
+  }
+  const { text, page } = textIn(bytes, file, reading.encoding)
+  if (page !== undefined) {
+    reading.note(`the file is no UTF-8 and was read as ${page}; --encoding names another page`)
+  }
+  if (text.trim() === '') throw lineFault(file, 1, 'the file is empty')
+  if (isJson(text, file)) {
+    assertFlagsFit(reading, 'a text file')
+    return text
+  }
+  assertFlagsFit(reading, 'a text file', 'a table', 'CSV')
+  if (reading.delimiter === undefined) assertNoPrintout(text, file)
+  const { lines, delimiter } = csvLines(text, file, reading.delimiter)
+  // Programs that write decimal commas put semicolons between fields.
+  const favoursPoint = delimiter === ',' || (delimiter === '\t' && lines.some(isExport))
+  return tableRows(withoutGuards(lines, reading), file, { ...reading, favoursPoint })
+}
+
+function assertFlagsFit(reading: ReadOptions, ...kinds: (typeof FLAGS)[number][2][]): void {
+  for (const [name, flag, kind] of FLAGS) {
+    if (reading[name] === undefined || kinds.includes(kind)) continue
+    throw skerryError('OPTION_INVALID', flag, reading[name], `it goes with ${kind}`)
+  }
+}
+
+/** Removes the apostrophes that keep a spreadsheet from running texts as formulas. */
+function withoutGuards(lines: readonly TableLine[], { note }: ReadOptions): readonly TableLine[] {
+  const first = lines.find(({ cells }) => cells.some((cell) => unguarded(cell) !== cell))
+  if (first === undefined) return lines
+  note(
+    `an apostrophe before =, +, - or @ only marks a text and is removed, first in line ${first.line}`,
+  )
+  return lines.map((line) => ({ ...line, cells: line.cells.map(unguarded) }))
+}
+
+function isJson(text: string, file: string): boolean {
+  // Entries may be under any name, as after `skerry export - > all.csv`.
+  if (/^(\[\s*)?\{"[^"]*":/.test(text)) return true
+  if (/\.(csv|tsv)(\.gz)?$/i.test(file)) return false
+  return /\.(json|ndjson|jsonl)(\.gz)?$/i.test(file) || /^\s*[[{]/.test(text)
+}
+
+function textIn(bytes: Buffer, file: string, encoding: string | undefined): Decoded {
+  let decoded: Decoded
+  try {
+    decoded = decodedFile(bytes, encoding)
+  } catch (error) {
+    throw lineFault(file, 1, (error as Error).message)
+  }
+  if (!decoded.text.includes('\0')) return decoded
+  throw lineFault(file, 1, 'it is no text; save it as CSV, JSON or .xlsx')
+}
+
+/**
+ * True if the bytes look like an .xlsx file.
+ * @throws SKERRY_FILE_INVALID for .xls or password-protected files
+ */
+function isWorkbook(bytes: Buffer, file: string): boolean {
+  if (bytes.subarray(0, 4).equals(Buffer.from('d0cf11e0', 'hex'))) {
+    throw lineFault(
+      file,
+      1,
+      'it is an old workbook (.xls) or has a password; save it as .xlsx or CSV',
+    )
+  }
+  return bytes.subarray(0, 4).toString('latin1') === 'PK\x03\x04'
+}

@@ -1,0 +1,138 @@
+import { messageOf } from '../../../core/errors.ts'
+import { elementsIn, jsonKind, membersIn } from '../../../core/json.ts'
+import { lastSegment } from '../../../core/path.ts'
+import { assertNoDeletion, assertNoSqlEntries } from './printouts.ts'
+import { lineFault, type Row } from './row.ts'
+
+/** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
+const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
+const ALLOWED_ENTRY_MEMBERS = new Set([...REQUIRED_ENTRY_MEMBERS, 'index', 'origin', 'by', 'via'])
+
+/**
+ * Reads the records of a JSON array, an object of records, or NDJSON.
+ * @throws SKERRY_FILE_INVALID naming the line
+ */
+export function jsonRows(text: string, file: string): Row[] {
+  const isNamed = /\.(ndjson|jsonl)(\.gz)?$/i.test(file)
+  if (isNdjson(text) || (isNamed && !isArray(text))) return lineRows(text, file)
+  assertWhole(text, file)
+  if (jsonKind(text) === 'array') {
+    assertNoSqlEntries(elementsIn(text), file)
+    return elementRows(text, 1)
+  }
+  if (jsonKind(text) !== 'object') throw lineFault(file, 1, 'an array or object is expected')
+  const members = membersIn(text)
+  if (isEntry(members)) return [rowOf(text, 1)]
+  return memberRows(text).map((row) => {
+    if (jsonKind(row.data) === 'object') return row
+    const advice = "put a single record into [ ]; with --into '*' members may be collections"
+    throw lineFault(file, row.line, `'${row.key}' is no record; ${advice}`)
+  })
+}
+
+/**
+ * Splits a json-server database, an object of named collections, into its members; undefined for any other JSON.
+ * @throws SKERRY_FILE_INVALID naming the line
+ */
+export function collectionsIn(text: string, file: string): Row[] | undefined {
+  if (jsonKind(text) !== 'object' || isNdjson(text)) return undefined
+  assertWhole(text, file)
+  return isEntry(membersIn(text)) ? undefined : memberRows(text)
+}
+
+/** Splits an array into rows with line numbers; the array begins at `line`. */
+export function elementRows(text: string, line: number): Row[] {
+  const lineAt = lineCounter(text, line)
+  return elementsIn(text).map((element) => rowOf(element, lineAt(element)))
+}
+
+function memberRows(text: string): Row[] {
+  const lineAt = lineCounter(text, 1)
+  return [...membersIn(text)].map(([key, data]) => ({ key, data, line: lineAt(data) }))
+}
+
+function lineRows(text: string, file: string): Row[] {
+  const rows: Row[] = []
+  for (const [at, line] of text.split('\n').entries()) {
+    if (line.trim() === '') continue
+    const fault = faultOf(line)
+    if (fault !== undefined) throw lineFault(file, at + 1, fault)
+    const row = rowOf(line.trim(), at + 1)
+    assertNoDeletion(row, file)
+    rows.push(row)
+  }
+  return rows
+}
+
+/** Makes a row of a JSON value. An exported entry is unwrapped to its data. */
+function rowOf(text: string, line: number): Row {
+  const members = jsonKind(text) === 'object' ? membersIn(text) : undefined
+  if (members === undefined || !isEntry(members)) return { line, data: text }
+  const key = lastSegment(JSON.parse(members.get('path')!) as string)
+  return { line, data: members.get('data')!, key }
+}
+
+function isEntry(members: ReadonlyMap<string, string>): boolean {
+  return (
+    REQUIRED_ENTRY_MEMBERS.every((name) => members.has(name)) &&
+    [...members.keys()].every((name) => ALLOWED_ENTRY_MEMBERS.has(name)) &&
+    jsonKind(members.get('path')!) === 'string'
+  )
+}
+
+/** Detects NDJSON: true if the first line is valid JSON by itself, and more lines follow. */
+function isNdjson(text: string): boolean {
+  const [first = '', second] = text.split('\n').filter((line) => line.trim() !== '')
+  return second !== undefined && faultOf(first) === undefined
+}
+
+/** True if the whole text is one array, which some programs save as `.ndjson`. */
+function isArray(text: string): boolean {
+  return jsonKind(text) === 'array' && faultOf(text) === undefined
+}
+
+function faultOf(json: string): string | undefined {
+  try {
+    JSON.parse(json)
+    return undefined
+  } catch (error) {
+    return messageOf(error)
+  }
+}
+
+/**
+ * Checks that `text` is valid JSON.
+ * @throws SKERRY_FILE_INVALID with the line number of the first syntax error
+ */
+export function assertWhole(text: string, file: string): void {
+  const fault = faultOf(text)
+  if (fault === undefined) return
+  const lines = text.trimEnd().split('\n')
+  let [sound, broken] = [0, lines.length]
+  while (broken - sound > 1) {
+    const middle = (sound + broken) >> 1
+    if (isJsonPrefix(lines.slice(0, middle).join('\n'))) sound = middle
+    else broken = middle
+  }
+  throw lineFault(file, broken, fault)
+}
+
+/** True if the text is valid JSON, or fails to parse only because it ends too early. */
+function isJsonPrefix(text: string): boolean {
+  const fault = faultOf(text)
+  if (fault === undefined || fault.startsWith('Unexpected end')) return true
+  const position = /at position (\d+)/.exec(fault)
+  return position !== null && Number(position[1]) >= text.length
+}
+
+/** Returns a function that finds the line number of a substring. Call it in the order of the text. */
+function lineCounter(text: string, first: number): (part: string) => number {
+  let [line, at] = [first, 0]
+  return (part) => {
+    const start = text.indexOf(part, at)
+    for (; at < start; at++) if (text[at] === '\n') line++
+    const begins = line
+    for (const end = at + part.length; at < end; at++) if (text[at] === '\n') line++
+    return begins
+  }
+}

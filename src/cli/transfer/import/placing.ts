@@ -1,0 +1,116 @@
+import { jsonKind, membersIn } from '../../../core/json.ts'
+import { isReserved, pathFault } from '../../../core/path.ts'
+import { contentsOf, type ReadOptions } from './contents.ts'
+import { collectionsIn, elementRows, jsonRows } from './json.ts'
+import { lineFault, type Row } from './row.ts'
+
+export interface PathRecord {
+  readonly line: number
+  /** The path to import the record to, or a glob such as `users/*` to store it under a generated id. */
+  readonly path: string
+  readonly data: string
+}
+
+export interface RecordOptions extends ReadOptions {
+  /** The destination of the imported records: a glob whose only `*` is the last segment, such as `users/*`. */
+  readonly into: string
+  /** The name of the field that holds each record's id. Default: `id`, for records that have that field. */
+  readonly id?: string | undefined
+}
+
+/** Leading and trailing blanks and invisible characters, as left by copying from a web page. */
+const ENDS = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu
+
+/**
+ * Reads the records of a user's own file, each with its path.
+ * @throws SKERRY_FILE_INVALID naming the first line that can't be imported
+ */
+export async function pathRecords(
+  bytes: Buffer,
+  file: string,
+  options: RecordOptions,
+): Promise<PathRecord[]> {
+  const assigner = new PathAssigner(file, options)
+  const text = await contentsOf(bytes, file, options)
+  if (typeof text !== 'string') return assigner.all(text)
+  const collections = options.into === '*' ? collectionsIn(text, file) : undefined
+  if (collections === undefined) return assigner.all(jsonRows(text, file))
+  return collections.flatMap((row) => {
+    const path = assigner.pathOf(row.line, '*', row.key!)
+    if (!isCollection(row.data)) return [{ line: row.line, path, data: row.data }]
+    return assigner.all(elementRows(row.data, row.line), `${path}/*`)
+  })
+}
+
+/** True for an array of objects, which json-server treats as a collection. */
+function isCollection(data: string): boolean {
+  return jsonKind(data) === 'array' && elementRows(data, 1).every((row) => isRecord(row.data))
+}
+
+function isRecord(data: string): boolean {
+  return jsonKind(data) === 'object'
+}
+
+class PathAssigner {
+  readonly #file: string
+  readonly #options: RecordOptions
+  readonly #lines = new Map<string, number>()
+
+  constructor(file: string, options: RecordOptions) {
+    this.#file = file
+    this.#options = options
+  }
+
+  all(rows: readonly Row[], into = this.#options.into): PathRecord[] {
+    return rows.map((row) => {
+      const id = this.#idOf(row)
+      const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
+      return { line: row.line, path, data: row.data }
+    })
+  }
+
+  pathOf(line: number, into: string, id: string): string {
+    const path = into.replace(/\*$/, () => id)
+    const fault = id.includes('/') ? 'it has a /' : pathFault(path)
+    const why = fault ?? (isReserved(path) ? 'the node keeps that name for itself' : undefined)
+    if (why === undefined) return path
+    throw lineFault(this.#file, line, `${why}, so the id '${id}' can't stand in a path`)
+  }
+
+  /** Refuses a duplicate path, since one of the two records would be lost. */
+  #claim(line: number, path: string): string {
+    const other = this.#lines.get(path)
+    if (other !== undefined) {
+      throw lineFault(this.#file, line, `'${path}' is the place of line ${other} already`)
+    }
+    this.#lines.set(path, line)
+    return path
+  }
+
+  #idOf({ line, data, key }: Row): string | undefined {
+    const { id: field } = this.#options
+    if (field === undefined && key !== undefined) return key
+    const name = field ?? 'id'
+    const value = isRecord(data) ? memberOf(membersIn(data), name) : undefined
+    const id = value?.startsWith('"') ? (JSON.parse(value) as string).replace(ENDS, '') : undefined
+    if (value === undefined || value === 'null' || id === '') {
+      if (field === undefined) return undefined
+      throw lineFault(this.#file, line, `it has no '${name}' to be its id`)
+    }
+    if (id !== undefined) return id
+    if (jsonKind(value) === 'number') return value
+    throw lineFault(
+      this.#file,
+      line,
+      `its '${name}' is neither text nor a number; name another --id`,
+    )
+  }
+}
+
+/** Finds a member by its exact name, or else by a unique case-insensitive match, such as `ID`. */
+function memberOf(members: ReadonlyMap<string, string>, name: string): string | undefined {
+  const exact = members.get(name)
+  if (exact !== undefined) return exact
+  const alike = [...members.keys()].filter((key) => key.toLowerCase() === name.toLowerCase())
+  return alike.length === 1 ? members.get(alike[0]!) : undefined
+}

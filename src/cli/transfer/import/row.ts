@@ -1,0 +1,34 @@
+import { skerryError } from '../../../core/errors.ts'
+
+export interface Row {
+  /** The record's first line, counted from 1. */
+  readonly line: number
+  /** The record as JSON, with its numbers exactly as written. */
+  readonly data: string
+  /** The id that the file gives the record: its name in a JSON object, or the last segment of an exported path. */
+  readonly key?: string
+}
+
+export interface TableLine {
+  readonly line: number
+  readonly cells: readonly string[]
+  /** The same cells with all that a workbook knows of them. Undefined in CSV. */
+  readonly sheetCells?: readonly (SheetCell | undefined)[]
+  readonly isHidden?: boolean
+}
+
+export interface SheetCell {
+  readonly text: string
+  /** The number behind the text, as JSON. */
+  readonly number?: string
+  /** A warning for the user who imports the cell as text. */
+  readonly remark?: string
+  readonly isMerged?: boolean
+  /** True for a formula whose result is not in the file. */
+  readonly isUncalculated?: boolean
+}
+
+/** Makes the error for an invalid line. */
+export function lineFault(file: string, line: number, why: string): Error {
+  return skerryError('FILE_INVALID', file, line, why)
+}

@@ -1,0 +1,118 @@
+import { joinMembers } from '../../../core/json.ts'
+import { lastSegment } from '../../../core/path.ts'
+import { DATA_HEADING, headingIn, PATH_HEADING } from '../headings.ts'
+import { type Column, chosenColumns, type Fields } from './columns.ts'
+import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
+import { type Decimals, NumberFormat } from './numbers.ts'
+import { assertNoSqlEntries, isJson } from './printouts.ts'
+import { type TableLine, lineFault, type Row } from './row.ts'
+import { looksNumeric, summaryOf } from './summary.ts'
+
+export interface TableOptions extends Fields, LayoutOptions, Decimals {}
+
+/**
+ * Converts each line under the header to a record. Fields are text unless declared otherwise, so `01067` keeps its
+ * zero.
+ * @throws SKERRY_FILE_INVALID naming the line
+ */
+export function tableRows(lines: readonly TableLine[], file: string, options: TableOptions): Row[] {
+  const { header, records } = layoutOf(lines, file, options)
+  if (header === undefined) return []
+  const isOurs = isExport(header)
+  const columns = chosenColumns(columnsIn(header, file), options)
+  const numbers = new NumberFormat(file, options)
+  numbers.learn(records, columns)
+  const rows = records.map((record) => {
+    assertNamed(record, header, file)
+    const present = columns.filter(({ at, type }) => !isOurs || type === 'text' || record.cells[at])
+    const members = present.map(
+      (each) => [each.name, valueOf(record, each, numbers, file)] as const,
+    )
+    return { line: record.line, data: joinMembers(new Map(members)) }
+  })
+  for (const text of summaryOf(records, columns)) options.note(text)
+  if (isOurs) return exportedRows(rows, records, header, file)
+  assertNoSqlEntries(
+    rows.map(({ data }) => data),
+    file,
+  )
+  const id = (options.id ?? 'id').toLowerCase()
+  const numeric = columns.filter(
+    (each) => each.name.toLowerCase() !== id && looksNumeric(records, each),
+  )
+  if (numeric.length > 0) {
+    const names = numeric.map(({ name }) => name).join(', ')
+    options.note(`these look like numbers, but stay text without --number: ${names}`)
+  }
+  return rows
+}
+
+function valueOf(
+  record: TableLine,
+  { name, at, type }: Column,
+  numbers: NumberFormat,
+  file: string,
+): string {
+  // Spreadsheets leave out empty fields at the end of a line.
+  const text = record.cells[at] ?? ''
+  const cell = record.sheetCells?.[at]
+  if (cell?.isUncalculated) {
+    const why = `the formula in '${name}' has no result; recalculate and save it in a spreadsheet program`
+    throw lineFault(file, record.line, why)
+  }
+  if (type === 'number') return cell?.number ?? numbers.read(text, name, record.line)
+  return type === 'json' ? jsonIn(text, name, record.line, file) : JSON.stringify(text)
+}
+
+function jsonIn(text: string, name: string, line: number, file: string): string {
+  // Spreadsheets save these in capitals.
+  if (text === 'TRUE' || text === 'FALSE') return text.toLowerCase()
+  if (isJson(text)) return text.trim()
+  throw lineFault(file, line, `'${name}' holds JSON, where a text needs quotes, but has: ${text}`)
+}
+
+/** Completes the rows of an export by its columns of paths and of data that is no object. */
+function exportedRows(
+  rows: readonly Row[],
+  records: readonly TableLine[],
+  header: TableLine,
+  file: string,
+): Row[] {
+  const [pathAt, dataAt] = [header.cells.indexOf(PATH_HEADING), header.cells.indexOf(DATA_HEADING)]
+  const parents = new Set<string>()
+  return rows.map(({ line, data: members }, at) => {
+    const { [pathAt]: path, [dataAt]: whole } = records[at]!.cells
+    if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
+    const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : members
+    if (!path) return { line, data }
+    parents.add(path.slice(0, path.lastIndexOf('/') + 1))
+    if (parents.size === 1) return { line, data, key: lastSegment(path) }
+    const globs = Array.from(parents, (parent) => `${parent}*`).join(' and ')
+    throw lineFault(
+      file,
+      line,
+      `export each glob by --key, or all to .ndjson: --into would mix ${globs}`,
+    )
+  })
+}
+
+function columnsIn(header: TableLine, file: string): Column[] {
+  const isOurs = isExport(header)
+  const columns = header.cells.flatMap((cell, at): Column[] => {
+    const name = cell.trim()
+    if (name === '') return []
+    if (!isOurs) return [{ at, name, type: 'text' }]
+    return cell === PATH_HEADING || cell === DATA_HEADING ? [] : [{ at, ...headingIn(name) }]
+  })
+  const names = columns.map(({ name }) => name)
+  const twice = names.find((name, at) => names.indexOf(name) !== at)
+  if (twice !== undefined) throw lineFault(file, header.line, `two columns are called '${twice}'`)
+  return columns
+}
+
+function assertNamed({ line, cells }: TableLine, header: TableLine, file: string): void {
+  const unnamed = cells.findIndex((cell, at) => cell !== '' && !header.cells[at]?.trim())
+  if (unnamed < 0) return
+  const where = `the header, which is line ${header.line}`
+  throw lineFault(file, line, `field ${unnamed + 1} has no name in ${where}`)
+}

@@ -1,0 +1,79 @@
+import { skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { Database, DURABLY, literal, reasonOf } from '../../features/postgres/database.ts'
+import { checkSettings } from '../../features/postgres/settings.ts'
+import { SCHEMA, type Verb } from './schema.ts'
+
+/** The size at which a transaction takes no further call. */
+const BATCH_CHARACTERS = 512 * 1024
+const MAX_WAITING = 100_000
+
+interface Call {
+  readonly text: string
+  readonly resolve: (answer: never) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Sends a process's calls to the registry in order. Those that wait share the next round trip and transaction. */
+export class Calls {
+  readonly #database: Database
+  readonly #cluster: string
+  readonly #waiting: Call[] = []
+  #sent: readonly Call[] = []
+  #isSending = false
+  /** False after any failure, since the next connection may reach another database. */
+  #isPrepared = false
+  slots = 0
+  risks: readonly string[] = []
+
+  constructor(url: string, cluster: string, timeoutMs?: number) {
+    this.#database = new Database(url, 'registry', timeoutMs)
+    this.#cluster = cluster
+  }
+
+  /** @throws SKERRY_REGISTRY_UNAVAILABLE */
+  async call<Answer>(verb: Verb, given: object = {}): Promise<Answer> {
+    if (this.slots === 0) throw skerryError('REGISTRY_UNAVAILABLE', 'it is not open yet')
+    if (this.#waiting.length >= MAX_WAITING)
+      throw skerryError('REGISTRY_UNAVAILABLE', 'too many calls wait for it')
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ text: JSON.stringify({ verb, ...given }), resolve, reject })
+      if (!this.#isSending) void this.#drain()
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#fail(new Error('it was closed'))
+    await this.#database.close()
+  }
+
+  async #drain(): Promise<void> {
+    this.#isSending = true
+    while (this.#waiting.length > 0) await this.#send().catch((error: unknown) => this.#fail(error))
+    this.#isSending = false
+  }
+
+  async #send(): Promise<void> {
+    if (!this.#isPrepared) {
+      this.risks = await checkSettings(this.#database)
+      await this.#database.install('clusters', SCHEMA)
+      this.#isPrepared = true
+    }
+    let size = 0
+    const last = this.#waiting.findIndex(({ text }) => (size += text.length) >= BATCH_CHARACTERS)
+    const calls = (this.#sent = this.#waiting.splice(0, last === -1 ? Infinity : last + 1))
+    const batch = literal(`[${calls.map(({ text }) => text).join()}]`)
+    // One message without parameters is one transaction, which commits without another word from this process.
+    const rows = await this.#database.query<{ answer: never }>(
+      `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT ${DURABLY};
+      SELECT answer FROM skerry.cluster_call(${literal(this.#cluster)}, ${this.slots}, ${batch}::jsonb) answer`,
+    )
+    this.#sent = []
+    calls.forEach(({ resolve }, at) => resolve(rows[at]!.answer))
+  }
+
+  #fail(error: unknown): void {
+    this.#isPrepared = false
+    const failure = skerryErrorFrom(error, 'REGISTRY_UNAVAILABLE', reasonOf(error))
+    for (const { reject } of [...this.#sent, ...this.#waiting.splice(0)]) reject(failure)
+  }
+}

@@ -1,0 +1,311 @@
+import { Cluster } from '../cluster.ts'
+import type { EmbeddedRegistry } from '../registry/embedded.ts'
+import type { ClusterEvent, ClusterEventType } from '../view/events.ts'
+import { HttpProber } from '../health/http-prober.ts'
+import type { Reach } from '../http-exchange.ts'
+import type { KeeperMessage, KeeperReply } from '../keepers/messages.ts'
+import type { KeeperHealth } from '../keepers/roll-call.ts'
+import { type Member, probeUrl } from '../member.ts'
+import type { Registry } from '../registry/registry.ts'
+import { ReopeningRegistry } from '../registry/reopening.ts'
+import type { ClusterStatus } from '../status.ts'
+import { backoffSpanMs } from '../../core/backoff.ts'
+import type { CancelTimer, Env } from '../../core/env.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import { Deferred } from '../deferred.ts'
+import { withoutPassword } from '../../features/redis/address.ts'
+import type { DamageHealth } from '../../store/disk-health.ts'
+import type { Logger } from '../../server/log.ts'
+import type { PeerHeaders } from '../../server/trust/credentials.ts'
+import type { PeerTls } from '../../server/access/tls.ts'
+import { addressOf, type ResolvedServerCluster } from './options.ts'
+import { type LocalKeeper, startLocalKeeper } from './local-keeper.ts'
+import { isRegistry, registryClient, keepersIn, ownRegistry } from './registries.ts'
+
+export interface MembershipParts {
+  readonly env: Env
+  readonly logger: Logger
+  readonly options: ResolvedServerCluster
+  /** The directory for the cluster's state, if this node hosts it; undefined to keep it in memory. */
+  readonly directory: string | undefined
+  readonly headers: PeerHeaders
+  readonly tls: PeerTls | undefined
+  readonly reach: Reach | undefined
+}
+
+export interface MembershipStatus extends Partial<ClusterStatus> {
+  readonly name: string
+  /** The address of the cluster's registry, without its password; `own` if this node hosts it, or `custom`. */
+  readonly registry: string
+  /** The state of this node's membership. While `joining`, it has not reached the cluster yet, and keeps retrying. */
+  readonly state: 'joining' | 'joined' | 'left'
+  /** The latest error, such as the reason for a failed join. A connection error is cleared once it is over. */
+  readonly lastError?: string
+  /** The nodes that keep the registry together. Absent unless this node is one of them. */
+  readonly keepers?: readonly KeeperHealth[]
+}
+
+const RETRY_MIN_MS = 250
+const RETRY_MAX_MS = 10_000
+
+const LOGGED = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
+const COUNTED = [...LOGGED, 'rebalanced', 'error'] as const
+
+/** The URL path for health checks of a node. While it returns 503, the node is assigned no work. */
+const HEARTBEAT_PATH = '/readyz'
+
+/**
+ * Manages a node's membership in a cluster. Retries the join in the background while the node
+ * serves its data. A stopped node stays a member, since it is expected back.
+ */
+export class Membership {
+  readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
+  readonly #embedded: EmbeddedRegistry | undefined
+  #keeper: LocalKeeper | undefined
+  readonly #parts: MembershipParts
+  readonly #cluster: Cluster
+  readonly #joined = new Deferred<Cluster>()
+  #hasJoined = false
+  #url = ''
+  #attempts = 0
+  #isConnected = false
+  #lastError: string | undefined
+  #cancelRetry: CancelTimer = () => {}
+  #attempt: Promise<void> = Promise.resolve()
+  #closed = false
+
+  constructor(parts: MembershipParts) {
+    this.#parts = parts
+    const { options, env, directory } = parts
+    if (options.registry === undefined) this.#embedded = ownRegistry(env, directory)
+    this.#cluster = this.#newCluster()
+    this.#cluster.on('error', ({ error }) => this.#noteError(error))
+  }
+
+  /** @throws SKERRY_CLUSTER_JOINING until the node has joined */
+  get cluster(): Cluster {
+    if (this.#hasJoined) return this.#cluster
+    throw this.#joiningError()
+  }
+
+  /** The cluster, even if this node has not joined it yet. Until then, only its method `worker()` may be called. */
+  get uncheckedCluster(): Cluster {
+    return this.#cluster
+  }
+
+  /**
+   * Resolves once the node has joined, however long that takes.
+   * @throws SKERRY_CLUSTER_CLOSED if the node is closed before
+   */
+  joined(): Promise<Cluster> {
+    return this.#joined.promise
+  }
+
+  #joiningError(): Error {
+    return skerryError('CLUSTER_JOINING', this.#lastError ?? 'it has just begun')
+  }
+
+  /**
+   * Returns the cluster registry that this node hosts, for a request from another node. `name` must be the cluster's
+   * name.
+   * @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH, SKERRY_CLUSTER_JOINING
+   */
+  registryFor(name: string): Registry {
+    const { registry } = this.#parts.options
+    const own = this.#embedded ?? this.#keeper?.registry
+    if (!own) throw skerryError('REGISTRY_ELSEWHERE', describeRegistry(registry))
+    if (name !== this.name) throw skerryError('CLUSTER_MISMATCH', 'the name', this.name, name)
+    if (this.#embedded?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
+    return own
+  }
+
+  async receive(name: string, message: KeeperMessage): Promise<KeeperReply> {
+    this.registryFor(name)
+    if (this.#keeper) return this.#keeper.registry.receive(message)
+    throw skerryError('REGISTRY_ELSEWHERE', 'this node keeps one by itself')
+  }
+
+  /** Streams a backup of the registry; undefined if this node does not store the registry. */
+  backup(): AsyncIterable<Uint8Array> | undefined {
+    return this.#embedded?.backup() ?? this.#keeper?.store.backup()
+  }
+
+  get damage(): DamageHealth | undefined {
+    return this.#embedded?.damage ?? this.#keeper?.store.disk?.damage
+  }
+
+  get #id(): string {
+    return this.#parts.options.cluster.id
+  }
+
+  get name(): string {
+    return this.#parts.options.cluster.name
+  }
+
+  /**
+   * Starts joining the cluster. Resolves after the first attempt, even if it failed.
+   * @param url the node's listening address
+   */
+  start(url: string): Promise<void> {
+    this.#url = url
+    this.#attempt = this.#tryToJoin()
+    return this.#attempt
+  }
+
+  async rejoin(): Promise<Member> {
+    return this.#join(this.cluster)
+  }
+
+  status(): MembershipStatus {
+    const { options } = this.#parts
+    const keepers = this.#keeper && { keepers: this.#keeper.registry.health }
+    const about = { name: this.name, registry: describeRegistry(options.registry), ...keepers }
+    const lastError = this.#lastError === undefined ? {} : { lastError: this.#lastError }
+    if (!this.#hasJoined) return { ...about, state: 'joining', ...lastError }
+    const status = this.#cluster.status()
+    const isMember = status.members.some(({ id }) => id === this.#id)
+    return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...status }
+  }
+
+  /**
+   * Announces this node's shutdown, so that its work moves at once instead of after failed health
+   * checks.
+   */
+  async stepAside(): Promise<void> {
+    try {
+      // Resigns first, since a stopping node answers no call of the registry.
+      await this.#keeper?.registry.close()
+      if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
+    } catch (error) {
+      this.#noteError(error)
+    }
+  }
+
+  /** Stops this node's cluster activity, handing over its work and any leadership. The node stays a member. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#cancelRetry()
+    this.#joined.reject(skerryError('CLUSTER_CLOSED'))
+    // Frees the keeper's directory at once, since the cluster may wait long for a registry that is gone.
+    await Promise.all([this.#cluster.destroy(), this.#attempt.then(() => this.#keeper?.close())])
+  }
+
+  async #tryToJoin(): Promise<void> {
+    const { env } = this.#parts
+    this.#attempts++
+    try {
+      this.#keeper ??= await this.#startKeeper()
+      if (!this.#isConnected) await this.#cluster.connect()
+      this.#isConnected = true
+      await this.#join(this.#cluster)
+    } catch (error) {
+      if (this.#closed) return
+      this.#noteError(error)
+      const delayMs = backoffSpanMs(this.#attempts, RETRY_MIN_MS, RETRY_MAX_MS)
+      this.#cancelRetry = env.setTimer(delayMs * (0.5 + env.random() / 2), () => {
+        this.#attempt = this.#tryToJoin()
+      })
+      return
+    }
+    this.#onJoined()
+  }
+
+  /**
+   * Starts this node's copy of a Raft-replicated registry, if its own address is among the
+   * registry's addresses.
+   */
+  async #startKeeper(): Promise<LocalKeeper | undefined> {
+    const { registry, cluster: options } = this.#parts.options
+    if (typeof registry !== 'string') return undefined
+    const keepers = keepersIn(registry)
+    if (keepers.length === 1) return undefined
+    const { address, port } = this.#address
+    const host = new URL(address.includes('://') ? address : `http://${address}`).hostname
+    const own = keepers.find((url) => {
+      const { hostname, port: at, protocol } = new URL(url)
+      return hostname === host && Number(at || (protocol === 'https:' ? 443 : 80)) === port
+    })
+    if (own === undefined) return undefined
+    const failed = (error: unknown): void => this.#noteError(error)
+    return startLocalKeeper({ ...this.#parts, options, failed }, own, keepers)
+  }
+
+  #onJoined(): void {
+    const { logger } = this.#parts
+    const cluster = this.#cluster
+    this.#hasJoined = true
+    this.#lastError = undefined
+    logger.info({ cluster: this.name, id: this.#id }, 'joined the cluster')
+    for (const type of LOGGED) cluster.on(type, (event) => this.#logEvent(event))
+    for (const type of COUNTED) {
+      cluster.on(type, () => this.eventCounts.set(type, this.eventCounts.get(type)! + 1))
+    }
+    this.#joined.resolve(cluster)
+  }
+
+  #newCluster(): Cluster {
+    const { env, options, tls, reach } = this.#parts
+    return new Cluster({
+      env,
+      registry: this.#newRegistry(),
+      prober: new HttpProber(options.probe, {
+        tls,
+        reachFor: (url) => (this.#isOwnProbe(url) ? undefined : reach),
+      }),
+      options: options.cluster,
+      waiting: () => this.#joiningError(),
+      recovered: (message) => {
+        if (message === this.#lastError) this.#lastError = undefined
+      },
+    })
+  }
+
+  #newRegistry(): Registry {
+    const { options, headers, tls } = this.#parts
+    const { cluster, registry = this.#embedded! } = options
+    if (isRegistry(registry)) return registry
+    // Validates the options now, before the first attempt.
+    void registryClient(registry, cluster).close()
+    return new ReopeningRegistry(() => registryClient(registry, cluster, { headers, tls }))
+  }
+
+  /** True if `url` is this node's own health check, which is exempt from network restrictions. */
+  #isOwnProbe(url: string): boolean {
+    return url === probeUrl({ ...this.#address, path: HEARTBEAT_PATH })
+  }
+
+  get #address(): ReturnType<typeof addressOf> {
+    return addressOf(this.#parts.options.advertise ?? this.#url)
+  }
+
+  #join(cluster: Cluster): Promise<Member> {
+    const { zone, region, weight, meta } = this.#parts.options
+    return cluster.join({
+      id: this.#id,
+      ...this.#address,
+      path: HEARTBEAT_PATH,
+      zone,
+      region,
+      weight,
+      meta,
+    })
+  }
+
+  #noteError(error: unknown): void {
+    const message = messageOf(error)
+    if (message !== this.#lastError) this.#parts.logger.warn({ err: error }, 'cluster')
+    this.#lastError = message
+  }
+
+  #logEvent({ type, nodeId }: ClusterEvent): void {
+    this.#parts.logger.info({ type, nodeId }, 'member of the cluster')
+  }
+}
+
+function describeRegistry(registry: ResolvedServerCluster['registry']): string {
+  if (registry === undefined) return 'own'
+  if (typeof registry === 'string') return withoutPassword(registry)
+  if (isRegistry(registry)) return 'custom'
+  const { url, cluster, sentinel } = registry
+  return withoutPassword(url ?? cluster?.join() ?? sentinel?.name ?? 'redis')
+}

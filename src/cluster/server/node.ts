@@ -1,0 +1,66 @@
+import { join } from 'node:path'
+import { reachOf } from '../../server/access/addresses.ts'
+import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
+import { TimeBudget } from '../../server/http/budget.ts'
+import { silent } from '../../server/log.ts'
+import { machineEnv } from '../../server/machine/env.ts'
+import { LocalStore } from '../../store/local.ts'
+import type { StoreEngine } from '../../store/store-engine.ts'
+import { supersedeEpochs } from '../registry/embedded.ts'
+import { RowStore } from '../keepers/row-store.ts'
+import { Membership } from './membership.ts'
+import { clusterMetrics } from './metrics.ts'
+import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
+import { clusterRoutes, operations } from './routes.ts'
+import { streamsOf } from './streams.ts'
+
+/**
+ * Maximum time that a starting node waits to join its cluster. Joining then continues in the
+ * background.
+ */
+const JOIN_MS = 5000
+
+/**
+ * The amount added to fencing tokens after a restore from backup: one year. Tokens are timestamps, so this puts new
+ * ones above all that were issued since the backup.
+ */
+const EPOCHS_AHEAD_MS = 366 * 86_400_000
+
+export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {
+  const { env, options, store, headers, accessControl } = context
+  const { logger = silent, data } = options
+  const membership = new Membership({
+    env,
+    logger,
+    headers,
+    tls: accessControl.peerTls,
+    reach: reachOf(options.allowedPeerNetworks),
+    options: resolveServerCluster(given, store.nodeId),
+    directory: data === undefined ? undefined : join(data, 'cluster'),
+  })
+  return {
+    name: 'cluster',
+    members: { cluster: membership.uncheckedCluster, joined: () => membership.joined() },
+    operations,
+    setup: ({ metrics }) => clusterMetrics(metrics, membership),
+    routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env))),
+    status: () => membership.status(),
+    damage: () => (membership.damage ? [['cluster', membership.damage]] : []),
+    backup() {
+      const registry = membership.backup()
+      return registry ? [['cluster', registry]] : []
+    },
+    start: ({ url }) => new TimeBudget(env, JOIN_MS).within(JOIN_MS, membership.start(url)),
+    leave: () => membership.stepAside(),
+    stop: () => membership.close(),
+  }
+}
+
+/** Raises the fencing token counter of a cluster registry after a restore from backup, so no token is reused. */
+export async function supersedeRegistry(engine: StoreEngine): Promise<void> {
+  const registry = await LocalStore.open(engine, machineEnv)
+  await registry.renewEpoch()
+  await supersedeEpochs(registry, machineEnv, EPOCHS_AHEAD_MS)
+  await new RowStore(registry).markSetBack({ hasHoles: false })
+  await registry.close()
+}

@@ -1,0 +1,68 @@
+import type { Env } from '../../core/env.ts'
+import type { Member } from '../member.ts'
+import type { Session } from '../registry/registry.ts'
+import type { Replica } from '../view/replica.ts'
+import type { Draft, View } from '../view/view.ts'
+
+export function workersOf(sessions: readonly Session[]): Set<string> {
+  return new Set(sessions.map(({ worker }) => worker))
+}
+
+/**
+ * The delay before a member's `hasWorker` flag is written again, if the write had no effect. A server of Skerry 0.1
+ * drops that flag.
+ */
+const RETRY_MS = 60_000
+
+/** Records which cluster members run a worker. The record is shared, so that all processes assign work alike. */
+export class Workforce {
+  readonly #env: Pick<Env, 'monotonicMs'>
+  readonly #replica: Replica
+  #retryAt = 0
+
+  constructor(env: Pick<Env, 'monotonicMs'>, replica: Replica) {
+    this.#env = env
+    this.#replica = replica
+  }
+
+  /**
+   * Sets or clears the `hasWorker` flag in the shared records of the cluster's members.
+   * @param working members with a worker
+   * @param gone members that have lost their worker
+   * @param term the leader's term, if the caller is the leader
+   */
+  async update(
+    working: ReadonlySet<string>,
+    gone: ReadonlySet<string> = new Set(),
+    term?: number,
+  ): Promise<void> {
+    let changed: readonly Member[] = []
+    const draft = (view: View): Draft | undefined => {
+      changed = withNewFlags(view.members.values(), working, gone)
+      return changed.length > 0 ? { members: changed } : undefined
+    }
+    const now = this.#env.monotonicMs()
+    if (now < this.#retryAt || draft(this.#replica.view) === undefined) return
+    await this.#replica.change(draft, term)
+    if (changed.some((member) => this.#isLost(member))) this.#retryAt = now + RETRY_MS
+  }
+
+  #isLost({ id, incarnation, hasWorker }: Member): boolean {
+    const kept = this.#replica.view.members.get(id)
+    return kept?.incarnation === incarnation && (kept.hasWorker ?? false) !== hasWorker
+  }
+}
+
+function withNewFlags(
+  members: Iterable<Member>,
+  working: ReadonlySet<string>,
+  gone: ReadonlySet<string>,
+): Member[] {
+  const changed: Member[] = []
+  for (const member of members) {
+    const { id, hasWorker = false } = member
+    if (!hasWorker && working.has(id)) changed.push({ ...member, hasWorker: true })
+    if (hasWorker && gone.has(id)) changed.push({ ...member, hasWorker: false })
+  }
+  return changed
+}

@@ -1,0 +1,105 @@
+import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
+import { isWellFormed } from '../member.ts'
+import type { Registry } from '../registry/registry.ts'
+import { slotOf } from '../ring/slots.ts'
+
+/** The most work keys in one call of the registry. */
+const KEYS_BATCH = 100_000
+/**
+ * The ratio of hash slots to work keys from which keys are balanced by count. With so few keys, hashing alone would
+ * spread them unevenly.
+ */
+const SLOTS_PER_KEY = 4
+/** The number of hash slots that are read first, as a sample, to estimate how many work keys the cluster has. */
+const SAMPLE = 16
+const SAMPLE_GROWTH = 8
+
+/** The set of work items that a cluster divides among its members. The registry stores their keys by hash slot. */
+export class Workload {
+  readonly #registry: Registry
+  readonly #slots: number
+  readonly #env: Env
+
+  constructor(registry: Registry, slots: number, env: Env) {
+    this.#env = env
+    this.#registry = registry
+    this.#slots = slots
+  }
+
+  add(keys: Iterable<string>): Promise<number> {
+    return this.#inBatches(keys, (batch) => this.#registry.addKeys(batch))
+  }
+
+  remove(keys: Iterable<string>): Promise<number> {
+    return this.#inBatches(keys, (batch) => this.#registry.removeKeys(batch))
+  }
+
+  async of(id: string, owners: readonly string[]): Promise<string[]> {
+    const slots: number[] = []
+    owners.forEach((owner, slot) => {
+      if (owner === id) slots.push(slot)
+    })
+    const keys = await this.#registry.keysIn(slots)
+    // `flat` takes ten times as long.
+    const all: string[] = []
+    for (const some of keys.values()) for (const key of some) all.push(key)
+    return all
+  }
+
+  /**
+   * Lists the hash slots that contain work keys, in ascending order. Returns an empty list if the keys are so many that
+   * hashing alone spreads them evenly.
+   */
+  async usedSlots(): Promise<number[]> {
+    const used: number[] = []
+    let keys = 0
+    for (let from = 0, to = SAMPLE; from < this.#slots; from = to, to *= SAMPLE_GROWTH) {
+      const length = Math.min(to, this.#slots) - from
+      const slots = Array.from({ length }, (_, at) => from + at)
+      const found = await this.#registry.keysIn(slots)
+      for (const slot of slots) {
+        const count = found.get(slot)?.length ?? 0
+        if (count > 0) used.push(slot)
+        keys += count
+      }
+      if (keys * SLOTS_PER_KEY > this.#slots) return []
+    }
+    return used
+  }
+
+  async #inBatches(
+    keys: Iterable<string>,
+    send: (batch: ReadonlyMap<number, readonly string[]>) => Promise<number>,
+  ): Promise<number> {
+    if (typeof keys === 'string') {
+      throw skerryError('OPTION_INVALID', 'keys', keys, 'a string is one key; give a list of keys')
+    }
+    const all = [...keys]
+    const batches = await groupBySlot(all, this.#slots, new TimeSlice(this.#env))
+    let sum = 0
+    for (const batch of batches) sum += await send(batch)
+    return sum
+  }
+}
+
+/** Validates work keys, and splits them into batches that are grouped by hash slot. */
+async function groupBySlot(
+  keys: readonly string[],
+  slots: number,
+  slice: TimeSlice,
+): Promise<Map<number, string[]>[]> {
+  const batches: Map<number, string[]>[] = []
+  for (const [at, key] of keys.entries()) {
+    if (typeof key !== 'string' || !isWellFormed(key)) throw skerryError('WORK_KEY_INVALID', key)
+    if (at % KEYS_BATCH === 0) batches.push(new Map())
+    if (at % 1024 === 1023 && slice.isOver) await slice.next()
+    const slot = slotOf(key, slots)
+    const groups = batches.at(-1)!
+    const group = groups.get(slot)
+    if (group) group.push(key)
+    else groups.set(slot, [key])
+  }
+  return batches
+}

@@ -1,0 +1,424 @@
+import { skerryError, type SkerryError } from '../core/errors.ts'
+import type { LocalNode } from './peers/attempt.ts'
+import { ReplicaSender } from './put/replica-sender.ts'
+import type { CommitLevel } from './placement/commit.ts'
+import { Emitter } from '../cluster/emitter.ts'
+import { quoted } from '../core/errors/excerpt.ts'
+import {
+  type ConsumeOptions,
+  type Consumer,
+  Consumers,
+  type EventHandler,
+} from './reading/consumer.ts'
+import { Nodes } from './reading/nodes.ts'
+import { wallMs } from './log/key.ts'
+import { Records } from './log/records.ts'
+import { MemoryEngine } from '../store/memory.ts'
+import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from './options.ts'
+import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
+import { assertBatch } from './put/batch.ts'
+import { Puts, type PutCounts } from './put/puts.ts'
+import {
+  type Caller,
+  Reader,
+  type ScanOptions,
+  type StoredEvent,
+  type StoredText,
+} from './reading/reader.ts'
+import type { RepairReport } from './placement/census.ts'
+import { ReplicaPlaces } from './placement/replica-places.ts'
+import { Retention } from './retention/retention.ts'
+import type { UnderReplicated } from './repair/under-replicated.ts'
+import {
+  eventText,
+  isDroppingStore,
+  isReplicaStore,
+  type EventStorage,
+  type ReplicaStore,
+} from './peers/storage.ts'
+import type { RepairOptions } from './repair/sweep.ts'
+import type { CoordinatorEvents, CoordinatorStatus } from './status.ts'
+import { AntiEntropy } from './repair/anti-entropy.ts'
+import type { PutRequest, PutResult } from './put/write.ts'
+
+export type PutCallback = (error?: SkerryError, result?: PutResult) => void
+
+/**
+ * Replicates immutable events to peers, and maintains their replication factor. Created by `createCoordinator`.
+ *
+ * A put is acknowledged once enough distinct nodes have the event. If a peer fails or times out, another peer takes its
+ * replica. The failed peer gets the event later, by hinted handoff.
+ */
+export class Coordinator extends Emitter<CoordinatorEvents> {
+  readonly #options: ResolvedOptions
+  readonly #sender: ReplicaSender
+  readonly #store: ReplicaStore | undefined
+  readonly #reader: Reader | undefined
+  readonly #peers = new PeerBook()
+  readonly #placement: ReplicaPlaces
+  readonly #local: LocalNode
+  readonly #antiEntropy: AntiEntropy
+  readonly #puts: Puts
+  readonly #retention: Retention | undefined
+  readonly #consumers: Consumers
+  readonly #opening: Promise<void>
+  #errors = 0
+  #handedOff = 0
+  #conflicts = 0
+  #state: 'opening' | 'open' | 'closed' = 'opening'
+
+  /**
+   * Creates a coordinator, and starts loading its pending repair work.
+   * @param storage stores the local replicas; `get`, `scan` and `repair` need a `ReplicaStore`
+   */
+  constructor(storage: EventStorage | ReplicaStore, options: CoordinatorOptions) {
+    super(options.env)
+    this.#options = resolveOptions(options)
+    this.#placement = new ReplicaPlaces(this.#options, this.#peers)
+    this.#sender = new ReplicaSender(this.#options, storage, this.#peers, () =>
+      this.listeners('_put'),
+    )
+    this.#store = isReplicaStore(storage) ? storage : undefined
+    const { id, transport } = this.#options
+    this.#local = { id, zone: undefined, region: undefined, available: true }
+    const nodes =
+      this.#store && transport && new Nodes(this.#options, this.#store, transport, this.#peers)
+    this.#antiEntropy = new AntiEntropy({
+      options: this.#options,
+      nodes,
+      places: this.#placement,
+      isDropped: (key) => this.#isDropped(key),
+      peers: this.#peers,
+      deliver: (target, key, text) => this.#sender.deliver(target, { key, text }),
+      conflict: (key, nodes) => this.#reportConflict(key, nodes),
+      listed: (event) => this.emit('underReplicated', event),
+      handedOff: (target, events) => {
+        this.#handedOff += events
+        this.emit('handedOff', target, events)
+      },
+      failed: (error) => this.#failed(error),
+    })
+    this.#reader =
+      nodes &&
+      new Reader({
+        ...{ options: this.#options, nodes, peers: this.#peers, places: this.#placement },
+        conflict: (key, ids) => this.#reportConflict(key, ids),
+        list: (key, holders, reason) => this.#antiEntropy.list(key, holders, reason),
+      })
+    this.#puts = new Puts({
+      ...{ options: this.#options, peers: this.#peers, local: this.#local, store: this.#store },
+      ...{ sender: this.#sender, antiEntropy: this.#antiEntropy },
+      conflict: (key, ids) => this.#reportConflict(key, ids),
+    })
+    this.#retention = this.#retentionOf(storage, nodes)
+    this.#consumers = new Consumers({
+      env: this.#options.env,
+      records: new Records(this.#options.engine ?? new MemoryEngine(), 'consumers/'),
+      scan: (range) => this.scanTexts(range),
+      closedUpTo: () =>
+        isDroppingStore(storage) ? storage.startFor(wallMs(this.#options.env)) : '',
+      failed: (error) => this.#failed(error),
+    })
+    this.#opening = this.#antiEntropy.open().then(() => {
+      if (this.#state === 'opening') this.#state = 'open'
+      this.#retention?.check()
+    })
+    this.#opening.catch((error: unknown) => this.#failed(error))
+  }
+
+  /** Resolves once the pending repair work is loaded from the disk. There is no need to await it before a put. */
+  ready(): Promise<void> {
+    return this.#opening
+  }
+
+  /**
+   * Adds a peer, or updates its address, zone and region.
+   * @throws SKERRY_EVENTS_PEER_INVALID
+   */
+  addPeer(peer: Peer, location?: PeerLocation): void {
+    if (peer?.id === this.#local.id) {
+      throw skerryError('EVENTS_PEER_INVALID', `'${peer.id}' is this node itself`)
+    }
+    this.#peers.add(peer, location)
+    this.#peerReturned(peer.id)
+  }
+
+  /**
+   * Removes a peer, and copies its events to other nodes in the background.
+   * @param _location ignored; accepted for programs written for the alldata library
+   */
+  dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
+    if (!this.#peers.drop(peer.id)) return
+    this.#puts.leave(peer.id)
+    this.#antiEntropy.runInBackground(async () => {
+      await this.#opening
+      await this.#antiEntropy.peerRemoved(peer.id)
+    })
+  }
+
+  /**
+   * Sets this node's weight in replica placement. All nodes must use the same weights, so that they
+   * choose the same replicas.
+   * @throws SKERRY_EVENTS_PEER_INVALID
+   */
+  setWeight(weight: number): void {
+    this.#placement.weight = weight
+  }
+
+  /** Tells the coordinator whether all peers have been added. While false, reads that could miss events fail. */
+  set knowsPeers(known: boolean) {
+    this.#peers.isComplete = known
+  }
+
+  /** Marks a peer as up or down. Writes for a peer that is down are kept for hinted handoff. */
+  setAvailable(id: string, available: boolean): void {
+    if (!this.#peers.setAvailable(id, available)) return
+    if (available) this.#peerReturned(id)
+    else this.#puts.leave(id)
+  }
+
+  /**
+   * Stores an event on `replicationFactor` nodes, and resolves once the commit level is reached. The remaining replicas
+   * are written in the background.
+   *
+   * @param key a sortable key, as `generateKey` makes it; an event log accepts no other
+   * @param event any value with a JSON form
+   * @throws SKERRY_EVENTS_UNAVAILABLE too few nodes are up; nothing was written
+   * @throws SKERRY_EVENTS_FAILED too many nodes refused; others may have the event
+   * @throws SKERRY_EVENTS_TIMEOUT undecided at the deadline; the event may yet be stored
+   * @throws SKERRY_EVENTS_CONFLICT the key is taken by another event
+   */
+  put(key: string, event: unknown, level?: CommitLevel): Promise<PutResult>
+  put(key: string, event: unknown, callback: PutCallback): void
+  put(key: string, event: unknown, level: CommitLevel | undefined, callback: PutCallback): void
+  put(
+    key: string,
+    event: unknown,
+    levelOrCallback?: CommitLevel | PutCallback,
+    callback?: PutCallback,
+  ): Promise<PutResult> | undefined {
+    const listener = typeof levelOrCallback === 'function' ? levelOrCallback : callback
+    const wanted = typeof levelOrCallback === 'function' ? undefined : levelOrCallback
+    const level = wanted ?? this.#options.commitLevel
+    const result = new Promise<PutResult>((resolve, reject) => {
+      // Check the key first, so that a call with only an event reports the missing key.
+      if (typeof key !== 'string') throw skerryError('EVENTS_KEY_INVALID', quoted(key))
+      this.#put({ replica: { key, text: eventText(event) }, level, resolve, reject })
+    })
+    if (!listener) return result
+    // An exception in the callback must not fail the put.
+    void result.then(
+      (put) => this.call(() => listener(undefined, put)),
+      (error: SkerryError) => this.call(() => listener(error)),
+    )
+    return undefined
+  }
+
+  /** Like {@link put}, for an event already serialised as one line of valid JSON. */
+  putText(key: string, text: string, wanted?: CommitLevel): Promise<PutResult> {
+    const level = wanted ?? this.#options.commitLevel
+    const replica = { key, text }
+    return new Promise((resolve, reject) => this.#put({ replica, level, resolve, reject }))
+  }
+
+  /**
+   * Stores many events at once, faster than single calls of {@link put}. Returns one result per
+   * event, in order, like `Promise.allSettled`.
+   * @throws SKERRY_EVENTS_BATCH_TOO_LARGE nothing was written: beyond 10,000 events or 8 Mi characters
+   * @example
+   * const results = await coordinator.putMany(readings.map((event) => ({ key: generateKey(), event })))
+   */
+  async putMany(
+    events: readonly StoredEvent[],
+    level?: CommitLevel,
+  ): Promise<PromiseSettledResult<PutResult>[]> {
+    return this.putTexts(
+      events.map(({ key, event }) => ({ key, text: eventText(event) })),
+      level,
+    )
+  }
+
+  /** Like {@link putMany}, for events already serialised as one line of valid JSON each. */
+  async putTexts(
+    events: readonly StoredText[],
+    level?: CommitLevel,
+  ): Promise<PromiseSettledResult<PutResult>[]> {
+    assertBatch(events)
+    await this.#opening
+    if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
+    const requests: PutRequest[] = []
+    const results = events.map(({ key, text }) => {
+      return new Promise<PutResult>((resolve, reject) => {
+        const replica = { key, text }
+        requests.push({ replica, level: level ?? this.#options.commitLevel, resolve, reject })
+      })
+    })
+    this.#puts.beginMany(requests)
+    return Promise.allSettled(results)
+  }
+
+  /**
+   * Reads an event from its replica nodes, or else from any other node. Missing replicas are
+   * repaired in the background.
+   * @returns the event; undefined if no node has it
+   * @throws SKERRY_EVENTS_INCOMPLETE if the event was not found, but unreachable nodes may have it
+   */
+  async get(key: string): Promise<StoredEvent | undefined> {
+    const text = await this.getText(key)
+    return text === undefined ? undefined : { key, event: JSON.parse(text) }
+  }
+
+  /** Like {@link get}, but returns the event's JSON text. */
+  async getText(key: string, caller?: Caller): Promise<string | undefined> {
+    await this.#opening
+    const reader = this.#readerFor('get')
+    if (this.#isDropped(key)) return undefined
+    return new Promise((resolve, reject) => {
+      this.#antiEntropy.runInBackground(() => reader.get(key, resolve, caller).catch(reject))
+    })
+  }
+
+  /**
+   * Yields the events of the whole cluster in key order, without duplicates and in bounded memory.
+   * @throws SKERRY_EVENTS_INCOMPLETE when so many nodes are out of reach that it could miss events
+   * @example
+   * for await (const { key, event } of coordinator.scan({ from: '20260101' })) …
+   */
+  async *scan(options: ScanOptions = {}): AsyncGenerator<StoredEvent, void> {
+    for await (const batch of this.scanTexts(options)) {
+      for (const { key, text } of batch) yield { key, event: JSON.parse(text) as unknown }
+    }
+  }
+
+  /** Like {@link scan}, but yields batches of JSON texts. */
+  async *scanTexts(options: ScanOptions = {}): AsyncGenerator<readonly StoredText[], void> {
+    await this.#opening
+    yield* this.#readerFor('scan').scan(options)
+  }
+
+  /**
+   * Passes each event to `handler` once, sequentially, including late arrivals. After a restart, a consumer with the
+   * same name resumes from its saved position.
+   * @throws SKERRY_OPTION_INVALID if a consumer with this name is already running
+   * @example
+   * const consumer = server.events.consume('billing', async ({ key, event }) => bill(key, event))
+   */
+  consume(name: string, handler: EventHandler, options: ConsumeOptions = {}): Consumer {
+    this.#readerFor('consume')
+    return this.#consumers.begin(name, handler, options)
+  }
+
+  /**
+   * Scans the replicas on all nodes, and creates the missing ones.
+   * @throws SKERRY_EVENTS_WRITE_ONLY if the storage or transport can't be read
+   */
+  async repair(options: RepairOptions = {}): Promise<RepairReport> {
+    await this.#opening
+    return this.#antiEntropy.repair(options, false)
+  }
+
+  /** The under-replicated events, in key order. */
+  async *underReplicated(): AsyncGenerator<UnderReplicated, void> {
+    await this.#opening
+    let page = await this.#antiEntropy.underReplicated.page(undefined, this.#options.pageRows)
+    while (page.length > 0) {
+      yield* page
+      page = await this.#antiEntropy.underReplicated.page(page.at(-1)?.key, this.#options.pageRows)
+    }
+  }
+
+  get puts(): ReadonlyMap<CommitLevel, PutCounts> {
+    return this.#puts.counts
+  }
+
+  status(): CoordinatorStatus {
+    return {
+      peers: this.#peers.size,
+      ...(!this.#peers.isComplete && { awaitsMembers: true }),
+      ...(this.#store?.isRefilling && { refilling: true }),
+      inFlight: this.#puts.size,
+      hints: this.#antiEntropy.hints.total,
+      underReplicated: this.#antiEntropy.underReplicated.size,
+      puts: this.#puts.total,
+      repair: this.#antiEntropy.repaired,
+      handedOff: this.#handedOff,
+      conflicts: this.#conflicts,
+      errors: this.#errors,
+      log: this.#retention?.status,
+    }
+  }
+
+  /** Resolves once no put or background task is in progress. */
+  async settled(): Promise<void> {
+    await this.#opening
+    while (this.#puts.size > 0 || this.#antiEntropy.isBusy) {
+      await this.#puts.settled()
+      await this.#antiEntropy.settled()
+    }
+  }
+
+  /** Refuses new puts, waits for puts in flight, and stops. Pending repair work resumes after a restart. */
+  async close(): Promise<void> {
+    this.#state = 'closed'
+    await this.#consumers.close()
+    this.#antiEntropy.close()
+    this.#retention?.close()
+    await this.settled()
+    this.#puts.close()
+  }
+
+  #put(request: PutRequest): void {
+    if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
+    if (this.#state === 'open') this.#puts.begin(request)
+    else this.#opening.then(() => this.#put(request)).catch(request.reject)
+  }
+
+  #retentionOf(storage: EventStorage | ReplicaStore, nodes: Nodes | undefined) {
+    if (!isDroppingStore(storage)) {
+      if (this.#options.retentionMs === undefined) return undefined
+      throw skerryError('OPTION_INVALID', 'retention', typeof storage, 'it needs an event log')
+    }
+    return new Retention({
+      ...{ options: this.#options, store: storage, nodes, peers: this.#peers },
+      firstKey: async (from, to) => {
+        if (!nodes) return (await storage.rangeReplicas({ from, below: to, limit: 1 })).rows[0]?.[0]
+        for await (const [first] of this.#readerFor('beforeDrop').scan({ from, to })) {
+          if (first) return first.key
+        }
+        return undefined
+      },
+      dropped: (start) => this.#antiEntropy.forgetBefore(start),
+      runInBackground: (work) => this.#antiEntropy.runInBackground(work),
+      isClosed: () => this.#state === 'closed',
+    })
+  }
+
+  #isDropped(key: string): boolean {
+    return this.#retention !== undefined && key < this.#retention.start
+  }
+
+  #readerFor(what: string): Reader {
+    if (!this.#reader) throw skerryError('EVENTS_WRITE_ONLY', what)
+    return this.#reader
+  }
+
+  #peerReturned(id: string): void {
+    const placed = this.#peers.get(id) as PlacedPeer
+    this.#puts.join(placed)
+    this.#antiEntropy.runInBackground(async () => {
+      await this.#opening
+      this.#antiEntropy.peerReturned(id)
+      this.#retention?.check()
+    })
+  }
+
+  #reportConflict(key: string, nodes: readonly string[]): void {
+    this.#conflicts++
+    this.emit('conflict', key, nodes)
+  }
+
+  #failed(error: unknown): void {
+    this.#errors++
+    this.emit('error', error)
+  }
+}

@@ -1,0 +1,256 @@
+import type { SecureContextOptions } from 'node:tls'
+import { getHeapStatistics } from 'node:v8'
+import { addressAt } from '../../core/address.ts'
+import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { Peer } from '../peers/peers.ts'
+import type { LogExtent, ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
+import type { PeerTransport, Replica } from '../peers/transport.ts'
+import {
+  Agents,
+  exchange,
+  type Reach,
+  type Reply,
+  type SignedRequest,
+} from '../../cluster/http-exchange.ts'
+
+export interface HttpTransportOptions {
+  /** Timeout of a request in milliseconds; default 5,000. */
+  readonly timeoutMs?: number | undefined
+  /** Returns extra headers for a request, such as its signature. */
+  readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
+  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
+  readonly tls?: (() => SecureContextOptions) | undefined
+  /** Restricts the addresses of peers. Default: no restriction. */
+  readonly reach?: Reach | undefined
+  /** The source of time slices for encoding long events. Default: they are encoded at once. */
+  readonly env?: Pick<Env, 'nextSlice'> | undefined
+}
+
+/** The default timeout of a request to a peer. */
+export const REQUEST_TIMEOUT_MS = 5_000
+
+/** The maximum number of event replicas in one HTTP request. */
+const MAX_BATCH = 256
+const MAX_BATCH_CHARACTERS = 1 << 20
+/** Maximum concurrent HTTP requests per peer. At the limit, events queue up and are sent later as one batch. */
+const MAX_REQUESTS = 2
+const MAX_QUEUED = 20_000
+/** The most characters of replicas that wait for one peer. A hanging peer would otherwise let them fill the heap. */
+const MAX_PENDING_CHARACTERS = getHeapStatistics().heap_size_limit / 8
+const MAX_REPLY_BYTES = 64 * 1024 * 1024
+
+const PATH = '/_skerry/events/replicas'
+
+interface Waiting {
+  readonly replica: Replica
+  resolve(): void
+  reject(error: unknown): void
+}
+
+/** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
+export class HttpTransport implements PeerTransport {
+  readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach' | 'env'>>
+  readonly #tls: HttpTransportOptions['tls']
+  readonly #reach: Reach | undefined
+  readonly #env: HttpTransportOptions['env']
+  readonly #agents = new Agents()
+  readonly #queues = new Map<string, { waiting: Waiting[]; requests: number }>()
+  /** The characters of the replicas that are queued or on their way, by the address of their peer. */
+  readonly #pending = new Map<string, number>()
+
+  constructor(options: HttpTransportOptions = {}) {
+    this.#tls = options.tls
+    this.#reach = options.reach
+    this.#env = options.env
+    this.#options = {
+      timeoutMs: options.timeoutMs ?? REQUEST_TIMEOUT_MS,
+      headers: options.headers ?? (() => ({})),
+    }
+  }
+
+  put(peer: Peer, replica: Replica): Promise<void> {
+    const base = baseOf(peer)
+    this.#admit(base, replica.text.length)
+    let queue = this.#queues.get(base)
+    if (!queue) this.#queues.set(base, (queue = { waiting: [], requests: 0 }))
+    const { waiting } = queue
+    return new Promise((resolve, reject) => {
+      waiting.push({ replica, resolve, reject })
+      // Wait a microtask, to batch the replicas queued in the same turn.
+      if (waiting.length === 1) queueMicrotask(() => this.#flush(base))
+    })
+  }
+
+  async putMany(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]> {
+    this.#admit(baseOf(peer), charactersOf(replicas))
+    const answers = await this.#post(baseOf(peer), replicas)
+    return answers.map((code, index) => refusalOf(replicas[index]!.key, code))
+  }
+
+  async get(peer: Peer, key: string): Promise<string | undefined> {
+    return textIn(await this.#ask(baseOf(peer), 'GET', pathOf(key)))
+  }
+
+  async peek(peer: Peer, key: string, most: number): Promise<string | number | undefined> {
+    // Expect the whole event too, since earlier releases ignore `most`.
+    const reply = await this.#ask(baseOf(peer), 'GET', `${pathOf(key)}?most=${most}`)
+    const bytes = reply.status === 413 ? /"bytes":(\d+)/.exec(reply.body)?.[1] : undefined
+    return bytes === undefined ? textIn(reply) : Number(bytes)
+  }
+
+  async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
+    const { from, below, limit, digests, subject, most } = range
+    const query = new URLSearchParams({ from, limit: String(limit) })
+    if (below !== undefined) query.set('below', below)
+    if (digests) query.set('digests', '1')
+    if (subject !== undefined) query.set('subject', subject)
+    if (most !== undefined) query.set('most', String(most))
+    const { status, body } = await this.#ask(baseOf(peer), 'GET', `${PATH}?${query.toString()}`)
+    return readPage(JSON.parse(bodyOf(status, body)))
+  }
+
+  close(): void {
+    this.#agents.destroy()
+  }
+
+  /** Counts replicas as pending, or refuses them if too many wait for their peer. */
+  #admit(base: string, characters: number): void {
+    const queued = this.#queues.get(base)?.waiting.length ?? 0
+    const pending = this.#pending.get(base) ?? 0
+    if (queued >= MAX_QUEUED || pending >= MAX_PENDING_CHARACTERS) {
+      throw skerryError('EVENTS_OVERLOADED', queued, 0)
+    }
+    this.#pending.set(base, pending + characters)
+  }
+
+  #release(base: string, characters: number): void {
+    const left = (this.#pending.get(base) ?? 0) - characters
+    if (left > 0) this.#pending.set(base, left)
+    else this.#pending.delete(base)
+  }
+
+  #flush(base: string): void {
+    const queue = this.#queues.get(base)
+    while (queue && queue.waiting.length > 0 && queue.requests < MAX_REQUESTS) {
+      let characters = 0
+      let size = 0
+      while (size < MAX_BATCH && size < queue.waiting.length && characters < MAX_BATCH_CHARACTERS) {
+        characters += queue.waiting[size++]?.replica.text.length ?? 0
+      }
+      const batch = queue.waiting.splice(0, size)
+      queue.requests++
+      void this.#send(base, batch).finally(() => {
+        queue.requests--
+        if (queue.waiting.length > 0) this.#flush(base)
+        else if (queue.requests === 0) this.#queues.delete(base)
+      })
+    }
+  }
+
+  async #send(base: string, batch: readonly Waiting[]): Promise<void> {
+    try {
+      const answers = await this.#post(
+        base,
+        batch.map(({ replica }) => replica),
+      )
+      batch.forEach((waiting, index) => {
+        const refusal = refusalOf(waiting.replica.key, answers[index])
+        if (refusal) waiting.reject(refusal)
+        else waiting.resolve()
+      })
+    } catch (error) {
+      for (const waiting of batch) waiting.reject(error)
+    }
+  }
+
+  /** Sends a batch of replicas. Returns an error code for each, or `null` for success. */
+  async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
+    const characters = charactersOf(replicas)
+    // Wait for a time slice, or the long bodies for all peers would be encoded in one turn.
+    if (characters > MAX_BATCH_CHARACTERS) await this.#env?.nextSlice?.(false)
+    const { status, body } = await this.#askToStore(base, replicas).finally(() =>
+      this.#release(base, characters),
+    )
+    const answers: unknown = JSON.parse(bodyOf(status, body))
+    if (Array.isArray(answers) && answers.length === replicas.length) {
+      return answers as readonly unknown[]
+    }
+    throw skerryError('JSON_INVALID', 'one answer for each replica is expected')
+  }
+
+  /** Posts replicas. It is not async, since V8 would then retain the request body until the reply comes. */
+  #askToStore(base: string, replicas: readonly Replica[]): Promise<Reply> {
+    const rows = replicas.map(({ key, text, onBehalfOf }) =>
+      onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
+    )
+    return this.#ask(base, 'POST', PATH, JSON.stringify(rows))
+  }
+
+  async #ask(base: string, method: string, path: string, body = ''): Promise<Reply> {
+    const { timeoutMs, headers } = this.#options
+    return exchange({
+      ...{ url: new URL(addressAt(base, path)), method, timeoutMs, agents: this.#agents },
+      headers: headers({ url: base, method, path, body }),
+      tls: this.#tls?.(),
+      reach: this.#reach,
+      // Send a buffer, so that a request to a slow peer takes no heap.
+      body: method === 'GET' ? undefined : Buffer.from(body),
+      maxBytes: MAX_REPLY_BYTES,
+    })
+  }
+}
+
+function charactersOf(replicas: readonly Replica[]): number {
+  return replicas.reduce((sum, { text }) => sum + text.length, 0)
+}
+
+function refusalOf(key: string, code: unknown): Error | undefined {
+  if (code === null) return undefined
+  if (code === 'SKERRY_EVENTS_CONFLICT') return skerryError('EVENTS_CONFLICT', key)
+  if (code === 'SKERRY_EVENTS_EXPIRED') return skerryError('EVENTS_EXPIRED', key)
+  return new Error(`the peer refused: ${JSON.stringify(code)}`)
+}
+
+function baseOf(peer: Peer): string {
+  const url = peer['url']
+  if (typeof url === 'string') return url
+  throw skerryError('EVENTS_PEER_INVALID', `'${peer.id}' has no url`)
+}
+
+function pathOf(key: string): string {
+  return `${PATH}/${encodeURIComponent(key)}`
+}
+
+function textIn({ status, body }: Reply): string | undefined {
+  return status === 404 ? undefined : bodyOf(status, body)
+}
+
+function bodyOf(status: number, body: string): string {
+  if (status === 200 || status === 201) return body
+  const code = /"code":"(\w+)"/.exec(body)?.[1] ?? `HTTP ${status}`
+  throw new Error(`the peer answered ${code}`)
+}
+
+function readPage(value: unknown): ReplicaPage {
+  const { rows, more, log, isRefilling } = (value ?? {}) as Readonly<
+    Record<keyof ReplicaPage, unknown>
+  >
+  const isRow = (row: unknown): row is ReplicaRow =>
+    Array.isArray(row) && typeof row[0] === 'string' && typeof row[1] === 'string'
+  if (!Array.isArray(rows) || !rows.every(isRow) || typeof more !== 'boolean') {
+    throw skerryError('JSON_INVALID', 'a page of replicas is expected')
+  }
+  return {
+    rows,
+    more,
+    log: isLogExtent(log) ? log : undefined,
+    ...(isRefilling === true && { isRefilling }),
+  }
+}
+
+/** True if a peer sent both its current and its proposed retention cutoff. Skerry 0.1 sends neither. */
+function isLogExtent(value: unknown): value is LogExtent {
+  const { start, droppable } = (value ?? {}) as Readonly<Record<keyof LogExtent, unknown>>
+  return typeof start === 'string' && typeof droppable === 'string'
+}

@@ -1,0 +1,172 @@
+import { pack, readText, unpack } from '../../core/codec.ts'
+import type { Engine, EngineOp } from '../../store/engine.ts'
+import type { StoreEngine } from '../../store/store-engine.ts'
+
+export interface RecordChange {
+  readonly key: string
+  readonly value?: string | undefined
+}
+
+/** Bounds of a scan: `from` is inclusive, `below` exclusive. */
+export interface KeyRange {
+  readonly from: string
+  readonly below: string
+}
+
+interface RecordRange extends KeyRange {
+  readonly limit: number
+  readonly reverse?: boolean
+  /** True ends the page early, once it has more than {@link PAGE_CHARACTERS}. */
+  readonly isBounded?: boolean
+}
+
+export type TextRecord = readonly [key: string, value: string]
+
+interface Group {
+  readonly ops: EngineOp[]
+  readonly changes: RecordChange[]
+  readonly done: Promise<void>
+  start(): void
+}
+
+/** Limit on the changes in one group commit. */
+const MAX_GROUP = 1_000
+const PAGE = 1_000
+
+/** The size limit of a page, in characters; its last value may exceed it. Bounds the memory of a scan. */
+export const PAGE_CHARACTERS = 1 << 20
+
+/**
+ * Stores text values by key in a storage engine, and batches concurrent writes into one commit. Keys must be printable
+ * ASCII.
+ */
+export class Records {
+  readonly #engine: Engine & Pick<StoreEngine, 'sizeOf'>
+  readonly #prefix: string
+  /** The latest uncommitted change of each record. */
+  readonly #staged = new Map<string, RecordChange>()
+  #waiting: Group[] = []
+  #isWriting = false
+
+  /** Creates a view of the records in `engine` whose keys start with `prefix`. */
+  constructor(engine: Engine, prefix = 'events/') {
+    this.#engine = engine
+    this.#prefix = prefix
+  }
+
+  /** Reads a record's committed value. */
+  get(key: string): string | undefined {
+    const value = this.#engine.get(this.#prefix + key)
+    return value && readText(unpack(value), 'record')
+  }
+
+  /** Reads a record's value, including uncommitted writes. */
+  latest(key: string): string | undefined {
+    const staged = this.#staged.get(key)
+    return staged ? staged.value : this.get(key)
+  }
+
+  /** Returns the stored size of a committed record in bytes, without decoding it; 0 if there is none. */
+  sizeOf(key: string): number {
+    const stored = this.#prefix + key
+    return this.#engine.sizeOf?.(stored) ?? this.#engine.get(stored)?.length ?? 0
+  }
+
+  /** Estimates the size of a record, including uncommitted writes; 0 if there is none. */
+  latestSizeOf(key: string): number {
+    const staged = this.#staged.get(key)
+    return staged ? (staged.value?.length ?? 0) : this.sizeOf(key)
+  }
+
+  /** Reads committed records in key order. */
+  async range(range: RecordRange): Promise<readonly TextRecord[]> {
+    const { from, below, limit, reverse = false, isBounded = false } = range
+    const prefix = this.#prefix
+    const found: TextRecord[] = []
+    let characters = 0
+    const keys = { from: prefix + from, to: prefix + below, limit, reverse }
+    for await (const items of this.#engine.scan(keys)) {
+      for (const [key, value] of items) {
+        const text = readText(unpack(value), 'record')
+        found.push([key.slice(prefix.length), text])
+        if (isBounded && (characters += text.length) > PAGE_CHARACTERS) return found
+      }
+    }
+    return found
+  }
+
+  /** Yields all committed records of a range, in pages. The caller may delete the records of each page. */
+  async *pages({ from, below }: KeyRange): AsyncGenerator<readonly TextRecord[], void> {
+    for (;;) {
+      const page = await this.range({ from, below, limit: PAGE, isBounded: true })
+      const last = page.at(-1)
+      if (last === undefined) return
+      yield page
+      from = `${last[0]}\0`
+    }
+  }
+
+  /** Applies changes atomically, in the order of the calls. Resolves once they are durable. */
+  write(changes: readonly RecordChange[]): Promise<void> {
+    let group = this.#waiting.at(-1)
+    if (!group || group.ops.length >= MAX_GROUP) {
+      group = this.#newGroup()
+      this.#waiting.push(group)
+    }
+    for (const change of changes) {
+      const key = this.#prefix + change.key
+      group.ops.push(change.value === undefined ? { key } : { key, value: pack(change.value) })
+      group.changes.push(change)
+      this.#staged.set(change.key, change)
+    }
+    if (!this.#isWriting) void this.#flush()
+    return group.done
+  }
+
+  /** Reclaims the disk space of deleted records, if the engine supports compaction. */
+  async compact({ from, below }: KeyRange): Promise<void> {
+    await this.#engine.compact?.({ from: this.#prefix + from, to: this.#prefix + below })
+  }
+
+  #newGroup(): Group {
+    let start = () => {}
+    const ops: EngineOp[] = []
+    const done = new Promise<void>((resolve, reject) => {
+      start = () => void this.#engine.write(ops).then(resolve, reject)
+    })
+    return { ops, changes: [], done, start }
+  }
+
+  /** Commits the queued groups of writes in order. If one group fails, the following ones are still tried. */
+  async #flush(): Promise<void> {
+    this.#isWriting = true
+    await Promise.resolve()
+    for (let group = this.#waiting.shift(); group; group = this.#waiting.shift()) {
+      group.start()
+      await group.done.catch(() => undefined)
+      for (const change of group.changes) {
+        if (this.#staged.get(change.key) === change) this.#staged.delete(change.key)
+      }
+    }
+    this.#isWriting = false
+  }
+}
+
+/** Escapes a string for use in a record key, reversibly, as printable ASCII without '/'. */
+export function segment(part: string): string {
+  return part.replace(/[^!-$&-.0-~]/g, (unit) => {
+    return `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  })
+}
+
+/** Decodes the `%xxxx` escapes that {@link segment} puts into one part of a storage key. */
+export function unsegment(part: string): string {
+  return part.replace(/%([0-9a-f]{4})/g, (_all, code: string) => {
+    return String.fromCharCode(Number.parseInt(code, 16))
+  })
+}
+
+/** Returns the range of all record keys that start with `prefix`, which must end in '/'. */
+export function under(prefix: string): KeyRange {
+  return { from: prefix, below: `${prefix.slice(0, -1)}0` }
+}

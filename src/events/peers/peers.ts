@@ -1,0 +1,133 @@
+import { skerryError } from '../../core/errors.ts'
+import { avalanche } from '../../cluster/ring/hash.ts'
+
+/**
+ * A node that can store replicas. The coordinator uses only `id`; other properties, such as an address, are for the
+ * transport.
+ */
+export interface Peer {
+  /** A non-empty string that identifies the node permanently. */
+  readonly id: string
+  readonly [property: string]: unknown
+}
+
+/** The zone or region of a peer, as seen from this node. */
+export interface PeerLocation {
+  /** The peer's zone, if the peer is in this node's region but in another zone. If set, `region` is ignored. */
+  readonly zone?: string | undefined
+  /** The peer's region, if that differs from this node's. */
+  readonly region?: string | undefined
+  /** The peer's zone, for a peer in another region. Only anti-entropy repair uses this field. */
+  readonly zoneInRegion?: string | undefined
+  /** The peer's relative share of the replicas; default 1. */
+  readonly weight?: number | undefined
+}
+
+export interface PlacedPeer {
+  readonly id: string
+  readonly peer: Peer
+  /** The peer's zone; undefined unless the peer is in another zone of this node's region. */
+  readonly zone: string | undefined
+  /** The peer's region; undefined if it is this node's region. */
+  readonly region: string | undefined
+  /** The peer's zone within a remote region; undefined if unknown, or if the peer is in this node's region. */
+  readonly zoneInRegion: string | undefined
+  readonly weight: number
+  /** False while the node is known to be down. Its writes are then kept for hinted handoff. */
+  readonly available: boolean
+  /** Hash of the id, cached for rendezvous hashing. */
+  readonly seed: number
+}
+
+export class PeerBook {
+  /** False until this node has learned the full list of peers. */
+  isComplete = true
+  readonly #peers = new Map<string, PlacedPeer>()
+  #list: readonly PlacedPeer[] | undefined
+  #up: readonly PlacedPeer[] | undefined
+
+  get size(): number {
+    return this.#peers.size
+  }
+
+  /** All peers in insertion order. The array is replaced on each change, so it can serve as a cache key. */
+  get list(): readonly PlacedPeer[] {
+    return (this.#list ??= [...this.#peers.values()])
+  }
+
+  get up(): readonly PlacedPeer[] {
+    return (this.#up ??= this.list.filter(({ available }) => available))
+  }
+
+  get(id: string): PlacedPeer | undefined {
+    return this.#peers.get(id)
+  }
+
+  /**
+   * Adds a peer or updates its address and location, and marks the peer available.
+   * @throws SKERRY_EVENTS_PEER_INVALID
+   */
+  add(peer: Peer, location: PeerLocation = {}): void {
+    const { zone, region, zoneInRegion, weight = 1 } = location
+    assertId(peer)
+    assertName('zone', zone)
+    assertName('region', region)
+    assertName('zoneInRegion', zoneInRegion)
+    assertWeight(weight)
+    const { id } = peer
+    this.#set({
+      ...{ id, peer, weight, zone, available: true, seed: hashOf(id) },
+      region: zone === undefined ? region : undefined,
+      zoneInRegion: zone === undefined && region !== undefined ? zoneInRegion : undefined,
+    })
+  }
+
+  /** Removes a peer, and returns it if it was known. */
+  drop(id: string): PlacedPeer | undefined {
+    const dropped = this.#peers.get(id)
+    this.#peers.delete(id)
+    this.#list = this.#up = undefined
+    return dropped
+  }
+
+  /** Marks a peer as up or down. Returns true if its state changed. */
+  setAvailable(id: string, available: boolean): boolean {
+    const known = this.#peers.get(id)
+    if (!known || known.available === available) return false
+    this.#set({ ...known, available })
+    return true
+  }
+
+  #set(peer: PlacedPeer): void {
+    this.#peers.set(peer.id, peer)
+    this.#list = this.#up = undefined
+  }
+}
+
+function assertId(peer: Peer): void {
+  const id: unknown = (peer as Peer | undefined)?.id
+  if (typeof id !== 'string' || id === '') {
+    throw skerryError('EVENTS_PEER_INVALID', 'it needs an id, a string that is not empty')
+  }
+}
+
+export function assertWeight(weight: number): void {
+  if (!(Number.isFinite(weight) && weight >= 0)) {
+    throw skerryError('EVENTS_PEER_INVALID', `weight ${weight} is no number from 0 on`)
+  }
+}
+
+function assertName(what: string, name: unknown): void {
+  if (name !== undefined && (typeof name !== 'string' || name === '')) {
+    throw skerryError('EVENTS_PEER_INVALID', `its ${what} is not a string with characters in it`)
+  }
+}
+
+/** Computes a 32-bit hash: FNV-1a, then the finaliser of MurmurHash3. FNV-1a alone spreads similar strings badly. */
+export function hashOf(text: string): number {
+  let hash = 0x811c9dc5
+  for (let index = 0; index < text.length; index++) {
+    hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)
+  }
+  return avalanche(hash)
+}

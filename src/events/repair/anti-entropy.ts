@@ -1,0 +1,314 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
+import type { CancelTimer } from '../../core/env.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import { MemoryEngine } from '../../store/memory.ts'
+import { Handoff } from './handoff.ts'
+import { Hints, type Hint } from './hints.ts'
+import { wallMs } from '../log/key.ts'
+import type { Nodes } from '../reading/nodes.ts'
+import type { ResolvedOptions } from '../options.ts'
+import type { RepairReport } from '../placement/census.ts'
+import type { ReplicaPlaces } from '../placement/replica-places.ts'
+import { Records } from '../log/records.ts'
+import { UnderReplicatedEvents, type UnderReplicated } from './under-replicated.ts'
+import { Sweep, type RepairOptions } from './sweep.ts'
+import type { PeerBook } from '../peers/peers.ts'
+
+export interface AntiEntropyHost {
+  readonly options: ResolvedOptions
+  /** Reads and writes the replicas on all nodes; undefined if the storage or transport is write-only. */
+  readonly nodes: Nodes | undefined
+  readonly peers: PeerBook
+  readonly places: ReplicaPlaces
+  /** True if retention has dropped the event on any node. */
+  isDropped(key: string): boolean
+  deliver(target: string, key: string, text: string): Promise<void>
+  readonly conflict: (key: string, nodes: readonly string[]) => void
+  listed(event: UnderReplicated): void
+  handedOff(target: string, events: number): void
+  failed(error: unknown): void
+}
+
+export interface RepairCounts {
+  /** The number of finished repair scans, full or partial. */
+  readonly sweeps: number
+  readonly copied: number
+}
+
+const TOO_LONG_AWAY = 'was away for longer than hints are kept'
+
+/** Limit on the backoff between retries, as a multiple of `retryIntervalMs`. */
+const MAX_RETRY_FACTOR = 32
+
+/**
+ * Restores missing replicas in the background: by hinted handoff, by retrying under-replicated events, and by repair
+ * scans over all nodes. Pending work is durable, and retried until it is done.
+ */
+export class AntiEntropy {
+  readonly hints: Hints
+  readonly underReplicated: UnderReplicatedEvents
+  readonly #host: AntiEntropyHost
+  readonly #handoff: Handoff
+  readonly #tasks = new Set<Promise<unknown>>()
+  #sweeps = 0
+  #copied = 0
+  /** Retries in a row that made no progress. */
+  #fruitlessRetries = 0
+  #cancelRetry: CancelTimer | undefined
+  #cancelSweep: CancelTimer | undefined
+  #isClosed = false
+
+  constructor(host: AntiEntropyHost) {
+    this.#host = host
+    const { env, maxHints, hintWindowMs, hintsPerSecond, engine } = host.options
+    const records = new Records(engine ?? new MemoryEngine())
+    this.hints = new Hints(records, env, maxHints)
+    this.underReplicated = new UnderReplicatedEvents(records, env)
+    this.#handoff = new Handoff({
+      ...{ env, hintWindowMs, hintsPerSecond, hints: this.hints },
+      deliver: (target, { key, text }) => host.deliver(target, key, text),
+      delivered: (target, keys) => this.#noteDelivered(target, keys),
+      expired: (target, hint) => this.#abandon(target, hint, TOO_LONG_AWAY),
+      refused: (target, hint) => this.#abandon(target, hint, 'holds another event'),
+      isClosed: () => this.#isClosed,
+    })
+  }
+
+  async open(): Promise<void> {
+    await Promise.all([this.hints.open(), this.underReplicated.open()])
+    this.#scheduleRetry()
+    this.#scheduleSweep()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelRetry?.()
+    this.#cancelSweep?.()
+  }
+
+  /** True while a background task is running. Scheduled tasks don't count. */
+  get isBusy(): boolean {
+    return this.#tasks.size > 0
+  }
+
+  /** Resolves once the currently running background tasks have ended. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#tasks)
+  }
+
+  /** Runs work in the background and reports its failure. */
+  runInBackground(work: () => Promise<unknown>): void {
+    const task = work().catch((error: unknown) => this.#host.failed(error))
+    this.#tasks.add(task)
+    void task.then(() => this.#tasks.delete(task))
+  }
+
+  /**
+   * Stores an event for later delivery to `target`, a node that missed it (hinted handoff). If the hint queue is full,
+   * marks the event as under-replicated instead.
+   */
+  storeHint(target: string, key: string, text: string): void {
+    this.runInBackground(async () => {
+      const isKnown = target === this.#host.options.id || this.#host.peers.get(target) !== undefined
+      if (!isKnown) await this.list(key, [], `${target} was dropped`, text)
+      else if (!(await this.hints.add(target, key, text))) {
+        await this.list(key, [], `no room for a hint to ${target}`, text)
+      }
+      this.#scheduleRetry()
+    })
+  }
+
+  /** Cancels the hinted handoff of the event `key` to the node `target`, which has acknowledged it after all. */
+  acknowledgedLate(target: string, key: string, holders: readonly string[]): void {
+    this.runInBackground(async () => {
+      await this.hints.remove(target, [key])
+      if (this.underReplicated.has(key)) await this.list(key, holders, '')
+    })
+  }
+
+  /** Adds an event to the list of under-replicated events, or removes the event if it has all its replicas. */
+  list(key: string, found: readonly string[], why: string, text?: string): Promise<void> {
+    const holders = new Set([...(this.underReplicated.get(key)?.holders ?? []), ...found])
+    return this.#record(key, [...holders], why, text)
+  }
+
+  /** Updates an event's entry in the list of under-replicated events, given all nodes known to have it (`holders`). */
+  async #record(key: string, holders: readonly string[], why: string, text?: string) {
+    const missing = this.#host.places.missing(holders)
+    if (missing === 0 || this.#host.isDropped(key)) {
+      await this.underReplicated.remove(key)
+      return
+    }
+    const known = this.underReplicated.get(key)
+    const keepText = this.#host.nodes === undefined
+    const event = await this.underReplicated.set({
+      ...{ key, holders, missing },
+      reason: why === '' ? (known?.reason ?? 'a replica is missing') : why,
+      ...(keepText ? { text: known?.text ?? text } : {}),
+    })
+    if (!known) this.#host.listed(event)
+    this.#scheduleRetry()
+  }
+
+  /** Removes the hints and under-replication records of events below the retention cutoff. */
+  async forgetBefore(start: string): Promise<void> {
+    await Promise.all([this.hints.removeBefore(start), this.underReplicated.removeBefore(start)])
+  }
+
+  /** Starts handoff and repair for a peer that has joined or returned. */
+  peerReturned(target: string): void {
+    this.#fruitlessRetries = 0
+    if (this.hints.countFor(target) > 0) this.runInBackground(() => this.#handOff(target))
+    if (this.underReplicated.size > 0) this.runInBackground(() => this.#repairUnderReplicated())
+  }
+
+  /** Discards the writes kept for a removed peer, and re-replicates the events that it stored. */
+  async peerRemoved(target: string): Promise<void> {
+    for (;;) {
+      const page = await this.hints.page(target, undefined, 500)
+      if (page.length === 0) break
+      for (const hint of page) await this.#abandon(target, hint, 'was dropped')
+    }
+    if (this.#host.nodes) await this.repair({}, true)
+  }
+
+  /**
+   * Scans all nodes, and copies events until each has enough replicas.
+   * @param shared true if all nodes repair concurrently; each event is then repaired by only one of
+   * them
+   */
+  async repair(options: RepairOptions, shared: boolean): Promise<RepairReport> {
+    const { nodes } = this.#host
+    if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'repair')
+    const sweep = new Sweep({
+      ...this.#host,
+      nodes,
+      underReplicated: this.underReplicated,
+      list: (key, holders, reason) => this.#record(key, holders, reason),
+      isClosed: () => this.#isClosed,
+    })
+    const report = await sweep.run(options, shared)
+    this.#sweeps++
+    this.#copied += report.copied
+    return report
+  }
+
+  get repaired(): RepairCounts {
+    return { sweeps: this.#sweeps, copied: this.#copied }
+  }
+
+  async #handOff(target: string): Promise<void> {
+    // A running handoff is counted by the call that started it.
+    if (this.#handoff.isRunning(target)) return
+    const taken = await this.#handoff.run(target)
+    if (taken > 0) this.#host.handedOff(target, taken)
+  }
+
+  /**
+   * Deletes the expired hints for an unavailable node, and records their events as
+   * under-replicated.
+   */
+  async #expire(target: string): Promise<void> {
+    const { env, hintWindowMs } = this.#host.options
+    const dueMs = wallMs(env) - hintWindowMs
+    let page = await this.hints.page(target, undefined, 500)
+    while (page.length > 0 && !this.#isClosed) {
+      for (const hint of page) {
+        if (hint.sinceMs < dueMs) await this.#abandon(target, hint, TOO_LONG_AWAY)
+      }
+      page = await this.hints.page(target, page.at(-1)?.key, 500)
+    }
+  }
+
+  async #noteDelivered(target: string, keys: readonly string[]): Promise<void> {
+    for (const key of keys) if (this.underReplicated.has(key)) await this.list(key, [target], '')
+  }
+
+  async #abandon(target: string, { key, text }: Hint, reason: string): Promise<void> {
+    await this.hints.remove(target, [key])
+    // A substitute may have the replica, but only a repair scan can find that out.
+    if (this.#host.nodes === undefined || !this.underReplicated.has(key)) {
+      await this.list(key, [], `${target} ${reason}`, text)
+    }
+  }
+
+  /** Schedules a retry if hints or under-replicated events remain. Backs off while there is no progress. */
+  #scheduleRetry(): void {
+    const isIdle = this.hints.total === 0 && this.underReplicated.size === 0
+    if (this.#cancelRetry || this.#isClosed || isIdle) return
+    const { env, retryIntervalMs } = this.#host.options
+    const maxMs = retryIntervalMs * MAX_RETRY_FACTOR
+    const delayMs = backoffSpanMs(this.#fruitlessRetries, retryIntervalMs, maxMs)
+    this.#cancelRetry = env.setTimer(delayMs, () => {
+      this.runInBackground(async () => {
+        const before = this.hints.total + this.underReplicated.size
+        await this.#retry().finally(() => {
+          this.#cancelRetry = undefined
+          const better = this.hints.total + this.underReplicated.size < before
+          this.#fruitlessRetries = better ? 0 : this.#fruitlessRetries + 1
+          this.#scheduleRetry()
+        })
+      })
+    })
+  }
+
+  async #retry(): Promise<void> {
+    const work = this.hints.targets.map((target) =>
+      this.#isAvailable(target) ? this.#handOff(target) : this.#expire(target),
+    )
+    await Promise.all(work)
+    if (this.underReplicated.size > 0) await this.#repairUnderReplicated()
+  }
+
+  /** Repairs the events recorded as under-replicated, once hinted handoff has finished. */
+  async #repairUnderReplicated(): Promise<void> {
+    await this.#handoff.settled()
+    if (!this.#host.nodes) return this.#repairFromTexts()
+    const span = this.underReplicated.span()
+    if (span) await this.repair({ from: span.first, to: `${span.last}\0` }, false)
+  }
+
+  async #repairFromTexts(): Promise<void> {
+    let after: string | undefined
+    while (!this.#isClosed) {
+      const page = await this.underReplicated.page(after, 100)
+      for (const { key, text, holders } of page) {
+        after = key
+        if (text !== undefined) await this.#replicate(key, text, holders)
+      }
+      if (page.length === 0) return
+    }
+  }
+
+  async #replicate(key: string, text: string, known: readonly string[]): Promise<void> {
+    const { places } = this.#host
+    const rule = places.ruleFor(key, known)
+    const holders = [...known]
+    let untried = places.ids.filter((id) => !known.includes(id) && this.#isAvailable(id))
+    while (rule.missing(holders) > 0) {
+      const id = rule.next(holders, untried)
+      if (id === undefined) return
+      untried = untried.filter((other) => other !== id)
+      try {
+        await this.#host.deliver(id, key, text)
+        holders.push(id)
+        await this.list(key, [id], '')
+      } catch (error) {
+        await this.list(key, [], `${id}: ${messageOf(error)}`)
+      }
+    }
+  }
+
+  #isAvailable(id: string): boolean {
+    return id === this.#host.options.id || this.#host.peers.get(id)?.available === true
+  }
+
+  #scheduleSweep(): void {
+    const { env, sweepIntervalMs } = this.#host.options
+    if (sweepIntervalMs === 0 || this.#isClosed) return
+    this.#cancelSweep = env.setTimer(sweepIntervalMs, () => {
+      // Every node repairs all events here, to cover those that their assigned node failed to repair.
+      this.runInBackground(() => this.repair({}, false).finally(() => this.#scheduleSweep()))
+    })
+  }
+}

@@ -1,0 +1,181 @@
+import { messageOf } from '../../core/errors.ts'
+import { isExpired } from '../peers/attempt.ts'
+import type { Nodes, ReadReplica } from '../reading/nodes.ts'
+import { avalanche } from '../../cluster/ring/hash.ts'
+import { hashOf } from '../peers/peers.ts'
+import { planRepair, type RepairPlan, type RepairReport } from '../placement/census.ts'
+import type { ReplicaPlaces } from '../placement/replica-places.ts'
+import type { UnderReplicatedEvents } from './under-replicated.ts'
+import { walk, type WalkedRow } from '../reading/walk.ts'
+import type { ResolvedOptions } from '../options.ts'
+
+export interface RepairOptions {
+  /** First key, inclusive. Default: the oldest event. */
+  readonly from?: string | undefined
+  /** Upper bound of keys, exclusive. Default: none. */
+  readonly to?: string | undefined
+  /** Called after each batch with the number of events scanned so far and the last key. */
+  readonly onProgress?: ((events: number, key: string) => void) | undefined
+}
+
+export interface SweepHost {
+  readonly nodes: Nodes
+  readonly underReplicated: UnderReplicatedEvents
+  readonly options: ResolvedOptions
+  readonly places: ReplicaPlaces
+  readonly conflict: (key: string, nodes: readonly string[]) => void
+  list(key: string, holders: readonly string[], reason: string): Promise<void>
+  isClosed(): boolean
+}
+
+const PARALLEL_COPIES = 32
+
+/** The name under which repairs read long events. It gives them a share of memory beside those of callers. */
+const REPAIR = 'repair'
+
+const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirmed: 0 }
+
+/** One anti-entropy pass: scans the replicas on all nodes, and creates the missing replicas. */
+export class Sweep {
+  readonly #host: SweepHost
+  readonly #unreachable = new Map<string, string>()
+  readonly #counts = { events: 0, copied: 0, missing: 0, unconfirmed: 0, conflicts: 0 }
+
+  constructor(host: SweepHost) {
+    this.#host = host
+  }
+
+  /**
+   * Scans the key range, and creates the missing replicas.
+   * @param shared true if all nodes repair concurrently; each event is then repaired by only one of
+   * them
+   */
+  async run(options: RepairOptions, shared: boolean): Promise<RepairReport> {
+    const { pageRows } = this.#host.options
+    const { sources, down } = this.#host.nodes.all()
+    for (const id of down) this.#unreachable.set(id, 'it is down')
+    const range = { from: options.from ?? '', below: options.to, limit: pageRows, digests: true }
+    const unreachable = (id: string, error: unknown) => {
+      this.#unreachable.set(id, messageOf(error))
+    }
+    for await (const batch of walk(sources, { ...range, unreachable })) {
+      for (let at = 0; at < batch.length; at += PARALLEL_COPIES) {
+        if (this.#host.isClosed()) return this.#report()
+        const rows = batch.slice(at, at + PARALLEL_COPIES)
+        await Promise.all(rows.map((row) => this.#repair(row, shared)))
+      }
+      options.onProgress?.(this.#counts.events, batch.at(-1)?.key ?? '')
+    }
+    return this.#report()
+  }
+
+  #report(): RepairReport {
+    return { ...this.#counts, unreachable: [...this.#unreachable.keys()] }
+  }
+
+  async #repair({ key, holders: held }: WalkedRow, shared: boolean): Promise<void> {
+    const { nodes, underReplicated, places, conflict } = this.#host
+    this.#counts.events++
+    const holders = held.map(({ id }) => id)
+    if (
+      new Set(held.map(({ value }) => value)).size > 1 &&
+      !(await this.#replicasAgree(key, holders))
+    ) {
+      this.#counts.conflicts++
+      conflict(key, holders)
+      return
+    }
+    if (places.missing(holders) === 0) {
+      if (underReplicated.has(key)) await this.#host.list(key, holders, '')
+      return
+    }
+    if (shared && repairerOf(key, holders) !== nodes.localId) return
+    const reasons: string[] = []
+    const plan = await nodes.reading(key, REPAIR, (read) => this.#copy(key, read, holders, reasons))
+    if (plan.unconfirmed > 0) this.#counts.unconfirmed++
+    if (plan.missing > 0) this.#counts.missing++
+    else if (!underReplicated.has(key)) return
+    await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
+  }
+
+  /**
+   * Creates an event's missing replicas. If a node fails, tries the next best one. The result says how many replicas
+   * are still missing.
+   */
+  async #copy(
+    key: string,
+    read: ReadReplica,
+    holders: string[],
+    reasons: string[],
+  ): Promise<RepairPlan> {
+    const { places } = this.#host
+    const { replicationFactor } = this.#host.options
+    const rule = places.ruleFor(key, holders)
+    const others = places.ids.filter((id) => !holders.includes(id))
+    const unknown = others.filter((id) => this.#unreachable.has(id))
+    let lacking = others.filter((id) => !this.#unreachable.has(id))
+    let text: string | undefined
+    for (;;) {
+      const plan = planRepair({ replicationFactor, holders, lacking, unknown }, rule)
+      const [target] = plan.copies
+      if (target === undefined) return plan
+      lacking = lacking.filter((id) => id !== target)
+      try {
+        text ??= await readFromAny(read, holders)
+        await this.#host.nodes.put(target, { key, text })
+        holders.push(target)
+        this.#counts.copied++
+      } catch (error) {
+        // The target's retention has dropped the event since the scan began, and this node's will too.
+        if (isExpired(error)) return NOTHING_LEFT
+        reasons.push(`${target}: ${messageOf(error)}`)
+      }
+    }
+  }
+
+  #whyMissing({ unconfirmed }: RepairPlan): string {
+    if (unconfirmed === 0) return 'too few nodes'
+    return `no answer from ${[...this.#unreachable.keys()].join(', ')}`
+  }
+
+  /**
+   * True if the nodes' copies of an event are equal as JSON. Unlike their digests, this ignores the order of fields.
+   */
+  #replicasAgree(key: string, holders: readonly string[]): Promise<boolean> {
+    const { nodes } = this.#host
+    return nodes.reading(key, REPAIR, async (read) => {
+      const asked = await Promise.allSettled(holders.map((id) => readFromAny(read, [id])))
+      return nodes.agree(
+        asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),
+      )
+    })
+  }
+}
+
+async function readFromAny(read: ReadReplica, holders: readonly string[]): Promise<string> {
+  let failure: unknown = new Error('nobody has it any more')
+  for (const id of holders) {
+    try {
+      const text = await read(id)
+      if (text !== undefined) return text
+    } catch (error) {
+      failure = error
+    }
+  }
+  throw failure
+}
+
+/** Picks the node that repairs an event, by rendezvous hashing over the nodes that have the event. */
+function repairerOf(key: string, holders: readonly string[]): string | undefined {
+  const keyHash = hashOf(key)
+  let first: string | undefined
+  let best = -1
+  for (const id of holders) {
+    const score = avalanche(keyHash ^ hashOf(id))
+    if (score > best || (score === best && first !== undefined && id < first)) {
+      best = score
+      first = id
+    }
+  }
+  return first
+}

@@ -1,0 +1,57 @@
+import type { Env } from '../../core/env.ts'
+import { Damage } from '../../store/disk/damage.ts'
+import type { Engine } from '../../store/engine.ts'
+import type { PartDamage } from '../../store/disk-health.ts'
+
+export interface EventDamageParts {
+  readonly env: Env
+  readonly log: Engine
+  readonly hints: Engine
+  readonly repair: () => Promise<unknown>
+}
+
+/**
+ * Detects corrupt events on this node's disk, and restores them from other nodes once this node has
+ * joined the cluster.
+ */
+export class EventDamage {
+  readonly found: readonly PartDamage[]
+  readonly #all: readonly Damage[]
+  #resolveJoined: () => void = () => undefined
+
+  constructor({ env, log, hints, repair }: EventDamageParts) {
+    const joined = new Promise<void>((resolve) => (this.#resolveJoined = resolve))
+    const repairOnceJoined = async (): Promise<void> => {
+      await joined
+      await repair()
+    }
+    const events = new Damage({ env, engine: log, repair: repairOnceJoined })
+    const kept = new Damage({
+      ...{ env, engine: hints },
+      repair: async () => {
+        await repairOnceJoined()
+        // Drop the damaged hints, since the repair has replicated their events.
+        await hints.write(kept.keys.map((key) => ({ key })))
+        kept.forget()
+      },
+    })
+    this.#all = [events, kept]
+    this.found = [
+      ['events', events],
+      ['hints', kept],
+    ]
+    for (const damage of this.#all) {
+      damage.watchLoss()
+      damage.scrubLater()
+    }
+  }
+
+  /** Signals that the node has joined the cluster, so repair from peers can start. */
+  joined(): void {
+    this.#resolveJoined()
+  }
+
+  close(): void {
+    for (const damage of this.#all) damage.close()
+  }
+}

@@ -1,0 +1,55 @@
+import { SkerryError } from '../../core/errors.ts'
+import { reachOf } from '../../server/access/addresses.ts'
+import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
+import { silent } from '../../server/log.ts'
+import { streamsOf } from '../../cluster/server/streams.ts'
+import { tokenOverTls } from './plain-token.ts'
+import { eventMetrics } from './metrics.ts'
+import { openEventNode } from './node.ts'
+import { operations } from './operations.ts'
+import { resolveServerEvents, type ServerEventsOptions } from './options.ts'
+
+/**
+ * Starts the server feature that stores and replicates events.
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE
+ */
+export async function eventsFeature(
+  context: NodeContext,
+  given: ServerEventsOptions,
+): Promise<BuiltInFeature> {
+  const { env, options, store, headers, accessControl } = context
+  const { logger = silent, secretFile, allowPlainPeerToken } = options
+  const events = await openEventNode({
+    env,
+    logger,
+    id: store.nodeId,
+    options: resolveServerEvents(given, env),
+    directory: options.data,
+    headers: secretFile || allowPlainPeerToken ? headers : tokenOverTls(headers, logger),
+    tls: accessControl.peerTls,
+    reach: reachOf(options.allowedPeerNetworks),
+    isRegistryElsewhere: options.cluster?.registry !== undefined,
+  })
+  const failed = (error: unknown): void => {
+    const isStop = error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_CLOSED'
+    if (!isStop) logger.error({ err: error }, 'events do not follow the members of the cluster')
+  }
+  return {
+    name: 'events',
+    members: { events: events.coordinator },
+    operations,
+    setup(node) {
+      eventMetrics(node.metrics, events.coordinator)
+      events.membership.follow(node.cluster)
+      node
+        .joined()
+        .then(() => events.joined())
+        .catch(failed)
+    },
+    routes: (app) => events.routes(app, streamsOf(app, env)),
+    status: () => events.coordinator.status(),
+    damage: () => events.damage.found,
+    backup: () => events.backup(),
+    stop: () => events.close(),
+  }
+}

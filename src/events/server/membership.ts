@@ -1,0 +1,120 @@
+import type { Env } from '../../core/env.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
+import type { Engine } from '../../store/engine.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { SavedRoster } from '../../cluster/view/roster.ts'
+import type { Coordinator } from '../coordinator.ts'
+import type { EventLog } from '../log/log.ts'
+import { type EventMember, followMembers } from '../members.ts'
+import type { CoordinatorOptions } from '../options.ts'
+import { KnownMembers } from './known-members.ts'
+
+export interface EventMembershipParts {
+  readonly env: Env
+  readonly id: string
+  readonly options: Pick<CoordinatorOptions, 'replicationFactor' | 'sweepIntervalMs'>
+  readonly coordinator: Coordinator
+  readonly log: EventLog
+  readonly hints: Engine
+  readonly isRegistryElsewhere?: boolean
+  readonly failed: (error: unknown) => void
+}
+
+const REFILL_RETRY_MS = 60_000
+
+/**
+ * Makes the members of the cluster the peers of a coordinator, and believes no empty disk. A node that has saved no
+ * members can't tell a new cluster from a lost registry, so its reads are incomplete until it knows as many members
+ * as an event has replicas. Any member that has kept its disk brings all the others.
+ */
+export class EventMembership {
+  readonly #parts: EventMembershipParts
+  readonly #known: KnownMembers
+  readonly #updatePeers: ReturnType<typeof followMembers>
+  readonly #sweeps: PeriodicTask
+  readonly #replicas: number
+  #members: readonly EventMember[] | undefined
+  #isConfirmed: boolean
+  #hasJoined = false
+  /** True until the first sweep. It runs at every start, since the disk may be an old copy. */
+  #isSweepDue = true
+  #isClosed = false
+
+  constructor(parts: EventMembershipParts) {
+    const { env, id, options, coordinator, log, hints, failed } = parts
+    this.#parts = parts
+    this.#replicas = options.replicationFactor ?? 1
+    this.#known = new KnownMembers(hints)
+    this.#updatePeers = followMembers(coordinator, id)
+    this.#sweeps = new PeriodicTask(env, REFILL_RETRY_MS, () => this.#sweep().catch(failed))
+    const saved = this.#known.read()
+    this.#isConfirmed = saved !== undefined
+    if (saved) this.#updatePeers(saved.members)
+    else coordinator.knowsPeers = this.#replicas === 1 && !parts.isRegistryElsewhere
+    log.isRefilling = this.#hasSweeps && this.#known.isRefilling
+  }
+
+  /** Follows a cluster that has not started yet. */
+  follow(cluster: Pick<Cluster, 'keepRoster'>): void {
+    cluster.keepRoster(this.#known.read(), (roster) => {
+      this.#take(roster).catch(this.#parts.failed)
+    })
+  }
+
+  joined(): void {
+    this.#hasJoined = true
+    this.#sweepSoon()
+  }
+
+  /** Notes that the log has lost events, so that reads don't count on it until a sweep has made up for them. */
+  lostEvents(): void {
+    if (!this.#hasSweeps) return
+    this.#setRefilling(true).catch(this.#parts.failed)
+    this.#sweepSoon()
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#sweeps.stop()
+  }
+
+  get #hasSweeps(): boolean {
+    return this.#parts.options.sweepIntervalMs !== 0
+  }
+
+  async #take(roster: SavedRoster): Promise<void> {
+    if (this.#isClosed) return
+    const { members } = roster
+    const [before, isMember] = [this.#members, members.some(({ id }) => id === this.#parts.id)]
+    this.#members = members
+    this.#updatePeers(members)
+    if (!this.#isConfirmed) {
+      if (members.length < this.#replicas) return
+      // A node that a working cluster does not list is new, and has lost nothing.
+      if (!isMember) return before ? undefined : this.#setRefilling(false)
+      this.#isConfirmed = true
+      this.#parts.coordinator.knowsPeers = true
+    }
+    this.#sweepSoon()
+    await this.#known.keep(roster)
+  }
+
+  #sweepSoon(): void {
+    if (this.#hasSweeps && this.#hasJoined && this.#isConfirmed) void this.#sweeps.wake()
+  }
+
+  async #sweep(): Promise<void> {
+    const { id, coordinator, log } = this.#parts
+    const others = (this.#members ?? []).filter((member) => member.id !== id)
+    const areAllUp = others.every(({ status, stopped }) => status === 'alive' && !stopped)
+    if (!this.#isSweepDue && !(log.isRefilling && areAllUp)) return
+    this.#isSweepDue = false
+    const reachedAll = others.length === 0 || (await coordinator.repair()).unreachable.length === 0
+    if (reachedAll && log.isRefilling && !this.#isClosed) await this.#setRefilling(false)
+  }
+
+  async #setRefilling(isRefilling: boolean): Promise<void> {
+    this.#parts.log.isRefilling = isRefilling
+    await this.#known.setRefilling(isRefilling)
+  }
+}

@@ -1,0 +1,58 @@
+import { JSON_BODY, NDJSON, type Operation, ref } from '../../server/operation.ts'
+import { act, look } from '../../cluster/server/operations.ts'
+
+export const operations: Record<string, Operation> = {
+  'POST /_skerry/events': {
+    summary: 'Stores an event.',
+    answers: { 201: ref('Any') },
+    errors: [409, 413, 502, 504],
+    query: ['level', 'key'],
+    body: JSON_BODY,
+  },
+  'POST /_skerry/events/batch': {
+    summary: 'Stores many events: an array or lines of {"event":…}.',
+    answers: { 201: ref('Any') },
+    errors: [413, 502],
+    query: ['level'],
+    body: [...JSON_BODY, NDJSON],
+  },
+  'GET /_skerry/events': {
+    summary: 'Events in order.',
+    answers: { 200: NDJSON },
+    query: ['from', 'to', 'subject', 'maxUnreachable'],
+  },
+  'GET /_skerry/events/:key': look('One event.'),
+  'GET /_skerry/events/tail': {
+    summary: 'Events as they come.',
+    answers: { 200: NDJSON },
+    query: ['from', 'maxUnreachable'],
+  },
+  'GET /_skerry/events/intervals': look('The intervals of the log.'),
+  'GET /_skerry/events/latest': look('The newest events on this node.'),
+  'GET /_skerry/events/status': look('How the coordinator is.'),
+  'GET /_skerry/events/under-replicated': {
+    summary: 'Events that lack replicas.',
+    answers: { 200: NDJSON },
+  },
+  'POST /_skerry/events/repair': {
+    ...act(
+      'A sweep, and what it found; with progress=1 how far it is, a line each, and then that.',
+    ),
+    answers: { 200: [ref('Any'), NDJSON] },
+    query: ['from', 'to', 'progress'],
+  },
+  'POST /_skerry/events/replicas': act('Takes replicas of other nodes.'),
+  'GET /_skerry/events/replicas': look(
+    'Replicas, a page of them. One of over `most` characters comes as `#` and its digest.',
+    'from',
+    'below',
+    'limit',
+    'digests',
+    'subject',
+    'most',
+  ),
+  'GET /_skerry/events/replicas/:key': look(
+    'One replica; only its size if it has over `most` bytes.',
+    'most',
+  ),
+}

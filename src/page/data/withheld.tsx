@@ -1,0 +1,123 @@
+import { useState } from 'preact/hooks'
+import { countOf } from '../../features/status/words.ts'
+import { Ask } from '../ask.tsx'
+import { cut, elementsOf, membersOf, visible } from '../json.ts'
+import { Failure } from '../parts.tsx'
+import { useLoaded } from '../poll.ts'
+import type { Session } from '../session.ts'
+import { dayAndTime } from '../time.ts'
+
+const PREVIEW_CHARACTERS = 200
+
+interface WithheldVersion {
+  readonly path: string
+  /** The peer that sent the version. */
+  readonly peer: string
+  readonly written: bigint
+  /** The value as JSON text. */
+  readonly data: string
+}
+
+type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<void>
+
+export interface WithheldProps {
+  readonly session: Session
+  /** A value that changes with the list of withheld (quarantined) entry versions, so that the list reloads. */
+  readonly change: unknown
+}
+
+export function Withheld({ session, change }: WithheldProps) {
+  const [turn, setTurn] = useState(0)
+  const { value, error } = useLoaded(() => withheldOf(session), [session, change, turn])
+  const decide: Decide = async (how, paths) => {
+    const body = JSON.stringify({ [how]: paths })
+    await session.request('_skerry/withheld', { method: 'POST', body })
+    setTurn((last) => last + 1)
+  }
+  return (
+    <section class="panel finder" aria-labelledby="withheld-title">
+      <h2 id="withheld-title">Withheld</h2>
+      <p class="quiet">
+        A node was away for longer than deletes are remembered, and brought these back. They may
+        have been deleted meanwhile, so only that node shows them until you decide.
+      </p>
+      {error && <Failure error={error} />}
+      {value?.length === 0 && <p>Nothing waits for a decision.</p>}
+      {value !== undefined && value.length > 1 && <DecideAll all={value} decide={decide} />}
+      <ul class="withheld">
+        {value?.map((one) => (
+          <WithheldItem key={one.path} one={one} decide={decide} />
+        ))}
+      </ul>
+    </section>
+  )
+}
+
+function DecideAll({ all, decide }: { all: readonly WithheldVersion[]; decide: Decide }) {
+  const paths = all.map(({ path }) => path)
+  const count = countOf(paths.length)
+  return (
+    <div class="actions">
+      <Ask
+        title={`Restore all ${count}…`}
+        question={`All ${count} are there again, on all nodes.`}
+        yes="Restore all"
+        no="Not now"
+        act={() => decide('release', paths)}
+      />
+      <Ask
+        title={`Delete all ${count}…`}
+        question={`All ${count} are deleted on all nodes.`}
+        yes="Delete all"
+        no="Not now"
+        act={() => decide('drop', paths)}
+      />
+    </div>
+  )
+}
+
+function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide }) {
+  const { path, peer, written, data } = one
+  return (
+    <li>
+      <p>
+        <code>{visible(path)}</code>{' '}
+        <span class="quiet">
+          written {dayAndTime(Number(written / 1_000_000n))}, brought by {peer}
+        </span>
+      </p>
+      <p class="glimpse">{cut(data, PREVIEW_CHARACTERS)}</p>
+      <div class="actions">
+        <Ask
+          title="Restore…"
+          question="It is there again, on all nodes."
+          yes="Restore"
+          no="Not now"
+          act={() => decide('release', [path])}
+        />
+        <Ask
+          title="Delete…"
+          question="It is deleted on all nodes."
+          yes="Delete"
+          no="Not now"
+          act={() => decide('drop', [path])}
+        />
+      </div>
+    </li>
+  )
+}
+
+async function withheldOf(session: Session): Promise<WithheldVersion[]> {
+  const answer = membersOf(await session.text('_skerry/withheld'))
+  return elementsOf(answer.get('withheld') ?? '[]').map((text) => {
+    const members = membersOf(text)
+    const textOf = (name: string): string => JSON.parse(members.get(name) ?? '""') as string
+    const [created, updated] = ['created', 'updated'].map((name) => BigInt(members.get(name) ?? 0))
+    return {
+      path: textOf('path'),
+      peer: textOf('peer'),
+      written: created! > updated! ? created! : updated!,
+      data: members.get('data') ?? 'null',
+    }
+  })
+}

@@ -1,0 +1,37 @@
+import { useMemo } from 'preact/hooks'
+import { type Verdict, verdictOf } from '../features/status/verdict.ts'
+import { RequestError, type Session } from './session.ts'
+import type { Status } from './status.ts'
+import { shortMoment } from './time.ts'
+
+/** The result of one poll of the node. `status` is undefined if the user may not read it. */
+export interface PolledStatus {
+  readonly status: Status | undefined
+  readonly turn: number
+}
+
+/** Returns a function that fetches the node's status. After a 401 or 403, later calls only check liveness. */
+export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
+  return useMemo(() => {
+    let isRefused = false
+    let turn = 0
+    return async () => {
+      turn++
+      if (isRefused) {
+        await session.request('healthz')
+        return { status: undefined, turn }
+      }
+      try {
+        return { status: await session.json<Status>('_skerry/status'), turn }
+      } catch (error) {
+        if (!(error instanceof RequestError) || ![401, 403].includes(error.status)) throw error
+        isRefused = true
+        return { status: undefined, turn }
+      }
+    }
+  }, [session])
+}
+
+export function useVerdict(status: Status | undefined): Verdict | undefined {
+  return useMemo(() => status && verdictOf(status, Date.now(), shortMoment), [status])
+}

@@ -1,0 +1,55 @@
+import { createContext } from 'preact'
+import { useContext } from 'preact/hooks'
+import { covers, EVERYTHING } from '../core/path.ts'
+import { RequestError, Session } from './session.ts'
+
+export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
+
+/** The answer of `GET /?api=rights`. */
+export interface RightsAnswer {
+  readonly name: string
+  /** The paths and globs on which each verb, such as `read`, is granted. */
+  readonly rights: Readonly<Record<Verb, readonly string[]>>
+  /** The token's expiry in milliseconds since the epoch; absent without a token, or if it never expires. */
+  readonly expiresMs?: number
+}
+
+/** The rights of the visitor. The page hides actions that the node would refuse. */
+export class Rights {
+  readonly answer: RightsAnswer | undefined
+
+  /** @param answer the user's rights as reported by the node; if undefined, the dashboard offers every action */
+  constructor(answer?: RightsAnswer) {
+    this.answer = answer
+  }
+
+  may(verb: Verb, pattern = EVERYTHING): boolean {
+    if (this.answer === undefined) return true
+    return this.answer.rights[verb].some((path) => covers(path, pattern))
+  }
+
+  mayAny(verb: Verb): boolean {
+    return this.answer === undefined || this.answer.rights[verb].length > 0
+  }
+}
+
+/**
+ * Loads the visitor's rights.
+ * @throws RequestError with status 401 if the token is missing or refused
+ */
+export async function rightsOf(session: Session): Promise<RightsAnswer | undefined> {
+  try {
+    // Uses a separate session, so that a refusal does not make the page ask for the rights again.
+    return await new Session(session.token, () => undefined).json<RightsAnswer>('?api=rights')
+  } catch (error) {
+    // Older nodes don't have this page.
+    if (error instanceof RequestError && error.status === 400) return undefined
+    throw error
+  }
+}
+
+export const RightsContext = createContext(new Rights())
+
+export function useRights(): Rights {
+  return useContext(RightsContext)
+}

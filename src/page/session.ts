@@ -1,0 +1,152 @@
+import { type Client, connect } from '../client.ts'
+
+/** The node's base URL. It is derived from this script's URL, since the dashboard page is served at several URLs. */
+export const NODE_URL = new URL('../../', import.meta.url).href
+
+/** The token's key in `sessionStorage`, which is cleared with the tab and keeps the token out of URLs. */
+const TOKEN_ITEM = 'skerry token'
+
+const ANSWER_TIMEOUT_MS = 15_000
+
+/** Matches a token that is valid in an HTTP header. */
+const TOKEN = /^[\x21-\x7e]+$/
+
+export class RequestError extends Error {
+  /** The node's error code, or `UNREACHED` if there was no response. */
+  readonly code: string
+  /** The HTTP status; 0 without an answer. */
+  readonly status: number
+
+  constructor(code: string, status: number, message: string) {
+    super(message)
+    this.name = 'RequestError'
+    this.code = code
+    this.status = status
+  }
+}
+
+export interface RequestOptions extends RequestInit {
+  /** Timeout in milliseconds; default 15,000. */
+  readonly timeoutMs?: number
+}
+
+/** Sends the page's requests and opens its WebSocket, with the visitor's token if there is one. */
+export class Session {
+  readonly token: string | undefined
+  #client: Client | undefined
+  readonly #unauthenticated: () => void
+
+  /** Creates a dashboard session. `unauthenticated` is called for each HTTP response with status 401. */
+  constructor(token: string | undefined, unauthenticated: () => void) {
+    this.token = token
+    this.#unauthenticated = unauthenticated
+  }
+
+  get client(): Client {
+    const { token } = this
+    this.#client ??= connect(NODE_URL, token === undefined ? {} : { token })
+    return this.#client
+  }
+
+  /**
+   * Sends a request to the node.
+   * @param path relative to the node's base URL, without a leading slash
+   * @throws RequestError
+   */
+  async request(path: string, init: RequestOptions = {}): Promise<Response> {
+    const headers = new Headers(init.headers)
+    if (this.token !== undefined) headers.set('authorization', `Bearer ${this.token}`)
+    const response = await answerOf(new URL(`./${path}`, NODE_URL), { ...init, headers })
+    if (response.ok || response.status === 304) return response
+    const refusal = await refusalOf(response)
+    if (response.status === 401) this.#unauthenticated()
+    throw refusal
+  }
+
+  async json<T>(path: string): Promise<T> {
+    const response = await this.request(path, { headers: { accept: 'application/json' } })
+    return (await bodyOf(response, () => response.json())) as T
+  }
+
+  /** Fetches a response as text, so that no JSON parser rounds its numbers. */
+  async text(path: string): Promise<string> {
+    const response = await this.request(path)
+    return bodyOf(response, () => response.text())
+  }
+
+  close(): void {
+    void this.#client?.close()
+  }
+}
+
+export function keptToken(): string | undefined {
+  return sessionStorage.getItem(TOKEN_ITEM) ?? undefined
+}
+
+/** Stores the token for this tab, or removes it. Returns false if it has invalid characters. */
+export function keepToken(token: string | undefined): boolean {
+  if (token === undefined) sessionStorage.removeItem(TOKEN_ITEM)
+  else if (TOKEN.test(token)) sessionStorage.setItem(TOKEN_ITEM, token)
+  else return false
+  return true
+}
+
+/**
+ * Encodes a path for a URL.
+ * @throws RequestError if a segment is empty, `.` or `..`, which would address another resource
+ */
+export function encodePath(path: string): string {
+  if (/(^|\/)\.{0,2}(\/|$)/.test(path)) {
+    throw new RequestError('PATH_INVALID', 0, `'${path}' is no path.`)
+  }
+  return path.split('/').map(encodeURIComponent).join('/')
+}
+
+export function requestErrorOf(thrown: unknown): RequestError {
+  if (thrown instanceof RequestError) return thrown
+  const { code, status, message } = thrown as Partial<RequestError>
+  return new RequestError(code ?? 'UNREACHED', status ?? 0, message ?? String(thrown))
+}
+
+async function answerOf(url: URL, { timeoutMs, ...init }: RequestOptions): Promise<Response> {
+  const timeout = AbortSignal.timeout(timeoutMs ?? ANSWER_TIMEOUT_MS)
+  const signal = init.signal ? AbortSignal.any([init.signal, timeout]) : timeout
+  try {
+    return await fetch(url, { ...init, signal, cache: 'no-store', credentials: 'same-origin' })
+  } catch (error) {
+    throw unreached(error, init.method === undefined)
+  }
+}
+
+/** Reads a response body, and turns a broken connection or invalid JSON into a `RequestError`. */
+export async function bodyOf<T>(response: Response, read: () => Promise<T>): Promise<T> {
+  try {
+    return await read()
+  } catch (error) {
+    if (error instanceof SyntaxError) {
+      throw new RequestError('ANSWER_INVALID', response.status, 'The answer is not JSON.')
+    }
+    throw unreached(error, true)
+  }
+}
+
+function unreached(error: unknown, isRead: boolean): RequestError {
+  const slow = error instanceof DOMException && error.name === 'TimeoutError'
+  const why = slow ? 'no answer came in time' : 'the node can not be reached'
+  const what = isRead ? 'Not loaded' : 'Not known to be done'
+  return new RequestError('UNREACHED', 0, `${what}: ${why}.`)
+}
+
+/** Parses an error response. A proxy may have sent it, so any format is accepted. */
+async function refusalOf(response: Response): Promise<RequestError> {
+  const { status, statusText } = response
+  try {
+    const { code, message } = (await response.json()) as { code?: unknown; message?: unknown }
+    if (typeof code === 'string' && typeof message === 'string') {
+      return new RequestError(code, status, message)
+    }
+  } catch {
+    // The body is not JSON, so only the status is reported.
+  }
+  return new RequestError(`HTTP ${status}`, status, statusText || 'The request was refused.')
+}

@@ -1,0 +1,48 @@
+import { fingerprint } from '../core/entry.ts'
+import { decodeFrame } from './frames.ts'
+import { sha256 } from './env.ts'
+import type { Network } from './network.ts'
+
+/** Counts how often each version is sent over each link, by decoding the network's frames. */
+export class Crossings {
+  /** For each link, the number of times that each version was sent over it. */
+  readonly #links = new Map<string, Map<string, number>>()
+
+  /**
+   * Starts counting the entry versions sent over the network. It decodes each frame, so links must not be encrypted.
+   */
+  constructor(network: Network) {
+    network.tap = (from, to, frame) => this.#count([from, to].sort().join('–'), frame)
+  }
+
+  /** The highest number of times that one entry version was sent over one link, and that link's name. */
+  get most(): { readonly link: string; readonly times: number } {
+    let most = { link: '', times: 0 }
+    for (const [link, versions] of this.#links) {
+      for (const times of versions.values()) if (times > most.times) most = { link, times }
+    }
+    return most
+  }
+
+  /** The number of distinct entry versions sent between simulated nodes. Repeated sends count once. */
+  get versions(): number {
+    return new Set([...this.#links.values()].flatMap((versions) => [...versions.keys()])).size
+  }
+
+  /** The total number of versions sent, including repeats. */
+  get total(): number {
+    const counts = [...this.#links.values()].flatMap((versions) => [...versions.values()])
+    return counts.reduce((sum, times) => sum + times, 0)
+  }
+
+  #count(link: string, frame: Uint8Array): void {
+    const { message } = decodeFrame(frame)
+    if (!('entries' in message)) return
+    const versions = this.#links.get(link) ?? new Map<string, number>()
+    this.#links.set(link, versions)
+    for (const entry of message.entries) {
+      const print = fingerprint(entry, sha256)
+      versions.set(print, (versions.get(print) ?? 0) + 1)
+    }
+  }
+}

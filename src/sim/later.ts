@@ -1,0 +1,79 @@
+import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../core/hlc.ts'
+import { Cluster, type ClusterPlan } from './cluster.ts'
+import type { Node } from './node.ts'
+import { HOUR_MS } from './plans.ts'
+import type { Scenario } from './scenario.ts'
+import { converge, stopAll } from './settle.ts'
+import type { World } from './world.ts'
+
+/** Time for the nodes to link and measure each other's clocks. */
+const LINKED_MS = 60_000
+
+/** Time limit for a restarted node to begin serving requests, and for a write to complete. */
+const ANSWER_MS = 5000
+
+/** The number of writes during the simulated network partition. */
+const WRITES = 6
+
+/**
+ * Simulates a partition between a leader and a node with a wrong clock. Both write the same paths. The node restarts
+ * several times, and its clock may be corrected. After the partition, the last write in real time must win at each
+ * path.
+ */
+async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
+  const { random } = world
+  const offMs = random.pick([-1, 1]) * random.within([2 * DEFAULT_MAX_CLOCK_DRIFT_MS, HOUR_MS])
+  const clockOffsetMs = (node: number): number => (node === 0 ? 0 : offMs)
+  const cluster = new Cluster(world, { topology: 'star', size: 2, clockOffsetMs, ...base })
+  const [leader, node] = cluster.nodes as [Node, Node]
+  cluster.start()
+  await world.run(LINKED_MS)
+  const last = new Map<string, string>()
+  const write = async (writer: Node, path: string): Promise<void> => {
+    const data = `"${writer.name} at ${Math.floor(world.nowMs)}"`
+    let isDone = false
+    writer.write([{ path, decide: () => data }], () => (isDone = true))
+    if (!(await world.runUntil(() => isDone, ANSWER_MS))) world.fail('latency', `${path} hangs`)
+    last.set(path, data)
+    await world.run(DEFAULT_MAX_CLOCK_DRIFT_MS + random.within([2000, 60_000]))
+  }
+  for (const path of ['a', 'b']) await write(leader, path)
+  cluster.isolate(node)
+  const restarts = new Set([0, random.below(WRITES), random.below(WRITES)])
+  for (let n = 0; n < WRITES; n++) {
+    if (restarts.has(n)) await restart(world, node)
+    if (random.chance(0.2)) node.plan.clock.step(random.within([-HOUR_MS, HOUR_MS]))
+    await write(random.pick([leader, node]), random.pick(['a', 'b', 'c']))
+  }
+  cluster.isolate(node, false)
+  await world.run(LINKED_MS)
+  await converge(cluster)
+  for (const { name, disk } of cluster.nodes) {
+    for (const [path, data] of last) {
+      const held = disk.record(path)?.entry.data
+      if (held !== data) world.fail('later', `${name} holds ${held} at ${path}, not ${data}`)
+    }
+  }
+  await world.run(0)
+  await stopAll(cluster)
+}
+
+async function restart(world: World, node: Node): Promise<void> {
+  const { random } = world
+  node.crash(random.chance(0.5))
+  await world.run(random.within([0, 2 * DEFAULT_MAX_CLOCK_DRIFT_MS]))
+  node.start()
+  await world.runUntil(() => node.serving, ANSWER_MS)
+}
+
+/**
+ * Creates the scenario that checks write order under wrong clocks. A test can inject a defect
+ * through `base`.
+ */
+export function laterScenario(base: Partial<ClusterPlan> = {}): Scenario {
+  return {
+    name: 'later',
+    summary: 'a wrong clock, restarts while cut off: of two writes far apart the later one stands',
+    run: (world) => play(world, base),
+  }
+}

@@ -1,0 +1,35 @@
+import { tombstone } from '../core/entry.ts'
+import { ceilingOf } from '../store/commit/replaced.ts'
+import { unpackIdentity } from '../store/epochs/identity.ts'
+import type { StoredVersion } from '../store/stored-version.ts'
+import { IDENTITY_KEY } from '../store/layout.ts'
+import type { MemoryEngine } from '../store/memory.ts'
+import { deletedBy, type RangeDelete, unpackRangeDelete } from '../store/range-delete.ts'
+import { isHeldStep, type StoreStep } from '../store/store-engine.ts'
+
+/** Extracts the entries from a batch of storage operations. */
+export function heldBy(steps: readonly StoreStep[]): StoredVersion[] {
+  return steps.flatMap((step) => (isHeldStep(step) && step.held) || [])
+}
+
+/** Reads the stored record of every path from a copy of a disk. */
+export function records(contents: MemoryEngine): StoredVersion[] {
+  return contents.all.map((held) => effectiveRecord(held, contents))
+}
+
+export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
+  return contents.items('r', 's').map(([, value]) => unpackRangeDelete(value))
+}
+
+/** Returns a path's record as readers see it: a tombstone if a pending range delete covers it. */
+export function effectiveRecord(held: StoredVersion, contents: MemoryEngine): StoredVersion {
+  const range = deletedBy(held, rangeDeletes(contents))
+  if (range === undefined) return held
+  const { path } = held.entry
+  // A copy of a disk lacks the identity if that record is corrupt.
+  const identity = contents.get(IDENTITY_KEY)
+  const nodeId = identity === undefined ? '' : unpackIdentity(identity).nodeId
+  const floor = ceilingOf(held)
+  const stamp = floor < range.stamp ? range.stamp : floor + 1n
+  return { entry: tombstone(path, stamp, nodeId), seq: Infinity, from: '' }
+}

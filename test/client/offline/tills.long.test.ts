@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { override } from '../../../src/sim/override.ts'
+import { simulate } from '../../../src/sim/scenario.ts'
+import { tillsScenario } from '../../../src/sim/tills/season.ts'
+import { LocalStore } from '../../../src/store/local.ts'
+import type { Delivery } from '../../../src/store/store.ts'
+import { expectFoundOut, failures, STORY_RUNS } from '../../sim/seeds.ts'
+
+test('each sale that a page showed as kept is at the office once, and whole', async () => {
+  expect(await failures(tillsScenario(), 5 * STORY_RUNS)).toEqual([])
+})
+
+test('a seed replays its season', async () => {
+  expect(await simulate(tillsScenario(), 1)).toEqual(await simulate(tillsScenario(), 1))
+})
+
+test('a node that remembers only the last stamp of each client is found out', () =>
+  expectFoundOut(
+    tillsScenario({
+      open: async (...given) =>
+        override(await LocalStore.open(...given), {
+          deliver: (store, origin: string, deliveries: readonly Delivery[]) =>
+            store.deliver(
+              origin,
+              deliveries.map((each) => ({ ...each, place: undefined })),
+            ),
+        }),
+    }),
+    'sales',
+  ))

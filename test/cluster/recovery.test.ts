@@ -1,0 +1,211 @@
+import { expect, test, vi } from 'vitest'
+import { Ballot } from '../../src/cluster/keepers/ballot.ts'
+import { ReplicatedRegistry } from '../../src/cluster/keepers/registry.ts'
+import { RowStore } from '../../src/cluster/keepers/row-store.ts'
+import { newMember } from '../../src/cluster/member.ts'
+import { EmbeddedRegistry, supersedeEpochs } from '../../src/cluster/registry/embedded.ts'
+import { cluster as plugin } from '../../src/cluster/plugin.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { passTime } from '../rules/time.ts'
+import { at, started } from './virtual.ts'
+
+const [a, b] = [newMember(at('a'), 1), newMember(at('b'), 1)]
+const JOINING = {
+  ...{ base: 0, members: [a], left: [], owners: ['a', 'a', 'a', 'a'] },
+  moves: [{ from: '', to: 'a', slots: [0, 1, 2, 3] }],
+}
+
+/** A closed registry whose member `a` had a lease, and the means to start it again. */
+async function stopped(shared = true) {
+  const [env, engine] = [new VirtualEnv(), new MemoryEngine()]
+  const openStore = () => LocalStore.open(engine, env)
+  const first = new EmbeddedRegistry(env, { openStore })
+  await first.open(4)
+  await first.commit(JOINING)
+  await first.openSession('s', 'a')
+  await first.claim('s', 1, [0])
+  const head = await first.head()
+  await first.close()
+  const again = async () => {
+    const registry = new EmbeddedRegistry(env, { openStore, shared })
+    await registry.open(4)
+    return registry
+  }
+  const tamper = async (change: (store: LocalStore) => Promise<unknown>) => {
+    const store = await openStore()
+    await change(store)
+    await store.close()
+  }
+  return { env, engine, head, again, tamper }
+}
+
+test('a registry that restarts whole is the same one, and takes changes while it recovers', async () => {
+  const { head, again } = await stopped()
+  const registry = await again()
+  const now = await registry.head()
+  expect(now).toMatchObject({ life: head.life, version: 1, recovering: true, isWhole: true })
+  expect([now.run === head.run, now.keysStamp === head.keysStamp]).toEqual([false, false])
+  expect(await registry.commit({ ...JOINING, base: 1 })).toBe('done')
+  await registry.endRecovery(0, now.run)
+  expect(await registry.head()).not.toHaveProperty('isWhole')
+})
+
+test('after a restart an old table is still stale, and epochs rise though the clock went back', async () => {
+  const { env, again } = await stopped(false)
+  const beforeMs = Number(env.now() / 1_000_000n)
+  env.stepClock(-86_400_000)
+  const registry = await again()
+  await registry.openSession('s', 'a')
+  expect(await registry.claim('s', 0, [0])).toBe('stale')
+  expect(await registry.claim('s', 1, [0])).toMatchObject({
+    granted: [{ epoch: expect.toSatisfy((epoch: number) => epoch > beforeMs) as number }],
+  })
+})
+
+test('a registry from a backup takes no change, but a newer view, which it keeps on its disk', async () => {
+  const { env, again, tamper } = await stopped()
+  await tamper((store) => supersedeEpochs(store, env, 1))
+  const registry = await again()
+  expect(await registry.commit({ ...JOINING, base: 1 })).toBe('recovering')
+  const view = { version: 5, members: [b], owners: ['b', 'b', 'b', 'b'], faults: [] }
+  await registry.restore({ ...view, run: (await registry.head()).run })
+  await registry.close()
+  expect(await (await again()).read()).toMatchObject(view)
+})
+
+test('a refused checkpoint does not reach the disk', async () => {
+  const { again } = await stopped(false)
+  const registry = await again()
+  const save = () => registry.saveCheckpoint('s', { slot: 0, epoch: 1 }, { key: 'k', text: '1' })
+  expect(await save()).toBe('unknown')
+  await registry.openSession('s', 'a')
+  expect(await save()).toBe('moved')
+  await registry.close()
+  expect(await (await again()).checkpoint('k')).toBeUndefined()
+})
+
+test('a restore from a backup puts the epochs a year ahead', async () => {
+  const { engine, again } = await stopped(false)
+  const leastMs = Date.now() + 365 * 86_400_000
+  await plugin.restored!(new Map([['cluster', engine]]))
+  const registry = await again()
+  await registry.openSession('s', 'a')
+  expect(await registry.claim('s', 1, [0])).toMatchObject({
+    granted: [{ epoch: expect.toSatisfy((epoch: number) => epoch > leastMs) as number }],
+  })
+})
+
+test('keys are distributed at once while a registry from a backup recovers', async () => {
+  const { env, again, tamper } = await stopped()
+  await tamper((store) => supersedeEpochs(store, env, 1))
+  const { cluster, registry } = await started({ monitor: false }, env, await again())
+  const keysIn = vi.spyOn(registry, 'keysIn')
+  expect([await cluster.distribute(['k']), keysIn.mock.calls]).toEqual([1, []])
+})
+
+test.each([
+  ['cluster/members/0061', () => '{}', "member 'a' can't be read"],
+  ['cluster/table', (text = '') => text.replace('0-3', '0-9'), "table of slots can't be read"],
+])(
+  'a damaged %s is reported once, and the registry takes no change until it has recovered',
+  async (path, damaged, told) => {
+    const { env, again, tamper } = await stopped()
+    await tamper((store) => store.write([{ path, decide: (held) => damaged(held!.data!) }]))
+    const { cluster, registry, errors, pass } = await started({}, env, await again())
+    expect(await registry.commit({ ...JOINING, base: 1 })).toBe('recovering')
+    vi.spyOn(registry, 'changesAfter').mockResolvedValue(undefined)
+    await Promise.all([cluster.join(at('b')), pass(2000)])
+    expect(errors).toEqual([expect.stringContaining(told)])
+  },
+)
+
+test('the keys of more slots than one write holds outlive a restart, and so does their removal', async () => {
+  const { again } = await stopped()
+  const slots = Array.from({ length: 1001 }, (_, slot) => slot)
+  const keys = (name: string) => new Map(slots.map((slot) => [slot, [`${name}${slot}`]]))
+  const registry = await again()
+  const counts = [await registry.addKeys(keys('a')), await registry.addKeys(keys('b'))]
+  counts.push(await registry.removeKeys(keys('a')))
+  await registry.close()
+  expect([counts, await (await again()).keysIn(slots)]).toEqual([[1001, 1001, 1001], keys('b')])
+})
+
+test('a keeper that had a registry of its own is ahead of an empty one, with all its rows', async () => {
+  const { again, tamper } = await stopped(false)
+  const registry = await again()
+  await registry.addKeys(new Map([[0, ['k']]]))
+  await registry.close()
+  await tamper(async (store) => {
+    const rows = new RowStore(store)
+    expect((await rows.read()).position).toEqual({ term: 0, index: 1 })
+    expect((await rows.rows()).map(([path]) => path)).toEqual([
+      ...['cluster/table', 'cluster/members/0061', 'cluster/keys/0'],
+    ])
+  })
+})
+
+test('an election is won with the shortest silence of its voters, and lost without a majority', async () => {
+  const outcome = (...votes: (number | undefined)[]) => {
+    const ballot = new Ballot({ voters: 5, needed: 3 }, 50)
+    for (const silentMs of votes) ballot.count({ isGranted: !!silentMs, silentMs } as never)
+    return Promise.race([ballot.result, Promise.resolve('open')])
+  }
+  const ballots = [
+    [70, 60],
+    [0, 0, 40, 60],
+    [0, 0, 70],
+    [0, 0, 0],
+  ]
+  expect(await Promise.all(ballots.map((votes) => outcome(...votes)))).toEqual([
+    ...[50, 40, 'open', undefined],
+  ])
+})
+
+/** Three keepers of a new registry, just after their first election. A lease lasts 8 s. */
+async function keepers() {
+  const env = new VirtualEnv()
+  const all = new Map<string, ReplicatedRegistry>()
+  const failed = vi.fn()
+  for (const id of ['a', 'b', 'c']) {
+    const registry = new ReplicatedRegistry({
+      ...{ env, id, peers: ['a', 'b', 'c'].filter((peer) => peer !== id), failed },
+      ...{ slots: 4, leaseMs: 8000 },
+      rows: new RowStore(await LocalStore.open(new MemoryEngine(), env)),
+      ask: (peer, message) => all.get(peer)!.receive(message),
+    })
+    await all.set(id, registry).get(id)!.start()
+  }
+  await passTime(env, 2500, 50)
+  const heads = await Promise.allSettled(Array.from(all.values(), (one) => one.head()))
+  const [id, leader] = [...all][heads.findIndex(({ status }) => status === 'fulfilled')]!
+  return { env, all, heads, id, leader, failed }
+}
+
+test('keepers name their leader, which grants once 1.25 leases have passed without another', async () => {
+  const { env, heads, id, leader, failed } = await keepers()
+  const reason = {
+    code: 'SKERRY_REGISTRY_ELSEWHERE',
+    message: expect.stringMatching(new RegExp(`\\b${id}\\b`)) as string,
+  }
+  expect(heads.filter(({ status }) => status === 'rejected')).toMatchObject([
+    { reason },
+    { reason },
+  ])
+  await expect(leader.open(5)).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_MISMATCH' })
+  const heard = vi.fn()
+  leader.subscribe(heard)
+  await passTime(env, 7400, 200)
+  expect((await leader.head()).recovering).toBe(true)
+  await passTime(env, 400, 200)
+  expect((await leader.head()).recovering).toBe(false)
+  expect([heard.mock.calls, failed.mock.calls]).toEqual([[[{ type: 'changed' }]], []])
+})
+
+test('keepers that close while they recover leave no timer that keeps their process alive', async () => {
+  const { env, all, leader } = await keepers()
+  await Promise.all(Array.from(all.values(), (one) => one.close()))
+  await expect(leader.head()).rejects.toMatchObject({ code: 'SKERRY_REGISTRY_ELSEWHERE' })
+  expect(env.timers).toBe(0)
+})

@@ -1,0 +1,65 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { EventLog } from '../../../src/events/log/log.ts'
+import type { ReplicaPage, ReplicaRange } from '../../../src/events/peers/storage.ts'
+import { ReplicaPlaces } from '../../../src/events/placement/replica-places.ts'
+import { UnderReplicatedEvents } from '../../../src/events/repair/under-replicated.ts'
+import { AgeingScenario } from './ageing.ts'
+import { EventsScenario } from './scenario.ts'
+
+/** Runs a simulation with each seed, and returns the first violation found. */
+async function firstFault(
+  seeds: readonly number[],
+  run: (seed: number) => Promise<unknown>,
+): Promise<string> {
+  onTestFinished(() => void vi.restoreAllMocks())
+  for (const seed of seeds) {
+    const found = await run(seed).then(
+      () => undefined,
+      (error: unknown) => String(error),
+    )
+    if (found !== undefined) return found
+  }
+  return 'nothing'
+}
+
+test('a repair that counts copies and not their places is found out', async () => {
+  const found = firstFault([21, 26, 30, 31, 32, 33, 34, 35], (seed) => {
+    const scenario = new EventsScenario(seed)
+    const missing = vi.spyOn(ReplicaPlaces.prototype, 'missing')
+    missing.mockImplementation(({ length }) => Math.max(0, scenario.replicationFactor - length))
+    return scenario.run()
+  })
+  expect(await found).toContain('not where the strategy wants it')
+})
+
+test('a list that forgets events without all their places is found out', async () => {
+  const set = vi.spyOn(UnderReplicatedEvents.prototype, 'set')
+  set.mockImplementation((event) => Promise.resolve({ ...event, sinceMs: 0 }))
+  const found = firstFault([34, 50, 71, 114, 156, 178, 221, 229], (seed) =>
+    new EventsScenario(seed).run(),
+  )
+  expect(await found).toContain('not where the strategy wants it, and not listed')
+})
+
+test('nodes that agree to every drop are found out by a clock that is ahead', async () => {
+  vi.spyOn(EventLog.prototype, 'rangeReplicas').mockImplementation(agreeing)
+  const found = firstFault(AGEING_SEEDS, (seed) => new AgeingScenario(seed).run())
+  expect(await found).toContain('dropped events inside the retention')
+})
+
+test('a log that takes back what it dropped is found out', async () => {
+  vi.spyOn(EventLog.prototype, 'start', 'get').mockReturnValue('')
+  const found = firstFault(AGEING_SEEDS, (seed) => new AgeingScenario(seed).run())
+  expect(await found).toMatch(/told of .* though its log begins at|is still on/)
+})
+
+const AGEING_SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
+
+type Range = (this: EventLog, range: ReplicaRange) => Promise<ReplicaPage>
+
+const rangeReplicas: Range = Reflect.get(EventLog.prototype, 'rangeReplicas')
+
+async function agreeing(this: EventLog, range: ReplicaRange): Promise<ReplicaPage> {
+  const page = await rangeReplicas.call(this, range)
+  return { ...page, log: { start: this.start, droppable: '99991231T235959999999999999' } }
+}
