@@ -19,7 +19,7 @@ import { bytesOf, SUBSCRIPTION_BYTES, WatchBudget, WatchedEntries } from './budg
 import { type Contents, EntryContents, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
 import { KeptContents } from './kept.ts'
-import { Patterns } from './patterns.ts'
+import { Patterns } from '../../core/patterns.ts'
 import { Router } from './router.ts'
 import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
 import { type Subject, View } from './view.ts'

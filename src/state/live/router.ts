@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { Key } from '../../core/query/key.ts'
 import { isEquality, type Query } from '../../core/query/query.ts'
-import { Patterns } from './patterns.ts'
+import { Patterns } from '../../core/patterns.ts'
 import type { View } from './view.ts'
 
 /** A lookup table for live queries of the form `field = value` on one glob. Maps each value to its queries. */

@@ -1,4 +1,4 @@
-import { literalPrefix, matches } from '../../core/path.ts'
+import { literalPrefix, matches } from './path.ts'
 
 /** A set of items that each have a path or glob. Finds those that match a path without testing all of them. */
 export class Patterns<Item extends { readonly pattern: string }> {
