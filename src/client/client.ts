@@ -1,4 +1,4 @@
-import type { Amounts } from '../core/members/addition.ts'
+import type { Amounts } from '../core/members/members.ts'
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'

@@ -1,4 +1,4 @@
-import type { Amounts as AnyAmounts } from '../core/members/addition.ts'
+import type { Amounts as AnyAmounts } from '../core/members/members.ts'
 import type { Count, CountOptions, Found, ListOptions } from '../core/query/options.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'

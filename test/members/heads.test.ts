@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { pagesOf, withHead } from '../../src/core/members/pages.ts'
+import { pagesOf, withHead } from '../../src/core/members/encoding/pages.ts'
 
 const row = { serial: 1n, stamp: 1n, id: 0n, source: 'a 1', writer: '', members: 'n', amounts: '1' }
 

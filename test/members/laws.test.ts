@@ -7,7 +7,7 @@ import {
   mergedEntry,
   versionIn,
 } from '../../src/core/members/entries.ts'
-import { ledgerIn } from '../../src/core/members/pages.ts'
+import { ledgerIn } from '../../src/core/members/encoding/pages.ts'
 import { join } from '../../src/core/members/version.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { PATH, type Shop, shop, Till } from './shop.ts'

@@ -1,7 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { inFormat4, versionIn } from '../../src/core/members/entries.ts'
-import { type Row, sumsOf } from '../../src/core/members/ledger.ts'
-import { bounded, KEPT_ROWS, ledgerIn, pagesOf, rowWith } from '../../src/core/members/pages.ts'
+import { type AdditionRow, sumsOf } from '../../src/core/members/rule/ledger.ts'
+import {
+  foldIfFull,
+  KEPT_ROWS,
+  ledgerIn,
+  pagesOf,
+  rowWith,
+} from '../../src/core/members/encoding/pages.ts'
 import { State } from '../../src/state/state.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import { Loop, loopNode } from '../sync/loop.ts'
@@ -13,7 +19,7 @@ const DAY_MS = 86_400_000
 const rowsOf = async (at: Shop) => ledgerIn(versionIn(await at.entry()).pages).rows.length
 
 test('a full ledger keeps its sum and its newest rows, and finds those by id', () => {
-  const rows = Array.from({ length: 1.3 * KEPT_ROWS }, (_, n): Row => {
+  const rows = Array.from({ length: 1.3 * KEPT_ROWS }, (_, n): AdditionRow => {
     const serial = BigInt(n + 1)
     return {
       source: `n${n % 3} ${2 ** 32}`,
@@ -25,7 +31,7 @@ test('a full ledger keeps its sum and its newest rows, and finds those by id', (
       amounts: '-1',
     }
   })
-  const pages = bounded(pagesOf({ tallies: [], rows }))
+  const pages = foldIfFull(pagesOf({ tallies: [], rows }))
   const kept = ledgerIn(pages)
   const last = rows.slice(-100)
   expect([rows[0]!, ...last].map(({ id }) => rowWith(pages, id))).toEqual([undefined, ...last])

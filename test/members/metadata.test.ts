@@ -1,7 +1,13 @@
 import { expect, test } from 'vitest'
 import { pack, type Packable } from '../../src/core/codec.ts'
 import { type Entry, sizeOf } from '../../src/core/entry.ts'
-import { amountOf, amountText, boundedAmountOf, ONE, plus } from '../../src/core/members/amount.ts'
+import {
+  amountOf,
+  amountText,
+  boundedAmountOf,
+  ONE,
+  plus,
+} from '../../src/core/members/rule/amount.ts'
 import { edited, floorFor, hasWrite } from '../../src/core/members/edit.ts'
 import {
   joinEntries,
@@ -14,16 +20,16 @@ import {
 } from '../../src/core/members/entries.ts'
 import { lossOf, ownLossOf } from '../../src/core/members/loss.ts'
 import { restampedVersion } from '../../src/core/members/restamp.ts'
-import { ledgerIn } from '../../src/core/members/pages.ts'
+import { ledgerIn } from '../../src/core/members/encoding/pages.ts'
 import {
   isLaterCopy,
   type Signature,
   type Step,
   sumOf,
   type Tally,
-  thinned,
-} from '../../src/core/members/tally.ts'
-import { MemberTree } from '../../src/core/members/tree.ts'
+  mergeOldSteps,
+} from '../../src/core/members/rule/tally.ts'
+import { MemberTree } from '../../src/core/members/rule/tree.ts'
 import { lastWrite, type Version } from '../../src/core/members/version.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
@@ -177,7 +183,7 @@ test('an addition that a stale whole write has erased is reported only by its ow
 function tallyOf(stamps: readonly bigint[], most: number): Tally {
   const steps = stamps.map((stamp): Step => [stamp, 1n])
   const serial = BigInt(stamps.length)
-  return thinned(
+  return mergeOldSteps(
     { member: 'n', author: { origin: 'x' }, slot: 0, serial, steps, isSummed: false },
     most,
   )

@@ -1,16 +1,16 @@
 import { compare } from '../entry.ts'
 import { isSameInOrder, isSameJson } from '../json.ts'
-import { type Edit, MAX_MEMBER_DEPTH } from './addition.ts'
-import { plus } from './amount.ts'
-import { amountFields, type Row, writerField } from './ledger.ts'
-import { appended, NO_PAGES, rowWith, talliesIn } from './pages.ts'
-import { isObject, keyOf, MemberTree, valuesOf } from './tree.ts'
+import { type Edit, MAX_MEMBER_DEPTH } from './rule/addition.ts'
+import { plus } from './rule/amount.ts'
+import { amountFields, type AdditionRow, writerField } from './rule/ledger.ts'
+import { appended, NO_PAGES, rowWith, talliesIn } from './encoding/pages.ts'
+import { isObject, keyOf, MemberTree, valuesOf } from './rule/tree.ts'
 import {
   countedKeys,
   join,
   latestWithin,
   type Member,
-  resetOf,
+  lastAssignment,
   type Stamped,
   type Version,
 } from './version.ts'
@@ -25,7 +25,7 @@ export interface Changes {
 }
 
 /** The author and stamp of a write to members, and the fields of its row if it adds. */
-export interface Editor extends Stamped, Pick<Row, 'source' | 'serial' | 'id'> {
+export interface Editor extends Stamped, Pick<AdditionRow, 'source' | 'serial' | 'id'> {
   /** The time before which rows may fold. */
   readonly horizon: bigint
 }
@@ -77,8 +77,8 @@ export function isSame(a: string | undefined, b: string | undefined, data = ''):
 export function floorFor(version: Version, { set, added }: Omit<Changes, 'object'>): bigint {
   const latest = set.length > 0 ? latestWithin(version) : undefined
   return [
-    ...set.map((key) => latest!.get(key) ?? resetOf(version, key).stamp),
-    ...added.map(([key]) => resetOf(version, key).stamp),
+    ...set.map((key) => latest!.get(key) ?? lastAssignment(version, key).stamp),
+    ...added.map(([key]) => lastAssignment(version, key).stamp),
   ].reduce((a, b) => (a > b ? a : b), version.whole.stamp)
 }
 
@@ -88,7 +88,7 @@ export function edited(held: Version, changes: Changes, editor: Editor): Version
   const object = stamp > floorFor(held, changes) ? changes.object : undefined
   const version =
     changes.set.length > 0 ? join(held, assigning(held, changes, editor), object) : held
-  const added = changes.added.filter(([key]) => stamp > resetOf(version, key).stamp)
+  const added = changes.added.filter(([key]) => stamp > lastAssignment(version, key).stamp)
   const tree = new MemberTree(object ?? version.object)
   const members = new Map(version.members)
   for (const [key, amount] of added) {
@@ -122,11 +122,17 @@ function assigning(held: Version, { set, object }: Changes, { stamp, author }: S
 /** Counts the changes of a write that stand in a version which has it. */
 export function countStanding(version: Version, { set, added }: Changes, write: Stamped): number {
   const assigned = set.filter((key) => isWrite(version.members.get(key)?.assignment, write))
-  return assigned.length + added.filter(([key]) => write.stamp > resetOf(version, key).stamp).length
+  return (
+    assigned.length +
+    added.filter(([key]) => write.stamp > lastAssignment(version, key).stamp).length
+  )
 }
 
 /** True if a version has the write of an offline client already. */
-export function hasWrite({ members, pages }: Version, write: Stamped & Pick<Row, 'id'>): boolean {
+export function hasWrite(
+  { members, pages }: Version,
+  write: Stamped & Pick<AdditionRow, 'id'>,
+): boolean {
   return (
     [...members.values()].some(({ assignment }) => isWrite(assignment, write)) ||
     rowWith(pages, write.id) !== undefined ||

@@ -1,12 +1,19 @@
 import type { Entry } from '../entry.ts'
 import { isSame } from './edit.ts'
 import { isMergedOrigin, versionIn } from './entries.ts'
-import { NESTED } from './format-4.ts'
-import { folded } from './ledger.ts'
-import { ledgerIn, talliesIn } from './pages.ts'
-import type { Signature } from './tally.ts'
-import { MemberTree, namesOf } from './tree.ts'
-import { baseOf, compareWholes, countedKeys, lastWrite, resetOf, type Version } from './version.ts'
+import { NESTED } from './format-4/codec.ts'
+import { folded } from './rule/ledger.ts'
+import { ledgerIn, talliesIn } from './encoding/pages.ts'
+import type { Signature } from './rule/tally.ts'
+import { MemberTree, namesOf } from './rule/tree.ts'
+import {
+  withoutAdditions,
+  compareWholes,
+  countedKeys,
+  lastWrite,
+  lastAssignment,
+  type Version,
+} from './version.ts'
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
@@ -33,13 +40,13 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
 function overwritten(before: Version, after: Version): string[] {
   const keys = [...before.members].flatMap(([key, { assignment: lost }]) => {
     if (lost === undefined || lost.author.origin === NESTED.origin) return []
-    const won = resetOf(after, key)
+    const won = lastAssignment(after, key)
     const isKnown =
       'knew' in won && (won.author.origin === lost.author.origin || won.knew >= lost.stamp)
     return isKnown ? [] : key
   })
   if (keys.length === 0) return keys
-  const [old, values] = [baseOf(before), baseOf(after)]
+  const [old, values] = [withoutAdditions(before), withoutAdditions(after)]
   return keys.filter((key) => !isSame(old.get(key), values.get(key), before.object))
 }
 
@@ -54,8 +61,8 @@ export function ownLossOf(
   const isOwn = ({ origin, via = origin }: Signature): boolean => via === nodeId
   const lost = lossOf(entry, result)?.members ? overwritten(before, after) : []
   const isOwnValue = (key: string): boolean =>
-    isOwn(before.members.get(key)!.assignment!.author) && resetOf(after, key) !== after.whole
-  const miscounted = [...blurred(before, after, isOwn), ...writtenBack(before, after, isOwn)]
+    isOwn(before.members.get(key)!.assignment!.author) && lastAssignment(after, key) !== after.whole
+  const miscounted = [...inexactAfter(before, after, isOwn), ...writtenBack(before, after, isOwn)]
   if (miscounted.length === 0 && !lost.some(isOwnValue)) return undefined
   return outermost([...lost, ...miscounted])
 }
@@ -65,15 +72,16 @@ function outermost(keys: readonly string[]): string[] {
 }
 
 /** Lists the counts that `after` sets amid summed additions, of any node or of some. They may lack later additions. */
-export function blurred(
+export function inexactAfter(
   before: Version,
   after: Version,
   isOf?: (author: Signature) => boolean,
 ): string[] {
-  const isSet = (key: string) => resetOf(before, key).stamp < resetOf(after, key).stamp
+  const isSet = (key: string) =>
+    lastAssignment(before, key).stamp < lastAssignment(after, key).stamp
   if (!countedKeys(before).some(isSet)) return []
-  return talliesIn(after.pages).flatMap(({ member, author, isBlurred }) =>
-    isBlurred && isSet(member) && isOf?.(author) !== false ? member : [],
+  return talliesIn(after.pages).flatMap(({ member, author, isInexact }) =>
+    isInexact && isSet(member) && isOf?.(author) !== false ? member : [],
   )
 }
 
@@ -87,14 +95,17 @@ function writtenBack(
   isOwn: (author: Signature) => boolean,
 ): string[] {
   if (before.pages.length === 0 || compareWholes(before.whole, after.whole) >= 0) return []
-  const [old, values] = [baseOf(before), baseOf(after)]
+  const [old, values] = [withoutAdditions(before), withoutAdditions(after)]
   const isKept = (key: string) => isSame(old.get(key), values.get(key) ?? '0', after.object)
   const filled = new MemberTree(values.text)
   for (const key of countedKeys(before)) filled.add(key, 0n)
   if (after.whole.instead === undefined && isSame(old.text, filled.text, after.object)) return []
   return folded(ledgerIn(before.pages), Infinity).tallies.flatMap(({ member, author, steps }) => {
     const isErased = steps.some(([stamp, amount]) => stamp <= after.whole.stamp && amount !== 0n)
-    return isErased && isOwn(author) && resetOf(after, member) === after.whole && isKept(member)
+    return isErased &&
+      isOwn(author) &&
+      lastAssignment(after, member) === after.whole &&
+      isKept(member)
       ? member
       : []
   })

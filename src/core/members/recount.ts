@@ -1,7 +1,15 @@
-import { folded, isVoid, type Ledger, union } from './ledger.ts'
-import { ledgerIn, ledgerUpTo, pagesOf, talliesIn, tracesIn } from './pages.ts'
-import { above, keyOfTally, lastStamp, sumOf, type Tally, tallyKey, thinned } from './tally.ts'
-import { baseOf, resetOf, type Version } from './version.ts'
+import { folded, isVoid, type Ledger, union } from './rule/ledger.ts'
+import { ledgerIn, ledgerUpTo, pagesOf, talliesIn, idRangesIn } from './encoding/pages.ts'
+import {
+  above,
+  keyOfTally,
+  lastStamp,
+  sumOf,
+  type Tally,
+  tallyKey,
+  mergeOldSteps,
+} from './rule/tally.ts'
+import { withoutAdditions, lastAssignment, type Version } from './version.ts'
 
 // A tally can't tell which of its additions came after a stocktake that arrives late. The node that accepted them can:
 // it keeps the rows of each fold, with the tallies that they went into. So the folds of a tally form a chain.
@@ -21,31 +29,31 @@ export function foldBetween(before: Version, after: Version, nodeId: string): Le
     rows: rows.map((row) => ({ ...row, id: 0n, writer: '' })),
   }
   // Leave a gap in the chain if the peer that folded knew more of these rows, as after a disk was put back.
-  const floorOf = (member: string) => resetOf(after, member).stamp
+  const floorOf = (member: string) => lastAssignment(after, member).stamp
   const addsUp = folded(union(fold, NOTHING, floorOf), Infinity).tallies.every((tally) => {
     const real = own.get(keyOfTally(tally)) ?? tally
     return (
-      real.isBlurred === true ||
-      tally.isBlurred === true ||
+      real.isInexact === true ||
+      tally.isInexact === true ||
       sumOf(tally.steps) === sumOf(real.steps)
     )
   })
-  const wasVoided = tracesIn(after.pages).some(({ source, voided }) =>
+  const wasVoided = idRangesIn(after.pages).some(({ source, voided }) =>
     rows.some((row) => row.serial === voided && row.source === source && !isVoid(row)),
   )
   return addsUp && !wasVoided ? fold : NOTHING
 }
 
 /**
- * Makes blurred tallies of a version exact again. Leaves those whose chain has a gap.
+ * Makes inexact tallies of a version exact again. Leaves those whose chain has a gap.
  * @param folds those of the entry, newest first
  */
 export async function recounted(
   version: Version,
-  blurred: readonly Tally[],
+  inexact: readonly Tally[],
   folds: AsyncIterable<Ledger>,
 ): Promise<Version> {
-  const chains = new Set(blurred.map((rest) => ({ rest, found: emptied(rest) })))
+  const chains = new Set(inexact.map((rest) => ({ rest, found: emptied(rest) })))
   const exact = new Map<string, Tally>()
   for await (const { tallies, rows } of folds) {
     const earlier = byKey(tallies)
@@ -54,11 +62,14 @@ export async function recounted(
       const key = keyOfTally(chain.rest)
       const [start, part] = [earlier.get(key), parts.get(key)]
       if (part === undefined || !isLink(chain.rest, part, start)) continue
-      const floor = resetOf(version, part.member).stamp
+      const floor = lastAssignment(version, part.member).stamp
       const rest = start && above(start, floor)
-      const known = [chain.found, above(part, floor), rest?.isBlurred ? undefined : rest]
-      chain.found = thinned({ ...chain.found, steps: known.flatMap((each) => each?.steps ?? []) })
-      if (rest?.isBlurred) chain.rest = rest
+      const known = [chain.found, above(part, floor), rest?.isInexact ? undefined : rest]
+      chain.found = mergeOldSteps({
+        ...chain.found,
+        steps: known.flatMap((each) => each?.steps ?? []),
+      })
+      if (rest?.isInexact) chain.rest = rest
       else {
         exact.set(key, chain.found)
         chains.delete(chain)
@@ -76,7 +87,7 @@ function isLink(tally: Tally, part: Tally, start = part): boolean {
 }
 
 function emptied(tally: Tally): Tally {
-  return { ...tally, steps: [], isBlurred: false }
+  return { ...tally, steps: [], isInexact: false }
 }
 
 function byKey(tallies: readonly Tally[]): Map<string, Tally> {
@@ -86,7 +97,7 @@ function byKey(tallies: readonly Tally[]): Map<string, Tally> {
 function withTallies(version: Version, exact: ReadonlyMap<string, Tally>): Version {
   const ledger = ledgerIn(version.pages)
   const tallies = ledger.tallies.map((tally) => exact.get(keyOfTally(tally)) ?? tally)
-  const tree = baseOf(version, { tallies: ledger.tallies, rows: [] })
+  const tree = withoutAdditions(version, { tallies: ledger.tallies, rows: [] })
   for (const { member, steps } of tallies) tree.add(member, sumOf(steps))
   return { ...version, pages: pagesOf({ ...ledger, tallies }), object: tree.text }
 }

@@ -1,6 +1,6 @@
 import { compare } from '../entry.ts'
-import { ledgerIn, pagesOf } from './pages.ts'
-import type { Step } from './tally.ts'
+import { ledgerIn, pagesOf } from './encoding/pages.ts'
+import type { Step } from './rule/tally.ts'
 import { lastWrite, type Member, type Stamped, type Version } from './version.ts'
 
 /**

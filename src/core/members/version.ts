@@ -1,9 +1,16 @@
 import { compare } from '../entry.ts'
-import { type Ledger, type Row, sumsOf, union, voided } from './ledger.ts'
-import { bounded, commonLength, ledgerIn, type Pages, pagesOf, talliesIn } from './pages.ts'
-import type { Signature } from './tally.ts'
-import { doubtBetween, joinTraces } from './traces.ts'
-import { MemberTree, wayTo } from './tree.ts'
+import { type Ledger, type AdditionRow, sumsOf, union, voided } from './rule/ledger.ts'
+import {
+  foldIfFull,
+  commonLength,
+  ledgerIn,
+  type Pages,
+  pagesOf,
+  talliesIn,
+} from './encoding/pages.ts'
+import type { Signature } from './rule/tally.ts'
+import { doubtBetween, joinIdRanges } from './rule/id-ranges.ts'
+import { MemberTree, wayTo } from './rule/tree.ts'
 
 // A version that merges member by member is the last whole write, the members that were set since, and a ledger of
 // additions. It shows what would be there if all writes had been made in one place, in the order of their stamps.
@@ -53,23 +60,24 @@ type Writes = Pick<Version, 'whole' | 'members'>
 export function join(a: Version, b: Version, object?: string): Version {
   const writes = joinWrites(a, b)
   const isUntouched =
-    b.pages.length === 0 && countedKeys(a).every((key) => resetOf(a, key) === resetOf(writes, key))
+    b.pages.length === 0 &&
+    countedKeys(a).every((key) => lastAssignment(a, key) === lastAssignment(writes, key))
   // Leave out the pages that both have: they are in both objects, and later than the assignments of both.
   const common = isUntouched ? a.pages.length : commonLength(a.pages, b.pages)
   const [mine, theirs] = [ledgerIn(a.pages, common), ledgerIn(b.pages, common)]
-  const floors = new Map(countedKeys(writes).map((key) => [key, resetOf(writes, key).stamp]))
+  const floors = new Map(countedKeys(writes).map((key) => [key, lastAssignment(writes, key).stamp]))
   const ledger = union(mine, theirs, (key) => floors.get(key) ?? NEVER)
-  const traces = joinTraces([...(mine.traces ?? []), ...(theirs.traces ?? [])]).filter(({ last }) =>
-    [...floors.values()].some((floor) => last > floor),
+  const idRanges = joinIdRanges([...(mine.idRanges ?? []), ...(theirs.idRanges ?? [])]).filter(
+    ({ last }) => [...floors.values()].some((floor) => last > floor),
   )
   const { whole, members } = inDoubt(writes, doubtBetween(mine, theirs))
-  const pages = pagesOf({ traces, ...ledger }, a.pages.subarray(0, common))
+  const pages = pagesOf({ idRanges, ...ledger }, a.pages.subarray(0, common))
   const isSameLedger =
     pages.length === a.pages.length &&
     pages.subarray(common).every((byte, at) => byte === a.pages[common + at])
   if (isSameLedger && whole === a.whole && hasSameValues(members, a.members)) return a
   if (object !== undefined) return { whole, members, pages, object }
-  const [ofA, ofB] = [baseOf(a, mine), baseOf(b, theirs)]
+  const [ofA, ofB] = [withoutAdditions(a, mine), withoutAdditions(b, theirs)]
   const values = [...members].flatMap(([key, { assignment }]) => {
     const base = assignment === a.members.get(key)?.assignment ? ofA : ofB
     return assignment ? [[key, base.get(key)] as const] : []
@@ -77,7 +85,7 @@ export function join(a: Version, b: Version, object?: string): Version {
   const tree = whole === a.whole ? ofA : ofB
   for (const [key, text] of values) tree.set(key, text)
   for (const [key, sum] of sumsOf(ledger)) tree.add(key, sum)
-  return { whole, members, pages: bounded(pages), object: tree.text }
+  return { whole, members, pages: foldIfFull(pages), object: tree.text }
 }
 
 const NEVER = 2n ** 63n
@@ -87,7 +95,7 @@ function joinWrites(a: Writes, b: Writes): Writes {
   const members = new Map<string, Member>()
   for (const key of [...new Set([...a.members.keys(), ...b.members.keys()])].sort()) {
     const [mine = {}, theirs = {}] = [a.members.get(key), b.members.get(key)]
-    const outer = resetOf({ whole, members }, key)
+    const outer = lastAssignment({ whole, members }, key)
     const assignment = after(outer, newestOf([mine.assignment, theirs.assignment]))
     const added = after(assignment ?? outer, after(mine.added, theirs.added) ?? mine.added)
     const doubt = (theirs.doubted ?? 0n) > (mine.doubted ?? 0n) ? theirs.doubted : mine.doubted
@@ -104,15 +112,15 @@ export function inDoubt<T extends Writes>(writes: T, stamp: bigint): T {
   if (stamp === 0n) return writes
   const members = new Map(writes.members)
   for (const [key, member] of members)
-    if (member.added && stamp > (member.doubted ?? resetOf(writes, key).stamp))
+    if (member.added && stamp > (member.doubted ?? lastAssignment(writes, key).stamp))
       members.set(key, { ...member, doubted: stamp })
   return { ...writes, members }
 }
 
 /** Lists the counts that may lack an addition, or have one twice. */
 export function doubtfulKeys({ members, pages }: Version): string[] {
-  const blurred = new Set(talliesIn(pages).flatMap((each) => (each.isBlurred ? each.member : [])))
-  return [...members].flatMap(([key, { doubted }]) => (doubted || blurred.has(key) ? key : []))
+  const inexact = new Set(talliesIn(pages).flatMap((each) => (each.isInexact ? each.member : [])))
+  return [...members].flatMap(([key, { doubted }]) => (doubted || inexact.has(key) ? key : []))
 }
 
 /** Returns `write` if it is the later one. So the wider of two writes wins a tie of stamps. */
@@ -127,23 +135,26 @@ function hasSameValues<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>):
 }
 
 /** Returns a version's object without some of its additions; by default without all. */
-export function baseOf(version: Version, ledger: Ledger = ledgerIn(version.pages)): MemberTree {
+export function withoutAdditions(
+  version: Version,
+  ledger: Ledger = ledgerIn(version.pages),
+): MemberTree {
   const tree = new MemberTree(version.object)
   for (const [key, sum] of sumsOf(ledger)) tree.add(key, -sum)
   return tree
 }
 
 /** Takes the amounts of some of its rows out of a version. */
-export function withVoided(version: Version, repeats: readonly Row[]): Version {
-  const nameOf = ({ source, serial }: Row) => `${source} ${serial}`
+export function withVoided(version: Version, repeats: readonly AdditionRow[]): Version {
+  const nameOf = ({ source, serial }: AdditionRow) => `${source} ${serial}`
   const [ledger, names] = [ledgerIn(version.pages), new Set(repeats.map(nameOf))]
   const rows = ledger.rows.map((row) => (names.has(nameOf(row)) ? voided(row) : row))
-  const object = baseOf(version, { tallies: [], rows: repeats }).text
+  const object = withoutAdditions(version, { tallies: [], rows: repeats }).text
   return { ...version, pages: pagesOf({ ...ledger, rows }), object }
 }
 
 /** Returns the last write that has set a member: by itself, with an object around it, or with the whole entry. */
-export function resetOf({ whole, members }: Writes, key: string): Whole | Assignment {
+export function lastAssignment({ whole, members }: Writes, key: string): Whole | Assignment {
   let reset: Whole | Assignment = whole
   for (const each of wayTo(key)) reset = members.get(each)?.assignment ?? reset
   return reset

@@ -1,7 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { wholeStamp } from '../../core/members/entries.ts'
+import { wholeStamp } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson, PATH } from '../../core/query/key.ts'

@@ -1,12 +1,17 @@
 import { compare, type Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { type Author, withAuthor } from '../../core/author.ts'
-import { versionIn } from '../../core/members/entries.ts'
-import { amountText } from '../../core/members/amount.ts'
-import { amountsOf, authorOf } from '../../core/members/ledger.ts'
-import { ledgerIn, startsOf } from '../../core/members/pages.ts'
-import { dotted, MemberTree } from '../../core/members/tree.ts'
-import { lastChange } from '../../core/members/version.ts'
+import {
+  amountsOf,
+  amountText,
+  authorOf,
+  dotted,
+  lastChange,
+  ledgerIn,
+  MemberTree,
+  startsOf,
+  versionIn,
+} from '../../core/members/members.ts'
 import { assertPattern, isGlob } from '../../core/path.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { HistoryStore } from '../../store/history.ts'

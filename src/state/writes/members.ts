@@ -1,12 +1,20 @@
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { countMembers, membersIn } from '../../core/json.ts'
-import { amountsIn, type Edit, MAX_MEMBER_DEPTH } from '../../core/members/addition.ts'
-import { leavesOf } from '../../core/members/edit.ts'
-import { MAX_CHANGED_MEMBERS, MAX_MEMBERS_BYTES, versionIn } from '../../core/members/entries.ts'
-import { tallyBytes } from '../../core/members/pages.ts'
-import { isObject, wayTo } from '../../core/members/tree.ts'
-import { countedKeys, type Version } from '../../core/members/version.ts'
+import {
+  amountsIn,
+  countedKeys,
+  type Edit,
+  isObject,
+  leavesOf,
+  MAX_CHANGED_MEMBERS,
+  MAX_MEMBER_DEPTH,
+  MAX_MEMBERS_BYTES,
+  tallyBytes,
+  type Version,
+  versionIn,
+  wayTo,
+} from '../../core/members/members.ts'
 import { changedPointersIn } from './operations.ts'
 
 // Finds the members that a patch names, and holds it to the limits of merging.

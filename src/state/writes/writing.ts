@@ -18,8 +18,7 @@ import { queryOf } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import { amountsIn, applyAddition } from '../../core/members/addition.ts'
-import { isSame } from '../../core/members/edit.ts'
+import { amountsIn, applyAddition, isSame } from '../../core/members/members.ts'
 import { PatchEdit } from './members.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { lossOf, ownLossOf } from '../../core/members/loss.ts'
+import { lossOf, ownLossOf } from '../../core/members/members.ts'
 import { type StoredVersion, JOINED } from '../stored-version.ts'
 import type { StoredConflict } from '../store.ts'
 

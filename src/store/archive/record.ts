@@ -8,7 +8,7 @@ import {
   readTuple,
   unpack,
 } from '../../core/codec.ts'
-import { withoutPages } from '../../core/members/codec.ts'
+import { withoutPages } from '../../core/members/members.ts'
 import { escapePath, KIND, stampKey, unescapePath } from '../layout.ts'
 import type { KeptVersion } from '../store.ts'
 import type { Seen } from './seen-writes.ts'

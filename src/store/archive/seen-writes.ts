@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { isMergedOrigin } from '../../core/members/entries.ts'
+import { isMergedOrigin } from '../../core/members/members.ts'
 
 // Detects losing versions that this node has received before. A node's stamps only rise, so the newest covers all its
 // earlier writes. Writes of pivot peers have no origin, and are remembered individually.

@@ -1,38 +1,35 @@
 import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
-import type { Edit } from '../../core/members/addition.ts'
 import {
   type Changes,
   changesOf,
   countStanding,
+  type Edit,
   edited,
   type Editor,
+  FIRST_ROW_SLOT,
   floorFor,
   hasWrite,
-  isSame,
-  leavesOf,
-} from '../../core/members/edit.ts'
-import {
-  joinEntries,
-  MAX_CHANGED_MEMBERS,
-  mergedEntry,
-  versionIn,
-  wholeStamp,
-} from '../../core/members/entries.ts'
-import { FIRST_ROW_SLOT } from '../../core/members/ledger.ts'
-import { blurred } from '../../core/members/loss.ts'
-import { tracesIn } from '../../core/members/pages.ts'
-import { tracesAround } from '../../core/members/traces.ts'
-import { restampedVersion } from '../../core/members/restamp.ts'
-import { isObject, MemberTree } from '../../core/members/tree.ts'
-import {
-  baseOf,
+  idRangesAround,
+  idRangesIn,
   inDoubt,
+  inexactAfter,
+  isObject,
+  isSame,
+  joinEntries,
+  lastAssignment,
   latestWithin,
-  resetOf,
+  leavesOf,
+  MAX_CHANGED_MEMBERS,
+  MemberTree,
+  mergedEntry,
+  restampedVersion,
   type Stamped,
   type Version,
-} from '../../core/members/version.ts'
+  versionIn,
+  wholeStamp,
+  withoutAdditions,
+} from '../../core/members/members.ts'
 import { crc32OfAscii } from '../../core/crc32.ts'
 import { authorName } from '../entry-store.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS } from '../replication.ts'
@@ -117,12 +114,12 @@ export function deliveredEntry(
   if (whole.stamp > stamp) return ['overruled']
   const editor = editorOf({ stamp, author: hand }, id, now, context)
   const names = [hand.origin, place?.outbox ?? hand.origin]
-  const traces = (amounts ? tracesAround(tracesIn(version.pages), names, hand.stamp) : []).filter(
-    ({ source }) => source !== editor.source,
-  )
+  const idRanges = (
+    amounts ? idRangesAround(idRangesIn(version.pages), names, hand.stamp) : []
+  ).filter(({ source }) => source !== editor.source)
   // A client delivers in order, so another node has settled this addition. Only at the ends is it sure to have counted.
-  const trace = traces.find(({ sender }) => sender === hand.origin)
-  if (trace) return [[trace.first, trace.last].includes(hand.stamp) ? 'known' : 'overruled']
+  const range = idRanges.find(({ sender }) => sender === hand.origin)
+  if (range) return [[range.first, range.last].includes(hand.stamp) ? 'known' : 'overruled']
   if (amounts && stored.data === null && visible(held) === undefined) {
     const outcome = whole.stamp === 0n ? 'written' : 'overruled'
     const mayWait = !delivery.isFiltered && version.members.size <= MAX_CHANGED_MEMBERS
@@ -136,7 +133,7 @@ export function deliveredEntry(
   const changes = changesOf(version.object, data, edit)
   const [outcome, next] = editOutcome(version, changes, editor)
   if (next === undefined) return [outcome]
-  return [outcome, successor(held!, inDoubt(next, traces.length > 0 ? stamp : 0n), 0n, context)]
+  return [outcome, successor(held!, inDoubt(next, idRanges.length > 0 ? stamp : 0n), 0n, context)]
 }
 
 /** Dates a fresh addition after an assignment that a fast clock has dated in the future: that one was here first. */
@@ -176,7 +173,7 @@ function wholeOutcome(
 function isOverwrittenIn(merged: Entry, { data }: Entry): boolean {
   if (merged.members === undefined || !isObject(data)) return false
   const version = versionIn(merged)
-  const [own, values] = [new MemberTree(data), baseOf(version)]
+  const [own, values] = [new MemberTree(data), withoutAdditions(version)]
   return [...version.members].some(([key, { assignment }]) => {
     const value = assignment && own.get(key)
     return value !== undefined && !isSame(value, values.get(key), data)
@@ -185,7 +182,7 @@ function isOverwrittenIn(merged: Entry, { data }: Entry): boolean {
 
 /** True for a stocktake from behind the horizon that would leave its count in doubt for good. */
 function isTooLate(before: Version, after: Version, { stamp, horizon }: Editor): boolean {
-  return stamp < horizon && blurred(before, after).length > 0
+  return stamp < horizon && inexactAfter(before, after).length > 0
 }
 
 function editOutcome(version: Version, changes: Changes, editor: Editor): [Outcome[0], Version?] {
@@ -239,7 +236,8 @@ export function reassertedEntry(
   const assigned = latestWithin(version, ({ assignment }) => assignment?.stamp ?? 0n)
   // Spare a count that differs only by additions: setting it in the future would erase those of other nodes.
   const set = changesOf(version.object, data, new Map()).set.filter(
-    (key) => clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(resetOf(version, key).stamp),
+    (key) =>
+      clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(lastAssignment(version, key).stamp),
   )
   if (set.length === 0) return undefined
   const [tree, own] = [new MemberTree(version.object), new MemberTree(data)]

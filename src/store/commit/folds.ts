@@ -1,10 +1,17 @@
 import { pack, readBytes, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { pagesIn } from '../../core/members/codec.ts'
-import { mergedEntry, versionIn } from '../../core/members/entries.ts'
-import type { Ledger } from '../../core/members/ledger.ts'
-import { haveSameTallies, ledgerIn, pagesOf, talliesIn } from '../../core/members/pages.ts'
-import { foldBetween, recounted } from '../../core/members/recount.ts'
+import {
+  foldBetween,
+  haveSameTallies,
+  type Ledger,
+  ledgerIn,
+  mergedEntry,
+  pagesIn,
+  pagesOf,
+  recounted,
+  talliesIn,
+  versionIn,
+} from '../../core/members/members.ts'
 import type { EngineOp } from '../engine.ts'
 import type { Change } from '../entry-store.ts'
 import { noteKey } from '../layout.ts'
@@ -48,7 +55,7 @@ export async function foldOps(changes: readonly Step[], context: GroupContext) {
 }
 
 /**
- * Returns the entry of a step, with the tallies of this node recounted that a late stocktake has blurred.
+ * Returns the entry of a step, with the tallies of this node recounted that a late stocktake has inexact.
  * @param changes those of the commit so far, whose folds are not saved yet
  */
 export async function recountedEntry(
@@ -57,11 +64,11 @@ export async function recountedEntry(
   context: GroupContext,
 ): Promise<Entry> {
   const { entry } = step
-  const blurred = ownTalliesAfter(step, context).filter(({ isBlurred }) => isBlurred)
-  if (blurred.length === 0) return entry
+  const inexact = ownTalliesAfter(step, context).filter(({ isInexact }) => isInexact)
+  if (inexact.length === 0) return entry
   const unsaved = [...changes, step].filter((each) => each.entry.path === entry.path)
   const version = versionIn(entry)
-  const next = await recounted(version, blurred, foldsOf(entry.path, unsaved, context))
+  const next = await recounted(version, inexact, foldsOf(entry.path, unsaved, context))
   return next === version ? entry : mergedEntry(entry.path, next, stampOf(entry) + 1n)
 }
 

@@ -2,12 +2,20 @@ import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.
 import { crc32OfAscii } from '../../core/crc32.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { pagesIn } from '../../core/members/codec.ts'
-import { leavesOf } from '../../core/members/edit.ts'
-import { mergedEntry, versionIn } from '../../core/members/entries.ts'
-import { amountsOf, isKeyed, isVoid, type Row } from '../../core/members/ledger.ts'
-import { commonLength, ledgerIn, rowWith } from '../../core/members/pages.ts'
-import { withVoided } from '../../core/members/version.ts'
+import {
+  type AdditionRow,
+  amountsOf,
+  commonLength,
+  isKeyed,
+  isVoid,
+  leavesOf,
+  ledgerIn,
+  mergedEntry,
+  pagesIn,
+  rowWith,
+  versionIn,
+  withVoided,
+} from '../../core/members/members.ts'
 import type { Write } from '../entry-store.ts'
 import { noteKey } from '../layout.ts'
 import { horizonAt, keyId } from './edits.ts'
@@ -22,7 +30,7 @@ const BUCKETS = 16_384n
 const MAX_USES = 256
 
 /** The first use of a key. */
-interface Use extends Pick<Row, 'id' | 'serial'> {
+interface Use extends Pick<AdditionRow, 'id' | 'serial'> {
   /** The checksum of the amounts. Other nodes than the accepting one lack it, since a stocktake may have cut the row. */
   readonly checksum?: number
 }
@@ -79,7 +87,7 @@ export class IdempotencyKeys {
     const news = ledgerIn(pages, held && commonLength(pages, pagesIn(held))).rows
     const rows = news.filter((row) => isKeyed(row) && row.serial >= horizon)
     await this.#load(rows.map(({ id }) => id))
-    const repeats: Row[] = []
+    const repeats: AdditionRow[] = []
     await this.#context.slice.each(rows, (row) => {
       const first = this.#useOf(row.id)
       if (first === undefined || row.serial < first.serial) this.#keep(row)

@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { stampOrigin } from '../../core/members/entries.ts'
+import { stampOrigin } from '../../core/members/members.ts'
 import type { StoredVersion, Replaced } from '../stored-version.ts'
 
 export interface Knowledge {

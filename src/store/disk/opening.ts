@@ -2,7 +2,7 @@ import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.
 import { NODE_ID, stampOf } from '../../core/entry.ts'
 import { type Env, randomId } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { isMergedOrigin } from '../../core/members/entries.ts'
+import { isMergedOrigin } from '../../core/members/members.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/identity.ts'
 import { Horizons } from '../tombstones/horizons.ts'

@@ -1,4 +1,4 @@
-import { isWaiting } from '../../core/members/entries.ts'
+import { isWaiting } from '../../core/members/members.ts'
 import { stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Group } from '../commit/group.ts'

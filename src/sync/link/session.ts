@@ -1,7 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { inFormat4 } from '../../core/members/entries.ts'
+import { inFormat4 } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, SequencedEntry, Store } from '../../store/store.ts'
 import type { SyncEvent } from '../event.ts'

@@ -1,7 +1,7 @@
 import { entryFault } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { membersFault } from '../../core/members/entries.ts'
+import { membersFault } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
 import type { Changes, RepairEntries } from '../protocol/messages.ts'

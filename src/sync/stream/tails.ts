@@ -1,15 +1,16 @@
 import type { Entry } from '../../core/entry.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
-import { pagesIn, withoutPages } from '../../core/members/codec.ts'
-import { MAX_MERGED_BYTES } from '../../core/members/entries.ts'
 import {
   assertPages,
   checksumOf,
   concatenated,
+  MAX_MERGED_BYTES,
   NO_PAGES,
   type Pages,
+  pagesIn,
   startsOf,
-} from '../../core/members/pages.ts'
+  withoutPages,
+} from '../../core/members/members.ts'
 import { MAX_FRAME_BYTES } from '../protocol/carrier.ts'
 import type { Changes, LongerTail, Tail, TailWanted } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'

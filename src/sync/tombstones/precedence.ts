@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
-import { wholeOrigin } from '../../core/members/entries.ts'
+import { wholeOrigin } from '../../core/members/members.ts'
 import type { Staleness } from './stale-peer.ts'
 
 /** The decision on a peer's old entry that may have been deleted here, with the tombstone since purged. */

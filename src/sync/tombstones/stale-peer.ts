@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { intersect, matches } from '../../core/path.ts'
-import { wholeOrigin } from '../../core/members/entries.ts'
+import { wholeOrigin } from '../../core/members/members.ts'
 import type { Horizon } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
 

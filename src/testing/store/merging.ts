@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { compareVersions, type Entry } from '../../core/entry.ts'
-import { ONE } from '../../core/members/amount.ts'
+import { ONE } from '../../core/members/members.ts'
 import type { Write } from '../../store/store.ts'
 import { VirtualEnv } from '../env.ts'
 import {

@@ -2,7 +2,7 @@ import { pack, readCount, readText, readTuple, unpack } from '../../../core/code
 import { type Entry, tombstone } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
-import { isWaiting, wholeStamp } from '../../../core/members/entries.ts'
+import { isWaiting, wholeStamp } from '../../../core/members/members.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { matches } from '../../../core/path.ts'
 import type { PivotKey } from '../protocol/keys.ts'

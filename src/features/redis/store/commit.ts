@@ -1,4 +1,4 @@
-import { sharedTuple } from '../../../core/members/shared-tuple.ts'
+import { sharedTuple } from '../../../core/members/members.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'

@@ -1,7 +1,5 @@
 import type { Entry } from '../../../core/entry.ts'
-import { versionIn } from '../../../core/members/entries.ts'
-import { dotted, MemberTree } from '../../../core/members/tree.ts'
-import { countedKeys } from '../../../core/members/version.ts'
+import { countedKeys, dotted, MemberTree, versionIn } from '../../../core/members/members.ts'
 import type { Commit } from '../../../store/store.ts'
 import type { Logger } from '../../../server/log.ts'
 

@@ -1,6 +1,4 @@
-import { versionIn } from '../../../core/members/entries.ts'
-import { dotted } from '../../../core/members/tree.ts'
-import { doubtfulKeys } from '../../../core/members/version.ts'
+import { dotted, doubtfulKeys, versionIn } from '../../../core/members/members.ts'
 import type { Logger } from '../../../server/log.ts'
 import type { Change, Commit } from '../../../store/store.ts'
 

@@ -1,8 +1,12 @@
 import type { Entry } from '../../../core/entry.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
-import { versionIn } from '../../../core/members/entries.ts'
-import { namesOf } from '../../../core/members/tree.ts'
-import { lastWrite, newestOf, type Stamped } from '../../../core/members/version.ts'
+import {
+  lastWrite,
+  namesOf,
+  newestOf,
+  type Stamped,
+  versionIn,
+} from '../../../core/members/members.ts'
 import type { Conflict } from '../../../sync/options.ts'
 
 /** The most conflicts listed; the newest are kept. */

@@ -1,6 +1,6 @@
-import { compare } from '../entry.ts'
+import { compare } from '../../entry.ts'
 import { amountText } from './amount.ts'
-import { readAmount } from './fields.ts'
+import { readAmount } from '../encoding/fields.ts'
 import {
   above,
   isLaterCopy,
@@ -11,7 +11,7 @@ import {
   sumOf,
   type Tally,
   tallyKey,
-  thinned,
+  mergeOldSteps,
 } from './tally.ts'
 
 // The ledger of an entry has a row for each addition, and ledgers merge by union. A row is known by its source and
@@ -19,7 +19,7 @@ import {
 // so a row that arrives late still counts, and one that was folded does not count again.
 
 /** One addition. Its parts are texts, since pages store each text once and most rows are only passed on. */
-export interface Row {
+export interface AdditionRow {
   /** The node that accepted the addition, and its slot. */
   readonly source: string
   /** Grows with each row of a source, and is near the time at which that accepted it. */
@@ -36,7 +36,7 @@ export interface Row {
 }
 
 /** What is left of the ids of folded rows: the span of those that one source has accepted from one sender. */
-export interface Trace {
+export interface IdRange {
   readonly source: string
   /** An offline client; or a space and the holder of the token, for idempotency keys. */
   readonly sender: string
@@ -49,10 +49,10 @@ export interface Trace {
 }
 
 export interface Ledger {
-  readonly traces?: readonly Trace[]
+  readonly idRanges?: readonly IdRange[]
   readonly tallies: readonly Tally[]
   /** Sorted by serial number. */
-  readonly rows: readonly Row[]
+  readonly rows: readonly AdditionRow[]
 }
 
 /** The lowest slot of a source of rows. Nodes of format 4 use those below, and 0 for offline clients. */
@@ -60,14 +60,14 @@ export const FIRST_ROW_SLOT = 2 ** 32
 
 export function amountFields(
   amounts: readonly (readonly [string, bigint])[],
-): Pick<Row, 'members' | 'amounts'> {
+): Pick<AdditionRow, 'members' | 'amounts'> {
   return {
     members: amounts.map(([member]) => member).join('\t'),
     amounts: amounts.map(([, amount]) => amountText(amount)).join('\t'),
   }
 }
 
-export function amountsOf(row: Row): [member: string, amount: bigint][] {
+export function amountsOf(row: AdditionRow): [member: string, amount: bigint][] {
   const amounts = row.amounts.split('\t')
   return row.members.split('\t').map((member, at) => [member, readAmount(amounts[at])])
 }
@@ -76,7 +76,7 @@ export function writerField({ origin, via, by }: Signature): string {
   return (via === undefined ? '' : origin) + (by === undefined ? '' : ` ${by}`)
 }
 
-export function authorOf({ source, writer }: Row): Signature {
+export function authorOf({ source, writer }: AdditionRow): Signature {
   const [node, client] = [source.split(' ', 1)[0]!, writer.split(' ', 1)[0]!]
   const by = writer === client ? undefined : writer.slice(client.length + 1)
   return client === '' ? { origin: node, by } : { origin: client, by, via: node }
@@ -103,7 +103,7 @@ export function union(a: Ledger, b: Ledger, floorOf: (member: string) => bigint)
     const [rest, kept] = [above(tally, floorOf(tally.member)), tallies.get(key)]
     if (rest && (kept === undefined || isLaterCopy(rest, kept))) tallies.set(key, rest)
   }
-  const rows: Row[] = []
+  const rows: AdditionRow[] = []
   for (const row of withoutRepeats([...a.rows, ...b.rows], tallies)) {
     const counts = (member: string): boolean =>
       row.stamp > floorOf(member) &&
@@ -117,13 +117,13 @@ export function union(a: Ledger, b: Ledger, floorOf: (member: string) => bigint)
 }
 
 /** Sorts rows and keeps each once. An addition that another source has too stays with amounts of 0, so that all learn of it. */
-function withoutRepeats(all: Row[], tallies: ReadonlyMap<string, Tally>): Row[] {
+function withoutRepeats(all: AdditionRow[], tallies: ReadonlyMap<string, Tally>): AdditionRow[] {
   // Of two copies the earlier stamp wins, since it comes from correcting a fast clock.
   all.sort(
     (a, b) =>
       compare(a.serial, b.serial) || compare(a.source, b.source) || compare(a.stamp, b.stamp),
   )
-  const rows: Row[] = []
+  const rows: AdditionRow[] = []
   const ids = new Set<bigint>()
   for (const row of all) {
     const last = rows.at(-1)
@@ -138,20 +138,20 @@ function withoutRepeats(all: Row[], tallies: ReadonlyMap<string, Tally>): Row[] 
 }
 
 /** True if the row's id comes from an idempotency key, and not from an offline client. */
-export function isKeyed(row: Row): boolean {
+export function isKeyed(row: AdditionRow): boolean {
   return row.id !== 0n && authorOf(row).via === undefined
 }
 
-export function isVoid({ amounts }: Row): boolean {
+export function isVoid({ amounts }: AdditionRow): boolean {
   return !/[1-9]/.test(amounts)
 }
 
-export function voided(row: Row): Row {
+export function voided(row: AdditionRow): AdditionRow {
   return { ...row, amounts: row.amounts.replace(/[^\t]+/g, '0') }
 }
 
 /** True if a node of format 4 has accepted this addition of an offline client too. */
-function isInTally(row: Row, tallies: ReadonlyMap<string, Tally>): boolean {
+function isInTally(row: AdditionRow, tallies: ReadonlyMap<string, Tally>): boolean {
   const source = sourceOf({ author: authorOf(row), slot: 0 })
   return row.members
     .split('\t')
@@ -167,7 +167,7 @@ export function folded(ledger: Ledger, count: number, most?: number): Ledger {
       const key = tallyKey(row.source, member)
       if (!grown.has(key)) {
         const [origin, slot] = row.source.split(' ') as [string, string]
-        const { steps = [], isSummed = false, isBlurred, isCopy } = tallies.get(key) ?? {}
+        const { steps = [], isSummed = false, isInexact, isCopy } = tallies.get(key) ?? {}
         grown.set(key, {
           member,
           author: { origin },
@@ -175,7 +175,7 @@ export function folded(ledger: Ledger, count: number, most?: number): Ledger {
           serial: 0n,
           steps: [...steps],
           isSummed,
-          isBlurred,
+          isInexact,
           isCopy,
         })
       }
@@ -183,6 +183,6 @@ export function folded(ledger: Ledger, count: number, most?: number): Ledger {
       grown.get(key)!.steps.push([row.stamp, amount])
     }
   }
-  for (const [key, tally] of grown) tallies.set(key, thinned(tally, most))
+  for (const [key, tally] of grown) tallies.set(key, mergeOldSteps(tally, most))
   return { tallies: [...tallies.values()], rows: ledger.rows.slice(count) }
 }

@@ -1,4 +1,4 @@
-import { joinMembers, jsonKind, membersIn } from '../json.ts'
+import { joinMembers, jsonKind, membersIn } from '../../json.ts'
 import { plus } from './amount.ts'
 
 // A member's key is the list of names that lead to it, each escaped as in JSON, with line feeds between. So a key is

@@ -1,5 +1,5 @@
-import type { AuthorFields } from '../author.ts'
-import { compare } from '../entry.ts'
+import type { AuthorFields } from '../../author.ts'
+import { compare } from '../../entry.ts'
 
 /** Identifies who made a change: the user, and in `origin` the id of the node or offline client. */
 export interface Signature extends AuthorFields {
@@ -24,7 +24,7 @@ export interface Tally {
   /** True if rows have lost their own stamps in these steps. */
   readonly isSummed: boolean
   /** True if an assignment fell into a summed step, so that some later additions may be missing. */
-  readonly isBlurred?: boolean | undefined
+  readonly isInexact?: boolean | undefined
   /** True if it stands for rows that came by way of format 4. Other nodes may still have those. */
   readonly isCopy?: boolean | undefined
 }
@@ -53,17 +53,17 @@ export function sumOf(steps: readonly Step[]): bigint {
 export function above(tally: Tally, floor: bigint): Tally | undefined {
   if (tally.steps[0]![0] > floor) return tally
   const steps = tally.steps.filter(([stamp]) => stamp > floor)
-  return steps.length === 0 ? undefined : { ...tally, steps, isBlurred: tally.isSummed }
+  return steps.length === 0 ? undefined : { ...tally, steps, isInexact: tally.isSummed }
 }
 
 /** True if `a` is the newer copy. Of equal serials the earlier stamp wins, since it comes from correcting a fast clock. */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   if (a.serial !== b.serial) return a.serial > b.serial
-  return lastStamp(a) === lastStamp(b) ? !a.isBlurred && !!b.isBlurred : lastStamp(a) < lastStamp(b)
+  return lastStamp(a) === lastStamp(b) ? !a.isInexact && !!b.isInexact : lastStamp(a) < lastStamp(b)
 }
 
 /** Sorts the steps of a tally, and sums the older ones in pairs until at most `most` are left. */
-export function thinned(tally: Tally, most = 8): Tally {
+export function mergeOldSteps(tally: Tally, most = 8): Tally {
   const sums = new Map<bigint, bigint>()
   for (const [stamp, amount] of tally.steps) sums.set(stamp, (sums.get(stamp) ?? 0n) + amount)
   let steps: Step[] = [...sums].sort(([a], [b]) => compare(a, b))

@@ -1,9 +1,9 @@
-import { pack, readTuple, unpack } from '../codec.ts'
-import { type Entry, stampOf } from '../entry.ts'
+import { pack, readTuple, unpack } from '../../codec.ts'
+import { type Entry, stampOf } from '../../entry.ts'
 import { FieldReader, FieldWriter, invalid, readJson, readKey } from './fields.ts'
 import { concatenated, NO_PAGES, type Pages } from './pages.ts'
-import { isObject } from './tree.ts'
-import type { Member, Version } from './version.ts'
+import { isObject } from '../rule/tree.ts'
+import type { Member, Version } from '../version.ts'
 
 // `Entry.members` holds what merging needs besides the data that readers see:
 //

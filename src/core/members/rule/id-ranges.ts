@@ -1,17 +1,17 @@
-import { compare } from '../entry.ts'
-import { authorOf, isKeyed, isVoid, type Ledger, type Row, type Trace } from './ledger.ts'
+import { compare } from '../../entry.ts'
+import { authorOf, isKeyed, isVoid, type Ledger, type AdditionRow, type IdRange } from './ledger.ts'
 import { sourceOf } from './tally.ts'
 
 // A row loses its id when it folds, so its twin from another node can no longer be matched with it. Traces tell when
 // there may be such a twin, so that nothing counts twice in silence.
 
-/** The most traces that name their sender, and the most of the rest, which are one for each source. */
-const MAX_TRACES = 128
+/** The most idRanges that name their sender, and the most of the rest, which are one for each source. */
+const MAX_RANGES = 128
 
 const ANYBODY = '*'
 
-/** Makes a trace of each row that another node may have accepted too. */
-export function tracesOf(rows: readonly Row[]): Trace[] {
+/** Makes a range of each row that another node may have accepted too. */
+export function idRangesOf(rows: readonly AdditionRow[]): IdRange[] {
   return rows.flatMap((row) => {
     if (row.id === 0n) return []
     const { source, serial, stamp } = row
@@ -20,25 +20,25 @@ export function tracesOf(rows: readonly Row[]): Trace[] {
   })
 }
 
-/** Joins the traces of each source and sender, and bounds their number. */
-export function joinTraces(traces: readonly Trace[]): Trace[] {
-  const all = combined(traces)
-  const named = new Set(all.filter(({ sender }) => sender !== ANYBODY).slice(0, MAX_TRACES))
-  const rest = all.flatMap((trace) => (named.has(trace) ? [] : { ...trace, sender: ANYBODY }))
-  return [...named, ...combined(rest).slice(0, MAX_TRACES)]
+/** Joins the idRanges of each source and sender, and bounds their number. */
+export function joinIdRanges(idRanges: readonly IdRange[]): IdRange[] {
+  const all = combined(idRanges)
+  const named = new Set(all.filter(({ sender }) => sender !== ANYBODY).slice(0, MAX_RANGES))
+  const rest = all.flatMap((range) => (named.has(range) ? [] : { ...range, sender: ANYBODY }))
+  return [...named, ...combined(rest).slice(0, MAX_RANGES)]
 }
 
-function combined(traces: readonly Trace[]): Trace[] {
-  const all = new Map<string, Trace>()
-  for (const trace of traces) {
-    const key = `${trace.source} ${trace.sender}`
-    const known = all.get(key) ?? trace
+function combined(idRanges: readonly IdRange[]): IdRange[] {
+  const all = new Map<string, IdRange>()
+  for (const range of idRanges) {
+    const key = `${range.source} ${range.sender}`
+    const known = all.get(key) ?? range
     all.set(key, {
-      ...trace,
-      serial: higher(known.serial, trace.serial),
-      voided: higher(known.voided, trace.voided),
-      first: lower(known.first, trace.first),
-      last: higher(known.last, trace.last),
+      ...range,
+      serial: higher(known.serial, range.serial),
+      voided: higher(known.voided, range.voided),
+      first: lower(known.first, range.first),
+      last: higher(known.last, range.last),
     })
   }
   return [...all.values()].sort(
@@ -46,9 +46,13 @@ function combined(traces: readonly Trace[]): Trace[] {
   )
 }
 
-/** Lists the traces that may stand for an offline client's addition. */
-export function tracesAround(traces: readonly Trace[], names: readonly string[], stamp: bigint) {
-  return traces.filter(
+/** Lists the idRanges that may stand for an offline client's addition. */
+export function idRangesAround(
+  idRanges: readonly IdRange[],
+  names: readonly string[],
+  stamp: bigint,
+) {
+  return idRanges.filter(
     ({ sender, first, last }) =>
       first <= stamp && stamp <= last && (sender === ANYBODY || names.includes(sender)),
   )
@@ -60,32 +64,32 @@ export function doubtBetween(a: Ledger, b: Ledger): bigint {
 }
 
 function doubtOf(folder: Ledger, other: Ledger): bigint {
-  if (!folder.traces?.length) return 0n
-  const theirs = [...(other.traces ?? []), ...tracesOf(other.rows)]
+  if (!folder.idRanges?.length) return 0n
+  const theirs = [...(other.idRanges ?? []), ...idRangesOf(other.rows)]
   const news = unknownTo(folder, theirs)
   let doubt = 0n
   for (const { source, voided, last } of theirs) {
-    const own = voided > 0n ? folder.traces.filter((each) => each.source === source) : []
+    const own = voided > 0n ? folder.idRanges.filter((each) => each.source === source) : []
     // One side has found a twin, after the other had folded it.
     if (own.some((each) => each.serial >= voided) && own.every((each) => each.voided < voided))
       doubt = higher(doubt, last)
   }
   // A side that knew of both has compared them already.
-  for (const mine of unknownTo(other, folder.traces))
+  for (const mine of unknownTo(other, folder.idRanges))
     for (const each of news)
-      if (mayBeTwins(mine, each)) doubt = higher(doubt, lower(mine.last, each.last))
+      if (mayOverlap(mine, each)) doubt = higher(doubt, lower(mine.last, each.last))
   return doubt
 }
 
-function unknownTo({ tallies, traces = [], rows }: Ledger, all: readonly Trace[]): Trace[] {
+function unknownTo({ tallies, idRanges = [], rows }: Ledger, all: readonly IdRange[]): IdRange[] {
   const reach = new Map<string, bigint>()
   const sums = tallies.map((tally) => ({ source: sourceOf(tally), serial: tally.serial }))
-  for (const { source, serial } of [...sums, ...traces, ...rows])
+  for (const { source, serial } of [...sums, ...idRanges, ...rows])
     reach.set(source, higher(serial, reach.get(source) ?? 0n))
   return all.filter(({ source, serial }) => serial > (reach.get(source) ?? 0n))
 }
 
-function mayBeTwins(a: Trace, b: Trace): boolean {
+function mayOverlap(a: IdRange, b: IdRange): boolean {
   if (a.sender !== b.sender && a.sender !== ANYBODY && b.sender !== ANYBODY) return false
   // A retry under a key has a stamp of its own.
   const hasKeys = a.sender.startsWith(' ') || b.sender.startsWith(' ')

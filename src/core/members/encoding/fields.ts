@@ -1,4 +1,4 @@
-import type { AuthorFields } from '../author.ts'
+import type { AuthorFields } from '../../author.ts'
 import {
   authorFault,
   authorTuple,
@@ -9,13 +9,13 @@ import {
   readStamp,
   readText,
   readTuple,
-} from '../codec.ts'
-import { skerryError } from '../errors.ts'
-import { assertJson } from '../json.ts'
-import { MAX_MEMBER_DEPTH } from './addition.ts'
-import { amountOf, amountText, ONE } from './amount.ts'
-import { lastStamp, type Signature, type Step, type Tally } from './tally.ts'
-import { namesOf } from './tree.ts'
+} from '../../codec.ts'
+import { skerryError } from '../../errors.ts'
+import { assertJson } from '../../json.ts'
+import { MAX_MEMBER_DEPTH } from '../rule/addition.ts'
+import { amountOf, amountText, ONE } from '../rule/amount.ts'
+import { lastStamp, type Signature, type Step, type Tally } from '../rule/tally.ts'
+import { namesOf } from '../rule/tree.ts'
 
 // Encodes the parts that the formats of `Entry.members` share:
 //

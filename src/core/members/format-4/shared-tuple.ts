@@ -1,9 +1,9 @@
-import { authorTuple, entryTuple, type Packable } from '../codec.ts'
-import type { Entry } from '../entry.ts'
-import { isFormat4, pagesIn } from './codec.ts'
-import { inFormat4 } from './entries.ts'
-import { folded, type Ledger } from './ledger.ts'
-import { checksumOf, ledgerIn, startsOf, talliesIn } from './pages.ts'
+import { authorTuple, entryTuple, type Packable } from '../../codec.ts'
+import type { Entry } from '../../entry.ts'
+import { isFormat4, pagesIn } from '../encoding/head.ts'
+import { inFormat4 } from '../entries.ts'
+import { folded, type Ledger } from '../rule/ledger.ts'
+import { checksumOf, ledgerIn, startsOf, talliesIn } from '../encoding/pages.ts'
 
 /** The tallies of the pages before `end`, for the paths that were last encoded. */
 const folds = new Map<string, { end: number; checksum: number; tallies: Ledger['tallies'] }>()

@@ -1,19 +1,19 @@
-import { pack, type Packable, readTuple, unpack } from '../codec.ts'
-import { type Entry, stampOf } from '../entry.ts'
-import { FieldReader, FieldWriter, invalid, readJson, readKey } from './fields.ts'
-import { FIRST_ROW_SLOT, folded, sumsOf } from './ledger.ts'
-import { haveSameTallies, ledgerIn, pagesOf, talliesIn } from './pages.ts'
-import { keyOfTally, lastStamp, sourceOf, sumOf, type Tally } from './tally.ts'
-import { isObject, keyOf, MemberTree, valuesOf, wayTo } from './tree.ts'
+import { pack, type Packable, readTuple, unpack } from '../../codec.ts'
+import { type Entry, stampOf } from '../../entry.ts'
+import { FieldReader, FieldWriter, invalid, readJson, readKey } from '../encoding/fields.ts'
+import { FIRST_ROW_SLOT, folded, sumsOf } from '../rule/ledger.ts'
+import { haveSameTallies, ledgerIn, pagesOf, talliesIn } from '../encoding/pages.ts'
+import { keyOfTally, lastStamp, sourceOf, sumOf, type Tally } from '../rule/tally.ts'
+import { isObject, keyOf, MemberTree, valuesOf, wayTo } from '../rule/tree.ts'
 import {
-  baseOf,
+  withoutAdditions,
   compareWholes,
   latestWithin,
   type Member,
   newestOf,
-  resetOf,
+  lastAssignment,
   type Version,
-} from './version.ts'
+} from '../version.ts'
 
 // Converts from and to the members of data format 4, which has neither rows nor nested members:
 //
@@ -70,7 +70,7 @@ export function packFormat4(
   const tallies = folded(ledger, Infinity, most).tallies.filter(
     ({ member }) => !nested.has(wayTo(member)[0]!),
   )
-  const base = baseOf(version, { tallies, rows: [] })
+  const base = withoutAdditions(version, { tallies, rows: [] })
   const isShown = whole.instead === undefined
   const names = isShown ? valuesOf(version.object).keys() : []
   const places = new Map(Array.from(names, (name, place) => [keyOf(name), place]))
@@ -107,10 +107,10 @@ export function withoutCopies(version: Version, original: Version): Version {
     const added = lastAddition(ledger.tallies.filter(({ member }) => member === key))
     members.set(key, { ...members.get(key), added })
   }
-  const tree = baseOf(version, all)
+  const tree = withoutAdditions(version, all)
   if (nested.length > 0) {
     for (const key of nested) members.delete(key)
-    const [own, base] = [new MemberTree(tree.text), baseOf(original)]
+    const [own, base] = [new MemberTree(tree.text), withoutAdditions(original)]
     for (const key of nested) tree.set(key, base.get(key))
     for (const [key, { assignment }] of members) if (assignment) tree.set(key, own.get(key))
   }
@@ -143,6 +143,6 @@ function copiedMembers({ whole, members }: Version, original: Version): string[]
   if (copies.length === 0 || compareWholes(whole, original.whole) > 0) return []
   const latest = nestedIn(original)
   return copies.flatMap(({ key, stamp }) =>
-    resetOf(original, key).stamp < stamp && stamp <= (latest.get(key) ?? 0n) ? key : [],
+    lastAssignment(original, key).stamp < stamp && stamp <= (latest.get(key) ?? 0n) ? key : [],
   )
 }

@@ -8,18 +8,25 @@ import {
   readText,
   readTuple,
   unpack,
-} from '../codec.ts'
-import { crc32 } from '../crc32.ts'
+} from '../../codec.ts'
+import { crc32 } from '../../crc32.ts'
 import { checkedStamp, FieldReader, FieldWriter, invalid, readKey, short } from './fields.ts'
-import { amountsOf, authorOf, folded, type Ledger, type Row, type Trace } from './ledger.ts'
-import { sourceOf, type Tally } from './tally.ts'
-import { joinTraces, tracesOf } from './traces.ts'
+import {
+  amountsOf,
+  authorOf,
+  folded,
+  type Ledger,
+  type AdditionRow,
+  type IdRange,
+} from '../rule/ledger.ts'
+import { sourceOf, type Tally } from '../rule/tally.ts'
+import { joinIdRanges, idRangesOf } from '../rule/id-ranges.ts'
 
 // A ledger is stored as pages. The first has the tallies, and each other one up to 16 rows:
 //
 //   page      length of the body (4 bytes), body, CRC-32 of all bodies so far (4 bytes)
-//   tallies   [authors, traces, [member, tally, is summed, is blurred, is copy]…]
-//   traces    the bytes of [[source, sender, serial, voided, first, last]…], which few readers need
+//   tallies   [authors, idRanges, [member, tally, is summed, is inexact, is copy]…]
+//   idRanges    the bytes of [[source, sender, serial, voided, first, last]…], which few readers need
 //   rows      [texts, [serial minus the one before, serial minus stamp, id, source, writer, members, amounts]…]
 //
 // An addition changes only the last page. Merges and links skip the pages that both sides have.
@@ -94,9 +101,9 @@ export function talliesIn(pages: Pages): Tally[] {
   const [authors, , ...tuples] = readTuple(unpack(bodyAt(pages, 0)), 'tallies')
   const reader = new FieldReader(0n, authors)
   return tuples.map((tuple) => {
-    const [member, tally, isSummed, isBlurred, isCopy] = readTuple(tuple, 'tally')
+    const [member, tally, isSummed, isInexact, isCopy] = readTuple(tuple, 'tally')
     return {
-      isBlurred: isBlurred === true,
+      isInexact: isInexact === true,
       isCopy: isCopy === true,
       ...reader.tally(readKey(member), tally, isSummed === true),
     }
@@ -107,11 +114,11 @@ export function haveSameTallies(a: Pages, b: Pages): boolean {
   return checksumOf(a, tallyBytes(a) + 8) === checksumOf(b, tallyBytes(b) + 8)
 }
 
-export function tracesIn(pages: Pages): Trace[] {
+export function idRangesIn(pages: Pages): IdRange[] {
   if (pages.length === 0) return []
   const [, bytes] = readTuple(unpack(bodyAt(pages, 0)), 'tallies')
-  return readTuple(unpack(readBytes(bytes, 'traces')), 'traces').map((tuple) => {
-    const [source, sender, serial, voided, first, last] = readTuple(tuple, 'trace')
+  return readTuple(unpack(readBytes(bytes, 'idRanges')), 'idRanges').map((tuple) => {
+    const [source, sender, serial, voided, first, last] = readTuple(tuple, 'range')
     const stamp = (value: unknown) => checkedStamp(readStamp(value, 'stamp'))
     return {
       source: readText(source, 'source'),
@@ -124,11 +131,11 @@ export function tracesIn(pages: Pages): Trace[] {
   })
 }
 
-function traceTuple({ source, sender, serial, voided, first, last }: Trace): Packable {
+function idRangeTuple({ source, sender, serial, voided, first, last }: IdRange): Packable {
   return [source, sender, serial, voided || 0, first, last]
 }
 
-function rowsAt(pages: Pages, at: number): Row[] {
+function rowsAt(pages: Pages, at: number): AdditionRow[] {
   const [table, ...tuples] = readTuple(unpack(bodyAt(pages, at)), 'rows')
   const texts = readTuple(table, 'texts')
   const text = (number: unknown) => readText(texts[readCount(number, 'text')], 'text')
@@ -151,11 +158,11 @@ function rowsAt(pages: Pages, at: number): Row[] {
 
 /** Decodes the pages from an offset on. */
 export function ledgerIn(pages: Pages, from = 0): Ledger {
-  const rows: Row[] = []
+  const rows: AdditionRow[] = []
   for (const at of startsOf(pages, from))
     if (at > 0) for (const row of rowsAt(pages, at)) rows.push(row)
   if (from > 0) return { tallies: [], rows }
-  return { tallies: talliesIn(pages), traces: tracesIn(pages), rows }
+  return { tallies: talliesIn(pages), idRanges: idRangesIn(pages), rows }
 }
 
 /** Decodes the tallies, and as many pages as it takes to have the rows up to a serial number. */
@@ -171,7 +178,7 @@ const HEADROOM = new Uint8Array(192)
 let roomy: Pages | undefined
 
 /** Encodes a ledger, or the rows that follow the pages `before`. */
-export function pagesOf({ tallies, traces = [], rows }: Ledger, before = NO_PAGES): Pages {
+export function pagesOf({ tallies, idRanges = [], rows }: Ledger, before = NO_PAGES): Pages {
   if (tallies.length + rows.length === 0) return before
   const parts = [HEADROOM, before]
   let checksum = checksumOf(before)
@@ -183,12 +190,12 @@ export function pagesOf({ tallies, traces = [], rows }: Ledger, before = NO_PAGE
     const writer = new FieldWriter(0n)
     add([
       writer.authors,
-      pack(traces.map(traceTuple)),
+      pack(idRanges.map(idRangeTuple)),
       ...tallies.map((each) => [
         each.member,
         writer.tally(each),
         each.isSummed,
-        !!each.isBlurred,
+        !!each.isInexact,
         !!each.isCopy,
       ]),
     ])
@@ -206,7 +213,7 @@ export function withHead(head: Uint8Array, pages: Pages): Uint8Array {
   return all
 }
 
-function rowsTuple(rows: readonly Row[]): Packable {
+function rowsTuple(rows: readonly AdditionRow[]): Packable {
   const texts: string[] = []
   const number = (text: string) =>
     texts.includes(text) ? texts.indexOf(text) : texts.push(text) - 1
@@ -227,7 +234,7 @@ interface End {
   readonly pages: Pages
   readonly source: string
   readonly start: number
-  readonly rows: readonly Row[]
+  readonly rows: readonly AdditionRow[]
   readonly last: bigint
 }
 
@@ -248,7 +255,7 @@ function endOf(pages: Pages, source: string): End {
  * Adds a row at the end, and raises its serial number if that is needed.
  * @param horizon the time before which rows may fold
  */
-export function appended(pages: Pages, row: Row, horizon: bigint): Pages {
+export function appended(pages: Pages, row: AdditionRow, horizon: bigint): Pages {
   const { start, rows, last } = endOf(pages, row.source)
   // Step by a part of the time, or a node whose disk was put back would use a number again.
   const serial = row.serial > last ? row.serial : last + 1n + (row.serial % 65_521n)
@@ -256,11 +263,13 @@ export function appended(pages: Pages, row: Row, horizon: bigint): Pages {
   const longer = pagesOf({ tallies: [], rows: more }, pages.subarray(0, start))
   if (start > 0 && more.length <= PAGE_ROWS)
     lastEnd = { pages: longer, source: row.source, start, rows: more, last: serial }
-  return rows.length === PAGE_ROWS || longer.length > KEPT_BYTES ? bounded(longer, horizon) : longer
+  return rows.length === PAGE_ROWS || longer.length > KEPT_BYTES
+    ? foldIfFull(longer, horizon)
+    : longer
 }
 
 /** Folds the oldest rows if there are too many, or if enough of them are older than `horizon`. */
-export function bounded(pages: Pages, horizon = 0n): Pages {
+export function foldIfFull(pages: Pages, horizon = 0n): Pages {
   const starts = startsOf(pages).slice(1)
   if (starts.length < 2) return pages
   const sample = rowsAt(pages, starts[Math.ceil(starts.length * (1 - 1 / SLACK))]!)[0]!
@@ -272,17 +281,17 @@ export function bounded(pages: Pages, horizon = 0n): Pages {
   const old = ledger.rows.slice(0, -LEAST_ROWS).findLastIndex(({ serial }) => serial < horizon) + 1
   const heavy = PAGE_ROWS * starts.filter((at) => pages.length - at > KEPT_BYTES).length
   const count = Math.max(old, heavy, ledger.rows.length - KEPT_ROWS)
-  const traces = joinTraces([...ledger.traces!, ...tracesOf(ledger.rows.slice(0, count))])
-  return pagesOf({ traces, ...folded(ledger, count) })
+  const idRanges = joinIdRanges([...ledger.idRanges!, ...idRangesOf(ledger.rows.slice(0, count))])
+  return pagesOf({ idRanges, ...folded(ledger, count) })
 }
 
 /** Finds the row with an id. Looks for its bytes, which is far faster than decoding all pages. */
-export function rowWith(pages: Pages, id: bigint): Row | undefined {
+export function rowWith(pages: Pages, id: bigint): AdditionRow | undefined {
   const bytes = pack(id).subarray(1)
   const places = new Uint8Array(256)
   bytes.forEach((byte, place) => (places[byte]! |= 1 << place))
   const isAt = (from: number) => bytes.every((byte, place) => pages[from + place] === byte)
-  const rowAround = (at: number): Row | undefined => {
+  const rowAround = (at: number): AdditionRow | undefined => {
     const start =
       bytes.some((_, place) => isAt(at - place)) && startsOf(pages).findLast((each) => each < at)
     return start ? rowsAt(pages, start).find((each) => each.id === id) : undefined

@@ -1,5 +1,5 @@
-import { skerryError } from '../errors.ts'
-import { joinMembers, jsonKind, membersIn } from '../json.ts'
+import { skerryError } from '../../errors.ts'
+import { joinMembers, jsonKind, membersIn } from '../../json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, plus } from './amount.ts'
 
 /** The numbers to add to members, nested as the data is: `{ left: -1, sizes: { m: -1 } }`. */
