@@ -47,6 +47,14 @@ describe.each(Object.entries(ENDINGS))('after %s', (_, end) => {
   })
 })
 
+test('two callers that choose the same idempotency key both count, each once', async () => {
+  const { a } = await twoShops('{"left":10}')
+  const sale = { op: 'patch', form: 'add', path: PATH, data: SALE, idempotencyKey: '1' } as const
+  for (const name of ['till-1', 'till-2', 'till-1', 'till-2'])
+    await a.state.perform({ ...sale, by: { name, authenticated: true, may: () => true } })
+  expect(a.left()).toBe(8)
+})
+
 test('a key stays free if its batch is refused, and on other paths', async () => {
   const { a } = await twoShops('{"left":10}')
   const sale = { op: 'patch', form: 'add', path: PATH, data: SALE, idempotencyKey: 'k' } as const
