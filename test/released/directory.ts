@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { gunzipSync } from 'node:zlib'
 import { scratchDir } from '../cli/command.ts'
 
 const fixture = (name: string) => fileURLToPath(new URL(name, import.meta.url))
@@ -32,9 +33,17 @@ export function expected(name: string, folder = ''): Promise<string> {
   return readFile(fixture(`${folder}expected${name}`), 'utf8')
 }
 
-/** A copy of what commit af1b43ed left: a data directory in format 4, its backup, or an offline client's storage. */
-export async function countingDirectory(name: 'data' | 'backup' | 'till'): Promise<string> {
+/** A copy of a data directory, its backup, or an offline client's storage: by af1b43ed in format 4, by d35538e8 in 5. */
+export async function countingDirectory(
+  name: 'data' | 'backup' | 'till',
+  commit: 'af1b43ed' | 'd35538e8' = 'af1b43ed',
+): Promise<string> {
   const parent = scratchDir()
-  await promisify(execFile)('tar', ['xzf', fixture(`af1b43ed/${name}.tar.gz`), '-C', parent])
+  await promisify(execFile)('tar', ['xzf', fixture(`${commit}/${name}.tar.gz`), '-C', parent])
   return join(parent, name)
+}
+
+/** The text of a compressed fixture. */
+export async function unzipped(name: string): Promise<string> {
+  return gunzipSync(await readFile(fixture(name))).toString()
 }

@@ -22,6 +22,7 @@ const EXPORTS: Readonly<Record<(typeof RELEASES)[number], string>> = {
   '2a2224f': 'export { yt as LocalStore, wa as Sync }',
   '7deacef': 'export { Qt as LocalStore, Lf as Sync }',
   af1b43ed: 'export { State }',
+  d35538e8: '',
 }
 
 /** The options of the office, and of its shops that run this version. */
@@ -94,9 +95,9 @@ async function classesOf(release: keyof typeof EXPORTS) {
   return (await import(file)) as { LocalStore: typeof LocalStore } & Omit<Code, 'open'>
 }
 
-/** The code of the first release with counts. */
-export async function countingCode(): Promise<Code> {
-  const { LocalStore, State, Sync } = await classesOf('af1b43ed')
+/** The code of a release with counts; by default, of the first one. */
+export async function countingCode(release: 'af1b43ed' | 'd35538e8' = 'af1b43ed'): Promise<Code> {
+  const { LocalStore, State, Sync } = await classesOf(release)
   return { State, Sync, open: (...given) => LocalStore.open(...given) }
 }
 

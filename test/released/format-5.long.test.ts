@@ -1,0 +1,216 @@
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { connect } from '../../src/client.ts'
+import { createCluster } from '../../src/cluster.ts'
+import { createServer, type FileReference, restoreBackup, type Server } from '../../src/index.ts'
+import { postgresStore } from '../../src/postgres.ts'
+import { scratchDir } from '../cli/command.ts'
+import { hashOfBlob, sha } from '../features/files/scene.ts'
+import { leaseMs, timeoutMs, withPostgres } from '../features/postgres/scene.ts'
+import { sql } from '../features/postgres/server.ts'
+import { freePort } from '../free-port.ts'
+import { releasedBuild, releasedClient, releasedPostgres } from './builds.ts'
+import { countingDirectory, expected, unzipped } from './directory.ts'
+
+// Opens what commit d35538e8 stored, the first one with SQLite, files and PostgreSQL.
+
+const COMMIT = 'd35538e8'
+const COMMON = { port: 0, tombstoneTtlMs: 3_155_760_000_000, history: { 'docs/*': 10 } }
+
+const copyOf = (name: 'data' | 'backup' | 'till') => countingDirectory(name, COMMIT)
+const expectedText = (name: string) => expected(name, `${COMMIT}/`)
+const lines = (text: string) => text.split('\n').toSorted()
+const textOf = async ({ url }: Server, route: string) =>
+  (await fetch(`${url}/_skerry/${route}`)).text()
+const dataAt = async ({ state }: Server, path: string) => (await state.get(path))?.data
+
+async function restored(): Promise<string> {
+  const data = join(scratchDir(), 'data')
+  await restoreBackup(await copyOf('backup'), data)
+  return data
+}
+
+async function listening(created: Promise<Server>): Promise<Server> {
+  const node = await created
+  onTestFinished(() => node.close())
+  await node.listen()
+  return node
+}
+
+/** Starts the node with the options that its data was made with. */
+function shopOn(data: string, create = createServer, port = 0): Promise<Server> {
+  return listening(
+    create({
+      ...{ ...COMMON, port, data, id: 'shop-1' },
+      cluster: { name: 'shops', slots: 64, zone: 'harbour', region: 'north' },
+      events: { replicationFactor: 1, interval: 'P1D' },
+      index: { 'articles/*': ['barcode', 'group'] },
+      unique: { 'users/*': ['email'] },
+    }),
+  )
+}
+
+interface History {
+  versions: { data?: unknown }[]
+  additions?: unknown[]
+}
+
+const parsed = (history: string) => JSON.parse(history) as History
+const dataIn = (history: string) => parsed(history).versions.map(({ data }) => data)
+
+/** Finds the one reference to a file within some data. */
+function fileIn(data: unknown): FileReference {
+  return JSON.parse(/\{"\$file"[^}]*\}/.exec(JSON.stringify(data))![0]) as FileReference
+}
+
+async function expectFile(node: Server, path: string, data?: unknown): Promise<void> {
+  const file = fileIn(data ?? (await dataAt(node, path)))
+  expect(sha(await buffer(await node.readFile(path, file))), path).toBe(file.$file)
+}
+
+/** Repeats the addition that the release has counted under the key `sale-17`. */
+async function repeatSale({ url }: Server, path: string, body: string): Promise<void> {
+  const headers = { 'content-type': 'application/add+json', 'idempotency-key': 'sale-17' }
+  expect((await fetch(`${url}/${path}`, { method: 'PATCH', headers, body })).status).toBe(200)
+}
+
+test.each([
+  ['directory', () => copyOf('data')],
+  ['backup', restored],
+])('a %s of d35538e8 opens with all that it held', async (_name, directory) => {
+  const node = await shopOn(await directory())
+  const exported = await unzipped(`${COMMIT}/expected.ndjson.gz`)
+  expect(lines(await textOf(node, 'export'))).toEqual(lines(exported))
+  expect(await textOf(node, 'events')).toBe(await expectedText('-events.ndjson'))
+
+  const history = (path: string) => textOf(node, `history/${path}`)
+  for (const name of ['plan', 'many', 'deleted']) {
+    const held = await expectedText(`-history-${name}.json`)
+    expect(dataIn(await history(`docs/${name}`))).toEqual(dataIn(held))
+  }
+  const { additions } = parsed(await expectedText('-history-lamp.json'))
+  expect(parsed(await history('counts/lamp')).additions).toMatchObject(additions!)
+  for (const writer of ['shop-1', 'shop-2', 'client.'])
+    expect(await history('articles/1')).toContain(`"origin":"${writer}`)
+
+  await repeatSale(node, 'counts/lamp', '{"left":-2,"cash":0.2}')
+  expect(await dataAt(node, 'counts/lamp')).toEqual({ left: 86, cash: 0.9 })
+  expect((await node.state.add('counts/chair', { left: -1 })).data).toEqual({ left: 38 })
+
+  for (const path of ['articles/2', 'reports/1']) await expectFile(node, path)
+  await expectFile(node, 'docs/plan', dataIn(await history('docs/plan')))
+
+  const found = await node.state.list('articles/*', { where: { barcode: '4006007' } })
+  expect(found.map(({ path }) => path)).toEqual(['articles/7'])
+  const twin = node.state.set('users/twin', { email: 'ada@example.org' })
+  await expect(twin).rejects.toMatchObject({ status: 409 })
+
+  const withoutTimes = (text: string): unknown =>
+    JSON.parse(text, (name, value: unknown) => (name.endsWith('Ms') ? undefined : value))
+  const rollouts = withoutTimes(await expectedText('-rollout.json'))
+  expect(withoutTimes(await textOf(node, 'rollout'))).toMatchObject(rollouts as object)
+  await expect
+    .poll(async () => (await node.cluster.getNodeKeys('shop-1')).toSorted())
+    .toEqual(['feed-1', 'feed-2', 'feed-3'])
+})
+
+test.each(['this release', COMMIT])(
+  'a till of d35538e8 works offline, and delivers its writes once to a node of %s',
+  async (release) => {
+    const create = release === COMMIT ? (await releasedBuild(COMMIT)).createServer : createServer
+    const port = await freePort()
+    const open = async (by: typeof connect) => {
+      const options = { offline: 'till', directory: await copyOf('till'), keep: ['articles/*'] }
+      const till = by(`http://127.0.0.1:${port}`, { WebSocket, ...options })
+      onTestFinished(async () => void (await till.close()))
+      return till
+    }
+    const first = await open(connect)
+    expect(await first.list('articles/*')).toHaveLength(20)
+    for (const path of ['articles/2', 'reports/2']) {
+      const file = fileIn((await first.get(path))?.data)
+      expect(await hashOfBlob(await first.files.get(path, file))).toBe(file.$file)
+    }
+
+    const node = await shopOn(await copyOf('data'), create, port)
+    for (const opened of [() => first, async () => open((await releasedClient(COMMIT)).connect)]) {
+      const till = await opened()
+      await expect.poll(() => till.sync.state).toMatchObject({ online: true, pending: 0 })
+      await till.sync.caughtUp()
+      expect((await till.get('articles/3'))?.data).toMatchObject({ price: 11 })
+      expect(await till.get('articles/19')).toBeNull()
+      expect(till.sync.state.refused).toMatchObject([{ write: { path: 'missing/1' } }])
+
+      expect(await dataAt(node, 'counts/lamp')).toMatchObject({ left: 76 })
+      expect(await dataAt(node, 'counts/table')).toEqual({ left: 47 })
+      expect(await dataAt(node, 'counts/nails')).toEqual({ left: 3000 })
+      expect(await dataAt(node, 'counts/shirt')).toMatchObject({ sizes: { s: 9 } })
+      expect(await node.state.list('sales/*')).toHaveLength(1)
+      expect(await dataAt(node, 'boats/1')).toMatchObject({
+        checks: { engine: 'new', radio: 'ok' },
+      })
+      expect(await node.state.get('stock/49')).toBeNull()
+      await expectFile(node, 'reports/2')
+    }
+  },
+)
+
+describe('a PostgreSQL dump of d35538e8', () => {
+  const postgres = withPostgres()
+
+  /** Loads the dump into a new database, and resolves to its address. */
+  async function loaded(database: string): Promise<string> {
+    const { server } = postgres
+    const url = server.url.replace(/postgres$/, database)
+    const dump = server.file('dump.sql', await unzipped(`${COMMIT}/postgres.sql.gz`))
+    await server.run('psql', `--command=CREATE DATABASE ${database}`, server.url)
+    await server.run('psql', '--single-transaction', '--set=ON_ERROR_STOP=1', '-f', dump, url)
+    return url
+  }
+
+  test('opens with its store, which a server of that release goes on sharing', async () => {
+    const url = await loaded('store')
+    const serve = (create: typeof createServer, store: typeof postgresStore) =>
+      listening(create({ ...COMMON, id: 'office', store: store(url, { leaseMs, timeoutMs }) }))
+    const { createServer: createOld } = await releasedBuild(COMMIT)
+    const old = await serve(createOld, (await releasedPostgres()).postgresStore)
+    const node = await serve(createServer, postgresStore)
+    const exported = await expectedText('-postgres.ndjson')
+    expect(lines(await textOf(node, 'export'))).toEqual(lines(exported))
+    expect(dataIn(await textOf(node, 'history/docs/plan'))).toHaveLength(4)
+    await expectFile(node, 'reports/1')
+    await repeatSale(node, 'counts/shirt', '{"sizes":{"m":-1}}')
+    expect(await dataAt(node, 'counts/shirt')).toMatchObject({ sizes: { m: 7 } })
+    const total =
+      "SELECT sum((data->>'total')::float) FROM skerry.entries WHERE path LIKE 'sales/%'"
+    expect(await sql(url, total)).toEqual([{ sum: 50 }])
+
+    for (const { state } of [node, old]) await state.add('counts/shirt', { sizes: { m: -1 } })
+    for (const each of [node, old])
+      expect(await dataAt(each, 'counts/shirt')).toMatchObject({ sizes: { m: 5 } })
+  })
+
+  test('opens with its registry, whose jobs go on from their checkpoints', async () => {
+    const cluster = createCluster({
+      ...{ name: 'feeds', slots: 64, leaseMs: 4000, registry: await loaded('registry') },
+      probe: { fetch: () => Promise.resolve({ status: 200 }) },
+    })
+    onTestFinished(() => cluster.destroy())
+    await cluster.start()
+    type Jobs = Record<string, { epoch: number; checkpoint: unknown }>
+    const saved = JSON.parse(await expectedText('-registry.json')) as Jobs
+    const started: Jobs = {}
+    await cluster.worker('worker-1').run(async (key, { epoch, checkpoint, signal }) => {
+      started[key] = { epoch, checkpoint: await checkpoint.get() }
+      if (!signal.aborted) await once(signal, 'abort')
+    })
+    await expect.poll(() => Object.keys(started).toSorted()).toEqual(Object.keys(saved).toSorted())
+    for (const [key, { epoch, checkpoint }] of Object.entries(saved)) {
+      expect(started[key]!.checkpoint).toEqual(checkpoint)
+      expect(started[key]!.epoch).toBeGreaterThan(epoch)
+    }
+  })
+})
