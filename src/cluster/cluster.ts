@@ -33,6 +33,8 @@ export interface ClusterParts {
   readonly waiting?: (() => Error) | undefined
   /** Called once the registry answers again after an `error` event, with the message of that error. */
   readonly recovered?: (message: string) => void
+  /** Called when the registry begins or ceases to wait for leases from before its start. */
+  readonly recovering?: (isRecovering: boolean) => void
 }
 
 const POLLS_PER_LEASE = 10
@@ -70,6 +72,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     this.#replica = new Replica(env, registry, assigner, {
       event: (event) => this.publish(event),
       view: (view) => this.#onView(view),
+      recovering: parts.recovering,
     })
     this.#monitor = options.monitor ? this.#newMonitor() : undefined
   }

@@ -230,3 +230,13 @@ test('three nodes keep the registry on their disks, and a fourth uses it', async
   for (const { id } of nodes) await guest!.leave(id)
   for (const node of nodes) await expect.poll(() => node.status().cluster?.state).toBe('left')
 })
+
+test('a node logs for how long the first jobs wait, and when they can start', async () => {
+  const logger = recorder()
+  await runningNode({ id: 'a', logger, cluster: CALM })
+  const lines = () => logger.info.mock.calls.filter(([, text]) => /jobs/.test(text as string))
+  await expect.poll(lines, { timeout: 30_000 }).toEqual([
+    [{ cluster: 'my-cluster', waitMs: 375 }, expect.stringContaining('new jobs wait about 1 s')],
+    [{ cluster: 'my-cluster' }, expect.stringContaining('jobs can start')],
+  ])
+})

@@ -3,7 +3,7 @@ import { Ballot } from '../../src/cluster/keepers/ballot.ts'
 import { ReplicatedRegistry } from '../../src/cluster/keepers/registry.ts'
 import { RowStore } from '../../src/cluster/keepers/row-store.ts'
 import { newMember } from '../../src/cluster/member.ts'
-import { EmbeddedRegistry, supersedeEpochs } from '../../src/cluster/registry/embedded.ts'
+import { EmbeddedRegistry, supersedeEpochs, TABLE } from '../../src/cluster/registry/embedded.ts'
 import { cluster as plugin } from '../../src/cluster/plugin.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -86,8 +86,49 @@ test('a refused checkpoint does not reach the disk', async () => {
   expect(await (await again()).checkpoint('k')).toBeUndefined()
 })
 
-test('a restore from a backup puts the epochs a year ahead', async () => {
-  const { engine, again } = await stopped(false)
+test.each([
+  ['restart', 'wipe'],
+  ['restart', 'restart', 'restart', 'wipe', 'restart'],
+  ['restore', 'wipe'],
+  ['restart', 'restore', 'restart', 'restore', 'wipe'],
+])('epochs stay at the clock through %s, %s and what follows', async (...steps) => {
+  const [env, leaseMs] = [new VirtualEnv(), 1000]
+  let engine = new MemoryEngine()
+  const openStore = () => LocalStore.open(engine, env)
+  for (const step of ['start', ...steps]) {
+    if (step === 'wipe') engine = new MemoryEngine()
+    if (step === 'restore') {
+      const store = await openStore()
+      await supersedeEpochs(store, env, 1e9).then(() => store.close())
+    }
+    const registry = new EmbeddedRegistry(env, { openStore, shared: true, leaseMs })
+    await registry.open(4)
+    await passTime(env, leaseMs, leaseMs)
+    await registry.endRecovery(0, (await registry.head()).run)
+    await registry.openSession('s', 'a')
+    const epoch = Number(env.now() / 1_000_000n)
+    expect(await registry.claim('s', 0, [0])).toEqual({ granted: [{ slot: 0, epoch }] })
+    await registry.close()
+  }
+})
+
+test('leases that workers brought back to an empty registry are awaited after its next restart', async () => {
+  const [env, engine] = [new VirtualEnv(), new MemoryEngine()]
+  const options = { openStore: () => LocalStore.open(engine, env), shared: true }
+  const emptied = new EmbeddedRegistry(env, options)
+  await emptied.open(4)
+  await emptied.commit(JOINING)
+  await emptied.reassert({ session: 's', worker: 'a' }, [{ slot: 0, epoch: 7 }])
+  await emptied.close()
+  const restarted = new EmbeddedRegistry(env, options)
+  await restarted.open(4)
+  expect((await restarted.head()).recovering).toBe(true)
+})
+
+test("a restore from an earlier release's backup puts the epochs a year ahead", async () => {
+  const { engine, again, tamper } = await stopped(false)
+  const earlier = (text: string) => text.replace('"followsClock":true,', '')
+  await tamper((store) => store.write([{ path: TABLE, decide: (held) => earlier(held!.data!) }]))
   const leastMs = Date.now() + 365 * 86_400_000
   await plugin.restored!(new Map([['cluster', engine]]))
   const registry = await again()

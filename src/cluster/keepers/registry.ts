@@ -82,7 +82,7 @@ export class ReplicatedRegistry extends ForwardingRegistry {
     // Commits the changes of earlier terms by an empty change of this term.
     await this.#keeper.write(term, [])
     const registry = new EmbeddedRegistry(env, {
-      ...{ shared: true, openStore: async () => rows.store },
+      ...{ shared: true, leaseMs, openStore: async () => rows.store },
       write: (changed) => this.#keeper.write(term, changed),
     })
     registry.subscribe((notice) => this.listeners.notify(notice))

@@ -26,11 +26,8 @@ const KEYS = 'cluster/keys'
 const CHECKPOINTS = 'cluster/checkpoints'
 export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 const WRITES_MAX = 500
-/**
- * The number of fencing tokens to reserve per disk write. After a restart, counting resumes above the reserved range,
- * so no token is reused even if the clock went back.
- */
-const EPOCHS_RESERVED = 3_600_000
+/** The lead over the clock that epochs may have by grants within one millisecond, and still count as following it. */
+const CLOCK_LEAD_MS = 1000
 
 export type RegistryStore = Pick<Store, 'newest' | 'list' | 'write' | 'close'> &
   Partial<Pick<Store, 'backup' | 'disk'>>
@@ -48,6 +45,11 @@ export interface EmbeddedOptions {
    * expired. Default false.
    */
   readonly shared?: boolean
+  /**
+   * The length of a lease of a shared registry. Epochs are then reserved on the disk for half of it, which saves most
+   * writes. Default 0: each grant is written.
+   */
+  readonly leaseMs?: number
 }
 
 /**
@@ -164,14 +166,31 @@ export class EmbeddedRegistry extends RegistryProxy {
   ): Promise<ClaimAnswer> {
     return this.#inTurn(async () => {
       const answer = this.#state.claim(session, version, slots)
-      const { data } = this.#state
-      if (data.epoch <= this.#reservedEpoch) return answer
-      const epoch = data.epoch + EPOCHS_RESERVED
-      const table = this.#tableRecord(data.version, data.tableVersion, data.owners)
-      await this.#save([set(TABLE, { ...table, epoch })])
-      this.#reservedEpoch = epoch
+      await this.#reserveEpochs()
       return answer
     })
+  }
+
+  override async reassert(...given: Given<'reassert'>): Promise<Result<'reassert'>> {
+    return this.#inTurn(async () => {
+      const kept = this.#state.reassert(...given)
+      await this.#reserveEpochs()
+      return kept
+    })
+  }
+
+  /**
+   * Stores a bound of the epochs in use, above which a restart resumes, even if the clock went back. Epochs are
+   * milliseconds. A restart grants nothing for a lease, so the clock has passed the bound by then. Epochs thus stay at
+   * the clock, which is all that a registry has after the loss of its disk.
+   */
+  async #reserveEpochs(): Promise<void> {
+    const { data } = this.#state
+    if (data.epoch <= this.#reservedEpoch) return
+    const epoch = data.epoch + Math.floor((this.#options.leaseMs ?? 0) / 2)
+    const table = this.#tableRecord(data.version, data.tableVersion, data.owners)
+    await this.#save([set(TABLE, { ...table, epoch })])
+    this.#reservedEpoch = epoch
   }
 
   override async saveCheckpoint(
@@ -202,8 +221,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     const mayBeHeld = data === undefined || this.#isRewound || this.#reservedEpoch > 0
     const isWhole = data !== undefined && !this.#isRewound && this.#faults.length === 0
     const recovering = this.#options.shared === true && mayBeHeld && (isWhole ? 'whole' : true)
-    const nowMs = (): number => Number(this.#env.now() / NS_PER_MS)
-    return new RegistryState(randomId(this.#env), nowMs, recovering, data)
+    return new RegistryState(randomId(this.#env), () => wallMs(this.#env), recovering, data)
   }
 
   async #changeKeys(
@@ -252,8 +270,10 @@ export class EmbeddedRegistry extends RegistryProxy {
   #tableRecord(version: number, tableVersion: number, owners: readonly string[]): TableRecord {
     const { length } = owners
     const epoch = this.#reservedEpoch
-    const { life } = this.#state.data
-    return { version, tableVersion, epoch, life, slots: length, owners: formatTable(owners) }
+    const { life, epoch: granted } = this.#state.data
+    const followsClock = granted <= wallMs(this.#env) + CLOCK_LEAD_MS
+    const table = { slots: length, owners: formatTable(owners) }
+    return { version, tableVersion, epoch, followsClock, life, ...table }
   }
 
   async #load(store: RegistryStore): Promise<RegistryData | undefined> {
@@ -303,18 +323,22 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Prepares a cluster registry that was restored from a backup. Raises its fencing tokens by `aheadMs`, above all tokens
- * issued since the backup. Also marks it as outdated, so that running processes upload their newer state.
+ * Prepares a cluster registry that was restored from a backup. Raises its epochs above all that were granted since, and
+ * marks it as outdated, so that running processes write back their newer state.
+ * @param aheadMs added only where epochs did not follow the clock, as in the backups of earlier releases
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
-  const nowMs = Number(env.now() / NS_PER_MS)
   const later = (text: string): string => {
     const table = JSON.parse(text) as TableRecord
-    const epoch = Math.max(table.epoch, nowMs) + aheadMs
+    const epoch = Math.max(table.epoch, wallMs(env)) + (table.followsClock ? 0 : aheadMs)
     return JSON.stringify({ ...table, epoch, isRewound: true } satisfies TableRecord)
   }
   const text = (await store.read(TABLE))?.data
   if (text) await store.write([{ path: TABLE, decide: () => later(text) }])
+}
+
+function wallMs(env: Env): number {
+  return Number(env.now() / NS_PER_MS)
 }
 
 type KeyChange = (held: ReadonlySet<string>, names: readonly string[]) => ReadonlySet<string>
@@ -324,6 +348,8 @@ interface TableRecord {
   readonly tableVersion: number
   /** The highest reserved fencing token. After a restart, only higher tokens are issued. */
   readonly epoch: number
+  /** True if the epochs were not ahead of the clock. Earlier releases put them an hour ahead with each restart. */
+  readonly followsClock?: boolean
   readonly slots: number
   readonly life?: string
   readonly owners: string

@@ -2,6 +2,7 @@ import { Cluster } from '../cluster.ts'
 import type { EmbeddedRegistry } from '../registry/embedded.ts'
 import type { ClusterEvent, ClusterEventType } from '../view/events.ts'
 import { HttpProber } from '../health/http-prober.ts'
+import { LEASE_MARGIN } from '../health/leader-term.ts'
 import type { Reach } from '../http-exchange.ts'
 import type { KeeperMessage, KeeperReply } from '../keepers/messages.ts'
 import type { KeeperHealth } from '../keepers/roll-call.ts'
@@ -77,7 +78,8 @@ export class Membership {
   constructor(parts: MembershipParts) {
     this.#parts = parts
     const { options, env, directory } = parts
-    if (options.registry === undefined) this.#embedded = ownRegistry(env, directory)
+    if (options.registry === undefined)
+      this.#embedded = ownRegistry(env, directory, options.cluster.leaseMs)
     this.#cluster = this.#newCluster()
     this.#cluster.on('error', ({ error }) => this.#noteError(error))
   }
@@ -254,6 +256,7 @@ export class Membership {
       }),
       options: options.cluster,
       waiting: () => this.#joiningError(),
+      recovering: (isRecovering) => this.#logRecovery(isRecovering),
       recovered: (message) => {
         if (message === this.#lastError) this.#lastError = undefined
       },
@@ -295,6 +298,18 @@ export class Membership {
     const message = messageOf(error)
     if (message !== this.#lastError) this.#parts.logger.warn({ err: error }, 'cluster')
     this.#lastError = message
+  }
+
+  #logRecovery(isRecovering: boolean): void {
+    const { logger, options } = this.#parts
+    const about = { cluster: this.name }
+    if (!isRecovering) return logger.info(about, 'the registry grants leases, so jobs can start')
+    const waitMs = options.cluster.leaseMs * LEASE_MARGIN
+    logger.info(
+      { ...about, waitMs },
+      `new jobs wait about ${Math.ceil(waitMs / 1000)} s: the registry is new or has restarted, ` +
+        'and any lease from before must run out first; a shorter leaseMs shortens this',
+    )
   }
 
   #logEvent({ type, nodeId }: ClusterEvent): void {

@@ -20,10 +20,7 @@ import { streamsOf } from './streams.ts'
  */
 const JOIN_MS = 5000
 
-/**
- * The amount added to fencing tokens after a restore from backup: one year. Tokens are timestamps, so this puts new
- * ones above all that were issued since the backup.
- */
+/** The amount added to epochs that were ahead of the clock when their backup was made, since they went on from there. */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
 export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {

@@ -81,10 +81,14 @@ function assertKeepers(given: string, keepers: readonly string[]): void {
 }
 
 /** Creates the registry that this node hosts for its whole cluster. */
-export function ownRegistry(env: Env, directory: string | undefined): EmbeddedRegistry {
+export function ownRegistry(
+  env: Env,
+  directory: string | undefined,
+  leaseMs: number,
+): EmbeddedRegistry {
   const openStore =
     directory === undefined
       ? undefined
       : async () => LocalStore.open(await openEngine(directory), env)
-  return new EmbeddedRegistry(env, { openStore, shared: true })
+  return new EmbeddedRegistry(env, { openStore, shared: true, leaseMs })
 }

@@ -20,6 +20,12 @@ const BACKOFF_MAX_MS = 200
  */
 const RECOVERY_COST = 0.2
 
+interface ReplicaListeners {
+  readonly event: (event: ClusterEvent) => void
+  readonly view: (view: View) => void
+  readonly recovering?: ((isRecovering: boolean) => void) | undefined
+}
+
 export class Replica {
   readonly roster = new Roster()
   readonly #env: Env
@@ -27,6 +33,7 @@ export class Replica {
   readonly #assigner: SlotAssigner
   readonly #onEvent: (event: ClusterEvent) => void
   readonly #onView: (view: View) => void
+  readonly #onRecovering: ReplicaListeners['recovering']
   /**
    * The messages about damaged records in the last snapshot that was read. They are kept so that each is reported once.
    */
@@ -35,17 +42,13 @@ export class Replica {
   #head: Head | undefined
   #refreshing: Promise<Head> | undefined
 
-  constructor(
-    env: Env,
-    registry: Registry,
-    assigner: SlotAssigner,
-    on: { event: (event: ClusterEvent) => void; view: (view: View) => void },
-  ) {
+  constructor(env: Env, registry: Registry, assigner: SlotAssigner, on: ReplicaListeners) {
     this.#env = env
     this.#registry = registry
     this.#assigner = assigner
     this.#onEvent = on.event
     this.#onView = on.view
+    this.#onRecovering = on.recovering
   }
 
   get view(): View {
@@ -61,7 +64,7 @@ export class Replica {
     const head = await this.#registry.head()
     const snapshot = await this.#registry.read()
     if (snapshot.run !== head.run) return this.load()
-    this.#head = head
+    this.#setHead(head)
     this.#reportFaults(snapshot.faults)
     this.#view = viewOf(snapshot)
     this.roster.follow(this.#view, head.life)
@@ -124,9 +127,15 @@ export class Replica {
       if (!current && !(await this.#follow(head))) continue
       if (this.roster.lost.length > 0 && (await this.#returnLost())) continue
       this.#reportLoss(head)
-      this.#head = head
+      this.#setHead(head)
       return head
     }
+  }
+
+  #setHead(head: Head): void {
+    const wasRecovering = this.#head?.recovering ?? false
+    this.#head = head
+    if (head.recovering !== wasRecovering) this.#onRecovering?.(head.recovering)
   }
 
   /** Adds the members that the registry has lost. Returns false if it takes no change yet. */

@@ -6,10 +6,13 @@ import { Host, World } from './world.ts'
 const ROUNDS = 4
 const SLOTS = [0, 1, 2, 3]
 const QUIET_MS = 20_000
+/** The most by which the clocks of two hosts differ. No epoch can rise by a clock that went back. */
+const CLOCKS_APART_MS = 10_000
 
 /**
  * Simulates keepers whose disks are wiped, restored or damaged, one at a time, while a client adds keys and claims a
- * slot. Often a keeper is outdated by then, and all start after a power cut, in any order.
+ * slot. Often a keeper is outdated by then, and all start after a power cut, in any order. In the end, all lose
+ * their disks.
  * @param isRestoreSecret true to restore disks behind the back of their keeper, to test the checker
  * @returns the violations
  */
@@ -46,7 +49,24 @@ class Scenario {
       await this.#loseDisk()
       await this.#check()
     }
+    if (this.#violations.length === 0) await this.#loseAllDisks()
     return [...this.#violations, ...this.#keepers.failures]
+  }
+
+  /** Restarts all keepers, and later starts them with empty disks. Epochs must still rise, by the clock alone. */
+  async #loseAllDisks(): Promise<void> {
+    for (const isWiped of [false, true]) {
+      const before = this.#epoch
+      for (const name of this.#names) this.#keepers.host(name).crash()
+      if (isWiped) {
+        this.#keepers.disks.clear()
+        await this.#pass(CLOCKS_APART_MS)
+      }
+      for (const name of this.#names) this.#keepers.start(name)
+      await this.#pass(0)
+      await this.#pass(QUIET_MS / 2)
+      if (this.#epoch === before) this.#violations.push('C18 nothing is granted after a restart')
+    }
   }
 
   async #loseDisk(): Promise<void> {
