@@ -97,18 +97,37 @@ test.each([
   },
 )
 
-test('too few peers for the factor: the put fails and nothing is written, except with ONE', async () => {
-  const { coordinator, asked } = coordinatorOf({ replicationFactor: 3 }, { z1: { zone: 'a' } })
-  for (const level of ['QUORUM', 'ALL', 'LOCAL_QUORUM', 'EACH_QUORUM'] as const) {
-    await expect(coordinator.put('key', {}, level)).rejects.toMatchObject({
-      code: 'SKERRY_EVENTS_UNAVAILABLE',
-    })
-  }
-  expect(asked).toEqual([])
-  expect(await coordinator.put('key', {}, 'ONE')).toMatchObject({ acknowledged: true })
-  await coordinator.settled()
-  expect(asked).toEqual(['local', 'z1'])
-  expect(coordinator.status().underReplicated).toBe(1)
+test.each([
+  [3, 1, ['ONE']],
+  [3, 2, ['ONE', 'QUORUM', 'LOCAL_QUORUM', 'EACH_QUORUM']],
+  [4, 2, ['ONE']],
+  [5, 2, ['ONE']],
+  [5, 3, ['ONE', 'QUORUM', 'LOCAL_QUORUM', 'EACH_QUORUM']],
+])(
+  'with %i replicas and only %i nodes, puts at %j are taken, and others write nothing',
+  async (replicationFactor, nodes, taken) => {
+    const peers = Array.from({ length: nodes - 1 }, (_, n) => [`z${n}`, { zone: 'a' }] as const)
+    for (const level of ['ONE', 'QUORUM', 'ALL', 'LOCAL_QUORUM', 'EACH_QUORUM'] as const) {
+      const { coordinator, asked } = coordinatorOf({ replicationFactor }, Object.fromEntries(peers))
+      const put = coordinator.put('key', {}, level)
+      if (taken.includes(level))
+        expect((await put).replicas.length).toBeGreaterThan(
+          level === 'ONE' ? 0 : replicationFactor / 2,
+        )
+      else await expect(put).rejects.toMatchObject({ code: 'SKERRY_EVENTS_UNAVAILABLE' })
+      await coordinator.settled()
+      expect([asked.length, coordinator.status().underReplicated]).toEqual(
+        taken.includes(level) ? [nodes, 1] : [0, 0],
+      )
+    }
+  },
+)
+
+test('LOCAL_QUORUM needs no other region, also once its only node has left', async () => {
+  const replicationStrategy = { otherZoneReplicas: 0, otherRegionReplicas: 1 }
+  const { coordinator } = coordinatorOf({ replicationFactor: 2, replicationStrategy }, {})
+  await expect(coordinator.put('key', {}, 'EACH_QUORUM')).rejects.toThrow('too few')
+  expect(await coordinator.put('key', {}, 'LOCAL_QUORUM')).toMatchObject({ replicas: ['local'] })
 })
 
 describe('spread', () => {

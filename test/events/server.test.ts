@@ -153,7 +153,7 @@ test('a node leaves for good: what it held is copied to others', async () => {
 
 test('a node that joins becomes a peer of all without being told', async () => {
   const fleet = await Fleet.start('x1', 'y1')
-  await expect(fleet.put('x1', {})).rejects.toThrow('SKERRY_EVENTS_UNAVAILABLE')
+  await expect(fleet.put('x1', {}, '?level=ALL')).rejects.toThrow('SKERRY_EVENTS_UNAVAILABLE')
   const cluster = { ...QUICK, registry: fleet.get('x1').url, zone: 'z' }
   fleet.servers.set('z1', await runningNode({ id: 'z1', cluster, events: EVENTS }))
   await fleet.meets()

@@ -43,13 +43,18 @@ export type IntendedNodes = readonly [local: ReplicaNode, ...peers: ReplicaNode[
  * - LOCAL_QUORUM: a majority of the replicas in this node's region
  * - EACH_QUORUM: a majority of the replicas in each region
  *
+ * A replica that has no node, because the cluster is too small, counts like one on a node that is down. It counts in
+ * each region in which it may belong.
  * @param replicationFactor the number of replicas, including the local one
+ * @param otherRegionReplicas how many of them are meant for other regions
  */
 export function requirements(
   level: CommitLevel,
   intended: IntendedNodes,
   replicationFactor: number,
+  otherRegionReplicas = 0,
 ): readonly Requirement[] {
+  const unplaced = Math.max(0, replicationFactor - intended.length)
   switch (level) {
     case 'ONE':
       return [{ needed: 1, covers: (node) => node.id === intended[0].id }]
@@ -57,11 +62,15 @@ export function requirements(
       return [{ needed: quorum(replicationFactor), covers: everywhere }]
     case 'ALL':
       return [{ needed: replicationFactor, covers: everywhere }]
-    case 'LOCAL_QUORUM':
-      return [inRegion(intended[0].region, intended)]
+    case 'LOCAL_QUORUM': {
+      const { region } = intended[0]
+      const abroad = intended.filter((node) => node.region !== region).length
+      const unplacedAbroad = Math.max(0, otherRegionReplicas - abroad)
+      return [inRegion(region, intended, Math.max(0, unplaced - unplacedAbroad))]
+    }
     case 'EACH_QUORUM':
       return [...new Set(intended.map(({ region }) => region))].map((region) =>
-        inRegion(region, intended),
+        inRegion(region, intended, unplaced),
       )
   }
 }
@@ -70,9 +79,13 @@ function everywhere(): boolean {
   return true
 }
 
-function inRegion(region: string | undefined, intended: IntendedNodes): Requirement {
+function inRegion(
+  region: string | undefined,
+  intended: IntendedNodes,
+  unplaced: number,
+): Requirement {
   const covers = (node: ReplicaNode) => node.region === region
-  return { needed: quorum(intended.filter(covers).length), covers }
+  return { needed: quorum(intended.filter(covers).length + unplaced), covers }
 }
 
 /** The result of a put; `pending` while it can still either succeed or fail. */

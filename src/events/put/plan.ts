@@ -56,10 +56,11 @@ export class Planner {
     const { list, up, size } = this.#peers
     const { replicas, spares } = place(key, list, replicationFactor - 1, replicationStrategy)
     const intended = [this.#local, ...replicas] as const
-    const needs = requirements(level, intended, replicationFactor)
-    const isEnough = intended.length >= replicationFactor || level === 'ONE'
-    // With all peers up, the intended nodes satisfy any commit level.
-    const isPossible = isEnough && (up.length === size || canReach(needs, [this.#local, ...up]))
+    const { otherRegionReplicas } = replicationStrategy
+    const needs = requirements(level, intended, replicationFactor, otherRegionReplicas)
+    // With a node for each replica and all of them up, any commit level can be reached.
+    const isWhole = intended.length >= replicationFactor && up.length === size
+    const isPossible = isWhole || canReach(needs, [this.#local, ...up])
     const plan = { intended, spares, requirements: needs, replicationFactor, isPossible }
     // If every node gets a copy, the key makes no difference.
     if (spares.length === 0) this.#plans.set(level, plan)
