@@ -13,7 +13,13 @@ export {
   type Performed,
   type WriteOptions,
 } from './state/writes/commitment.ts'
-export type { Filter, Filters, StateChange, WriteContext } from './state/rules/filters.ts'
+export type {
+  Filter,
+  Filters,
+  StateChange,
+  WriteContext,
+  WriteFilterContext,
+} from './state/rules/filters.ts'
 export type { HistoryCounts } from './state/rules/history-retention.ts'
 export type { Limit } from './state/rules/limit.ts'
 export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'

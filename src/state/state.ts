@@ -142,11 +142,12 @@ export class State extends Queries {
 
   /**
    * Runs the write filter and the schema on JSON text without storing it, and returns the text to store.
+   * @param before the entry that the write would replace
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  admitted(path: string, data: string, by?: WriteRequest['by']): string {
+  admitted(path: string, data: string, by?: WriteRequest['by'], before?: Entry): string {
     this.#rules.assertOpen(path, 'write')
-    return this.#rules.write(path, data, by)
+    return this.#rules.write(path, data, by, before)
   }
 
   /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED if a filter forbids deleting the entry */

@@ -86,6 +86,7 @@ const OTHERS = [
 
 const RIGHTS = {
   ada: [{ verbs: ['read', 'write', 'delete'], paths: ['stock/*'] }],
+  operator: [{ verbs: ['read', 'write', 'admin'] }],
   writer: [{ verbs: ['read', 'write'] }, { verbs: ['delete'], paths: ['other/*'] }],
   deleter: [{ verbs: ['read', 'delete'] }, { verbs: ['write'], paths: ['other/*'] }],
 }
@@ -153,6 +154,22 @@ describe('each way to write', () => {
   test('passes the filters', async () => {
     const prepare = await shop({ filters: { 'stock/*': { write: refuse, delete: refuse } } })
     for (const [name] of ways()) await expectRefusal(name, await prepare(), 'FILTER_REFUSED')
+  })
+
+  test('shows the write filter the entry as it was', async () => {
+    let seen: unknown
+    const prepare = await shop({
+      keys: ['stock/*'],
+      filters: { 'stock/*': { write: (_path, _data, { before }) => void (seen = before) } },
+    })
+    const trial = request('POST', `/_skerry/rollout/${PATH}?on=shop`)
+    const pivot = request('POST', `/_pivot/pivot/${PATH}`, (data) => `{"created":1,"data":${data}}`)
+    for (const [name, write] of ways(/delete$/).concat(Object.entries({ trial, pivot }))) {
+      seen = 'no call'
+      await write(await prepare(name === 'trial' ? 'operator' : 'ada'))
+      if (name.endsWith('push')) expect.soft(seen, name).toBeUndefined()
+      else expect.soft(seen, name).toMatchObject({ path: PATH, data: { count: 0 } })
+    }
   })
 
   test('passes the schema', async () => {

@@ -80,7 +80,7 @@ export interface PostRequest {
   /** The writer's identity and permissions; omitted for a fully trusted peer. */
   readonly by?: Writer | undefined
   /** A filter that validates or changes the posted JSON text before it is stored. Default: none. */
-  readonly admit?: ((path: string, data: string) => string) | undefined
+  readonly admit?: ((path: string, data: string, before: Entry | undefined) => string) | undefined
 }
 
 export interface AttachOptions {
@@ -302,7 +302,7 @@ export class Pivot {
   ): Promise<PostResult> {
     const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
     const entry = parsePosted(body, path)
-    const data = admit?.(path, entry.data!) ?? entry.data
+    const data = admit?.(path, entry.data!, await target.key.store.read(path)) ?? entry.data
     const stored = await target.key.store.newest(path)
     const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))
     if (data === entry.data && isKnown) return this.#receiver.post(target, entry)

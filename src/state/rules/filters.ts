@@ -17,6 +17,12 @@ export interface WriteContext {
   readonly principal: string | undefined
 }
 
+/** Information about a write, passed to the filter `write`. */
+export interface WriteFilterContext<T = unknown> extends WriteContext {
+  /** The entry as it is stored before this write, whatever read filters hide; undefined if the write creates it. */
+  readonly before: StateEntry<T> | undefined
+}
+
 /**
  * The rules and hooks for a path or glob. All functions except `beforeRead` and `afterWrite` must be synchronous. If a
  * function throws, the error is logged and only that request is refused (SKERRY_FILTER_REFUSED).
@@ -38,7 +44,7 @@ export interface Filter<T = any> {
    */
   readonly open?: boolean
   /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
-  readonly write?: (path: string, data: T, context: WriteContext) => unknown
+  readonly write?: (path: string, data: T, context: WriteFilterContext<T>) => unknown
   /** Called with the written path once the write is durable. */
   readonly afterWrite?: (path: string) => unknown
   /** Filters an entry before a reader sees it. Returns the entry, possibly with other data; undefined hides it. */

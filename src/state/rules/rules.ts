@@ -1,7 +1,9 @@
+import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { covers, intersect } from '../../core/path.ts'
 import type { Query } from '../../core/query/query.ts'
+import type { StateEntry } from '../../core/value.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { printLike } from './exact.ts'
 import { type Filters, valueOf } from './filters.ts'
@@ -108,11 +110,12 @@ export class Rules {
 
   /**
    * Runs the user's write filter and the schema check on `data`. Returns the JSON text to store.
+   * @param before the entry that the write replaces
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  write(path: string, data: string, by: Writer | undefined): string {
+  write(path: string, data: string, by: Writer | undefined, before?: Entry): string {
     if (this.#rules.length === 0) return data
-    const text = this.#filtered(path, data, by)
+    const text = this.#filtered(path, data, by, before)
     const fault = this.#schemaOf(path)?.faultOf(text)
     if (fault !== undefined) throw skerryError('SCHEMA_VIOLATED', path, fault)
     return text
@@ -123,13 +126,19 @@ export class Rules {
     return (this.#of('write').of(path)?.filter.write ?? this.#schemaOf(path)) !== undefined
   }
 
-  #filtered(path: string, data: string, by: Writer | undefined): string {
+  #filtered(path: string, data: string, by: Writer | undefined, before?: Entry): string {
     const write = this.#of('write').of(path)?.filter.write
     if (write === undefined) return data
     const value: unknown = JSON.parse(data)
-    const answer = this.#hooks.call('write', path, () =>
-      write(path, value, { principal: principalName(by) }),
-    )
+    let parsed: StateEntry | undefined
+    const context = {
+      principal: principalName(by),
+      // Parsed on demand, since most filters don't look at it.
+      get before() {
+        return before && (parsed ??= valueOf(before))
+      },
+    }
+    const answer = this.#hooks.call('write', path, () => write(path, value, context))
     return answer === undefined
       ? data
       : this.#hooks.call('write', path, () => printLike(data, answer))

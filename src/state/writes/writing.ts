@@ -176,7 +176,7 @@ export class Planner {
     const { path, data, by } = request
     const decide: Decide = (...seen) => {
       this.#assertCondition(request, ...seen)
-      const admitted = this.#admitted(path, data, by)
+      const admitted = this.#admitted(path, data, by, seen[0])
       const isSkipped =
         request.skipsUnchanged && isSame(seen[0]?.data ?? undefined, admitted, admitted)
       return isSkipped ? undefined : admitted
@@ -211,7 +211,7 @@ export class Planner {
       const members = edit.check(held, patched)
       const metadata = (held.members?.length ?? 0) / METADATA_BYTES
       count?.(Math.max(patched.length, held.data!.length, metadata), members, read)
-      return this.#admitted(path, patched, request.by)
+      return this.#admitted(path, patched, request.by, held)
     }
     const idempotencyKey = request.form === 'add' ? request.idempotencyKey : undefined
     return { path, edit: edit.of, decide, idempotencyKey, refusesRetry: request.refusesRetry }
@@ -327,8 +327,8 @@ export class Planner {
   }
 
   /** Runs the write filters, checks the size limit and unique constraints, and returns the data to store. */
-  #admitted(path: string, data: string, by: Writer | undefined): string {
-    const admitted = this.#options.rules.write(path, data, by)
+  #admitted(path: string, data: string, by: Writer | undefined, before?: Entry): string {
+    const admitted = this.#options.rules.write(path, data, by, before)
     this.#assertSize(admitted)
     this.#options.uniqueness?.claim(path, admitted)
     return admitted

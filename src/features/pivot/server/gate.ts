@@ -1,4 +1,5 @@
 import type { FastifyRequest } from 'fastify'
+import type { Entry } from '../../../core/entry.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { State } from '../../../state/state.ts'
 import {
@@ -74,9 +75,10 @@ export class PivotGate {
   }
 
   /** Returns a function that applies the write filters to a request's data. Undefined for trusted peer nodes. */
-  admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
+  admission({ principal }: FastifyRequest) {
     if (isNode(principal)) return undefined
-    return (path, data) => this.#filters.admitted(path, data, principal)
+    return (path: string, data: string, before: Entry | undefined) =>
+      this.#filters.admitted(path, data, principal, before)
   }
 
   /**

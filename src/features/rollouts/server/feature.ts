@@ -147,7 +147,8 @@ function rolloutRoutes(
   )
   app.post('/_skerry/rollout/*', { config: { access: changing } }, async (request) => {
     const path = onePath(pathOf(request))
-    const data = node.state.text.admitted(path, jsonOf(request), writerIn(request))
+    const before = await node.store.read(path)
+    const data = node.state.text.admitted(path, jsonOf(request), writerIn(request), before)
     const nodes = targetQuery(request.raw.url!)
       .getAll('on')
       .flatMap((on) => on.split(','))
