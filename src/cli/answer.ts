@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { SkerryError } from '../core/errors.ts'
 import { END_HEADER } from '../core/headers.ts'
-import { bodyOf } from './request.ts'
+import { bodyOf } from '../runtime/http.ts'
 
 /** Interval of TCP keep-alive probes. They detect a node that has lost power without closing its connections. */
 const KEEP_ALIVE_MS = 10_000
@@ -85,7 +85,7 @@ export class Answer {
   async *#received(): AsyncGenerator<Uint8Array> {
     this.#message.socket.ref()
     try {
-      yield* await bodyOf(this.#message)
+      yield* bodyOf(this.#message)
     } catch (error) {
       throw cutOff(this.#url, (error as Error).message)
     }

@@ -1,5 +1,5 @@
-import { type IncomingMessage, request as httpRequest, type RequestOptions } from 'node:http'
-import { pipeline } from 'node:stream'
+import type { IncomingMessage } from 'node:http'
+import { send } from '../runtime/http.ts'
 import type { ClientTls } from './tls.ts'
 
 export interface Request {
@@ -21,7 +21,7 @@ export interface Answered {
 
 const REDIRECTIONS = 5
 
-/** Sends an HTTP or HTTPS request, and follows redirects. It avoids `fetch`, which is slow to load. */
+/** Sends an HTTP or HTTPS request, and follows redirects. */
 export async function request(address: string, asked: Request): Promise<Answered> {
   const headers = { ...asked.headers }
   for (let url = new URL(address), redirections = 0; ; redirections++) {
@@ -38,26 +38,13 @@ export async function request(address: string, asked: Request): Promise<Answered
   }
 }
 
-async function sent(url: URL, { method, headers, body, signal, silenceMs, tls }: Request) {
-  const options: RequestOptions = {
-    method,
-    ...(signal && { signal }),
-    ...(silenceMs && { timeout: silenceMs }),
-    headers: {
-      'accept-encoding': 'gzip',
-      ...(body !== undefined && {
-        'content-type': 'text/plain;charset=UTF-8',
-        'content-length': Buffer.byteLength(body),
-      }),
-      ...headers,
-    },
-  }
-  const send = url.protocol === 'https:' ? (await import('node:https')).request : httpRequest
-  return new Promise<IncomingMessage>((resolve, reject) => {
-    const sending = send(url, { ...options, ...tls, ca: tls?.ca && [...tls.ca] })
-    const giveUp = () => sending.destroy(new DOMException('the node is silent', 'TimeoutError'))
-    if (silenceMs) sending.setTimeout(silenceMs, giveUp)
-    sending.once('response', resolve).on('error', reject).end(body)
+function sent(url: URL, { headers, tls, ...rest }: Request): Promise<IncomingMessage> {
+  const type = rest.body !== undefined && { 'content-type': 'text/plain;charset=UTF-8' }
+  return send({
+    ...rest,
+    url,
+    headers: { 'accept-encoding': 'gzip', ...type, ...headers },
+    tls: { ...tls, ca: tls?.ca && [...tls.ca] },
   })
 }
 
@@ -65,12 +52,4 @@ async function sent(url: URL, { method, headers, body, signal, silenceMs, tls }:
 function redirectionOf({ statusCode, headers }: IncomingMessage, method: string) {
   const same = method === 'GET' ? [301, 302, 303, 307, 308] : [307, 308]
   return same.includes(statusCode!) ? headers.location : undefined
-}
-
-/** Returns the body of a response, unpacked if it is compressed. */
-export async function bodyOf(answer: IncomingMessage): Promise<AsyncIterable<Uint8Array>> {
-  if (answer.headers['content-encoding'] !== 'gzip') return answer
-  const { createGunzip } = await import('node:zlib')
-  // Errors surface through the iteration.
-  return pipeline(answer, createGunzip(), () => undefined)
 }

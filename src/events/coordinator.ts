@@ -2,7 +2,7 @@ import { skerryError, type SkerryError } from '../core/errors.ts'
 import type { LocalNode } from './peers/attempt.ts'
 import { ReplicaSender } from './put/replica-sender.ts'
 import type { CommitLevel } from './placement/commit.ts'
-import { Emitter } from '../cluster/emitter.ts'
+import { Emitter } from '../core/emitter.ts'
 import { quoted } from '../core/errors/excerpt.ts'
 import {
   type ConsumeOptions,

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { Emitter } from '../../src/cluster/emitter.ts'
+import { Emitter } from '../../src/core/emitter.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 
 class Bell extends Emitter<{ ring: [times: number]; error: [error: Error] }> {

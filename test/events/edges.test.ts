@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
-import { exchange } from '../../src/cluster/http-exchange.ts'
+import { exchange } from '../../src/runtime/http.ts'
 import { AlldataPeerServer } from '../../src/events/http/alldata.ts'
 import { keyTimeMs } from '../../src/events/log/key.ts'
 import { Handoff } from '../../src/events/repair/handoff.ts'

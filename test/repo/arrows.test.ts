@@ -24,8 +24,8 @@ const arrows: Record<string, readonly string[]> = {
   state: ['store', 'core'],
   sync: ['state', 'store', 'core'],
   server: ['sync', 'state', 'store', 'runtime', 'core'],
-  cluster: ['postgres', 'redis', 'sync', 'state', 'store', 'core'],
-  events: ['cluster', 'sync', 'state', 'store', 'core'],
+  cluster: ['postgres', 'redis', 'sync', 'state', 'store', 'runtime', 'core'],
+  events: ['cluster', 'sync', 'state', 'store', 'runtime', 'core'],
   assembly: ['server', 'state', 'store', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
@@ -45,8 +45,6 @@ for (const name of FEATURES)
 
 /** Single files that may import more than their folder. */
 const exceptions: Record<string, readonly string[]> = {
-  // Allow the export of events to use the file writer in `runtime/large-file.ts`.
-  'src/events/reading/export.ts': ['runtime'],
   // The list of all parts of a node.
   'src/assembly/plugins.ts': PARTS,
 }

@@ -11,7 +11,7 @@ import { importGraph, loadedWith } from './sources.ts'
 const LIGHT = ['commander']
 
 /** Modules that a command may load besides, if its flags or the terminal call for it. */
-const ON_DEMAND = ['undici', 'cli-progress']
+const ON_DEMAND = ['cli-progress']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {

@@ -1,10 +1,9 @@
 import * as http from 'node:http'
-import * as https from 'node:https'
 import { performance } from 'node:perf_hooks'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { ProbeOutcome } from './detector.ts'
-import type { Reach } from '../http-exchange.ts'
+import { type Reach, send, textWithin } from '../../runtime/http.ts'
 import type { Prober, ProbeResult } from './prober.ts'
 
 /** Maximum bytes read from a health check's response body. Only the status code matters. */
@@ -104,29 +103,12 @@ export class HttpProber implements Prober {
     return status
   }
 
-  #get(url: string, signal: AbortSignal, reach: Reach | undefined): Promise<number> {
-    const { get } = url.startsWith('https:') ? https : http
-    const options = {
-      ...this.#tls?.(),
-      ...(reach && { lookup: reach.lookup }),
-      ...{ headers: this.#headers, agent: false, signal },
-    }
-    return new Promise<number>((resolve, reject) => {
-      const request = get(url, options, (response) => {
-        const { statusCode = 0 } = response
-        let bytes = 0
-        response.on('data', (chunk: Buffer) => {
-          bytes += chunk.length
-          if (bytes <= BODY_BYTES_MAX) return
-          resolve(statusCode)
-          response.destroy()
-        })
-        response.on('end', () => resolve(statusCode))
-        response.on('error', reject)
-        response.on('close', () => reject(new Error('the answer broke off')))
-      })
-      request.on('error', reject)
-    })
+  async #get(url: string, signal: AbortSignal, reach: Reach | undefined): Promise<number> {
+    const call = { url: new URL(url), method: 'GET', headers: this.#headers, signal, reach }
+    const answer = await send({ ...call, agents: false, tls: this.#tls?.() })
+    // An answer that breaks off is no sign of health.
+    await textWithin(answer, BODY_BYTES_MAX)
+    return answer.statusCode ?? 0
   }
 }
 

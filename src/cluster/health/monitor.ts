@@ -1,4 +1,5 @@
 import { probeUrl } from '../member.ts'
+import { LeaseWatch } from '../../core/lease.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Head, Notice } from '../registry/registry.ts'
 import type { View } from '../view/view.ts'
@@ -27,7 +28,7 @@ export class Monitor {
   readonly id: string
   readonly #parts: MonitorParts
   readonly #poll: PeriodicTask
-  readonly #leaderBeats = new StallTimer()
+  readonly #leaderLease: LeaseWatch
   readonly #workerBeats = new StallTimer()
   readonly #suspectChecks = new Set<string>()
   #unsubscribe: () => void = () => {}
@@ -36,6 +37,7 @@ export class Monitor {
   constructor(id: string, parts: MonitorParts) {
     this.id = id
     this.#parts = parts
+    this.#leaderLease = new LeaseWatch(parts.options.leaseMs * TAKEOVER_SHARE)
     const periodMs = parts.options.leaseMs / POLLS_PER_LEASE
     this.#poll = new PeriodicTask(parts.env, periodMs, () => this.#step())
   }
@@ -88,16 +90,14 @@ export class Monitor {
   }
 
   async #follow({ leadership }: Head): Promise<void> {
-    const now = this.#parts.env.monotonicMs()
-    const { monitor, term, beat } = leadership
-    const silentMs = this.#leaderBeats.since(monitor, `${term} ${beat}`, now)
-    this.#leaderBeats.keep([monitor])
+    const record = { holder: leadership.monitor, term: leadership.term, beat: leadership.beat }
+    this.#leaderLease.observe(record, this.#parts.env.monotonicMs())
     // The lost leader may have had a worker too, so that worker's lease is timed from now on.
-    if (silentMs > 0) {
+    if (this.#leaderLease.silentMs(record) > 0) {
       const sessions = await this.#parts.registry.sessions()
       this.#workerBeats.watch(sessions, this.#parts.env.monotonicMs())
     } else this.#workerBeats.keep([])
-    if (monitor !== '' && silentMs < this.#parts.options.leaseMs * TAKEOVER_SHARE) return
+    if (!this.#leaderLease.isFree(record)) return
     const won = await this.#parts.registry.campaign(this.id, leadership)
     if (won === undefined) return
     this.#leaderTerm = new LeaderTerm(won, this.#workerBeats, this.#parts)

@@ -1,7 +1,7 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
-import { sleep } from '../sleep.ts'
-import { Deferred } from '../deferred.ts'
+import { sleep } from '../../core/sleep.ts'
+import { Deferred } from '../../core/deferred.ts'
 import { ForwardingRegistry } from '../registry/proxy.ts'
 import type { Registry } from '../registry/registry.ts'
 

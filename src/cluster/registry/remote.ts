@@ -1,10 +1,9 @@
-import * as http from 'node:http'
-import * as https from 'node:https'
+import type { IncomingMessage } from 'node:http'
 import type { SecureContextOptions } from 'node:tls'
 import { addressAt } from '../../core/address.ts'
 import { errorCodes, messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import type { ErrorCode } from '../../core/errors.ts'
-import { Agents, exchange, type Reply, type SignedRequest } from '../http-exchange.ts'
+import { Agents, exchange, type Reply, send, type SignedRequest } from '../../runtime/http.ts'
 import { RegistryProxy, type StateVerb } from './proxy.ts'
 import type { Given, Notice, Result } from './registry.ts'
 import { readResult, type RegistryVerb, requestText } from './verbs.ts'
@@ -34,9 +33,8 @@ const LINE_MAX = 65_536
 export class RemoteRegistry extends RegistryProxy {
   readonly #options: RemoteOptions
   readonly #agents = new Agents()
-  #stream: http.ClientRequest | undefined
+  readonly #closing = new AbortController()
   #reconnect: NodeJS.Timeout | undefined
-  #isClosed = false
 
   constructor(options: RemoteOptions) {
     super()
@@ -54,9 +52,8 @@ export class RemoteRegistry extends RegistryProxy {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
+    this.#closing.abort()
     clearTimeout(this.#reconnect)
-    this.#stream?.destroy()
     this.#agents.destroy()
   }
 
@@ -107,9 +104,9 @@ export class RemoteRegistry extends RegistryProxy {
    * after the first attempt.
    */
   async #listen(): Promise<void> {
-    if (this.#isClosed) return
+    if (this.#closing.signal.aborted) return
     try {
-      await this.#follow(this.#openStream())
+      this.#readNotices(await this.#openStream())
     } catch {
       // The next poll fails for the same reason, such as unreadable credentials, and reports it.
       this.#scheduleReconnect()
@@ -117,39 +114,25 @@ export class RemoteRegistry extends RegistryProxy {
   }
 
   #scheduleReconnect(): void {
-    if (!this.#isClosed) this.#reconnect = setTimeout(() => void this.#listen(), RECONNECT_MS)
+    if (!this.#closing.signal.aborted)
+      this.#reconnect = setTimeout(() => void this.#listen(), RECONNECT_MS)
   }
 
-  #openStream(): http.ClientRequest {
+  #openStream(): Promise<IncomingMessage> {
     const { url, name, headers, tls } = this.#options
     const path = pathOf(`${REGISTRY_PATH}/notices`, name)
-    const signed = headers?.({ url, method: 'GET', path, body: '' })
-    const { request } = url.startsWith('https:') ? https : http
-    return request(new URL(addressAt(url, path)), {
-      ...tls?.(),
-      agent: false,
-      headers: { ...signed },
+    return send({
+      url: new URL(addressAt(url, path)),
+      method: 'GET',
+      headers: headers?.({ url, method: 'GET', path, body: '' }),
+      tls: tls?.(),
+      agents: false,
+      signal: this.#closing.signal,
+      silenceMs: SILENCE_MAX_MS,
     })
   }
 
-  #follow(stream: http.ClientRequest): Promise<void> {
-    this.#stream = stream
-    stream.setTimeout(SILENCE_MAX_MS, () => stream.destroy())
-    stream.on('error', () => undefined)
-    return new Promise((resolve) => {
-      stream.on('response', (response) => {
-        this.#readNotices(response)
-        resolve()
-      })
-      stream.on('close', () => {
-        resolve()
-        this.#scheduleReconnect()
-      })
-      stream.end()
-    })
-  }
-
-  #readNotices(response: http.IncomingMessage): void {
+  #readNotices(response: IncomingMessage): void {
     let rest = ''
     response.setEncoding('utf8').on('data', (chunk: string) => {
       const lines = (rest + chunk).split('\n')
@@ -157,7 +140,8 @@ export class RemoteRegistry extends RegistryProxy {
       if (rest.length > LINE_MAX) response.destroy()
       for (const line of lines) if (line !== '') this.listeners.receive(line)
     })
-    response.on('error', () => undefined)
+    // A stream that fails closes too.
+    response.on('error', () => undefined).on('close', () => this.#scheduleReconnect())
   }
 }
 

@@ -1,4 +1,4 @@
-import { Emitter, type Listener } from '../emitter.ts'
+import { Emitter, type Listener } from '../../core/emitter.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 

@@ -1,7 +1,7 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { sleep } from '../sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { SlotAssigner } from '../ring/assigner.ts'
 import { eventsBetween } from './events.ts'
 import type { ClusterEvent } from './events.ts'

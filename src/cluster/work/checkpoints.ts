@@ -1,6 +1,6 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
-import { sleep } from '../sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
 /** Maximum length of a checkpoint's JSON, in characters. */

@@ -1,5 +1,5 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
-import { sleep } from '../sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { Head, Registry } from '../registry/registry.ts'
 
 const RENEW_TIMEOUT_MS = 500

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../core/backoff.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
-import { sleep } from '../sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { Right } from '../registry/registry.ts'
 
 import { type CheckpointContext, checkpointOf, type JobCheckpoint } from './checkpoints.ts'

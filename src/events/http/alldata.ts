@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net'
 import { skerryError } from '../../core/errors.ts'
 import type { Answer } from '../peers/storage.ts'
-import { exchange } from '../../cluster/http-exchange.ts'
+import { exchange } from '../../runtime/http.ts'
 
 // The HTTP protocol of the alldata library: POST to any path. The status is 201 for success, 405 for another method,
 // 400 for invalid JSON and 500 for a refusal.

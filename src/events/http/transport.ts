@@ -6,13 +6,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Peer } from '../peers/peers.ts'
 import type { LogExtent, ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
 import type { PeerTransport, Replica } from '../peers/transport.ts'
-import {
-  Agents,
-  exchange,
-  type Reach,
-  type Reply,
-  type SignedRequest,
-} from '../../cluster/http-exchange.ts'
+import { Agents, exchange, type Reach, type Reply, type SignedRequest } from '../../runtime/http.ts'
 
 export interface HttpTransportOptions {
   /** Timeout of a request in milliseconds; default 5,000. */

@@ -3,7 +3,7 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 import { skerryError, type SkerryError } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
 import type { Engine } from '../../store/engine.ts'
-import { Emitter } from '../../cluster/emitter.ts'
+import { Emitter } from '../../core/emitter.ts'
 import {
   IntervalCalendar,
   isIntervalLength,

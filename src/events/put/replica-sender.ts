@@ -1,5 +1,5 @@
 import { skerryError } from '../../core/errors.ts'
-import type { Listener } from '../../cluster/emitter.ts'
+import type { Listener } from '../../core/emitter.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { Peer, PeerBook } from '../peers/peers.ts'
 import {

@@ -4,7 +4,7 @@ import { skerryError, SkerryError } from '../../core/errors.ts'
 import { keyAt, wallMs } from '../log/key.ts'
 import { type Records, segment } from '../log/records.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
-import { sleep } from '../../cluster/sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
 export type EventHandler = (event: StoredEvent) => unknown

@@ -1,7 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import { keyAt, wallMs } from '../log/key.ts'
 import type { ScanOptions, StoredText } from './reader.ts'
-import { sleep } from '../../cluster/sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 
 export interface TailSource {
   scanTexts(options: ScanOptions): AsyncIterable<readonly StoredText[]>

@@ -2,7 +2,7 @@ import type { Env } from '../../core/env.ts'
 import type { Hint, Hints } from './hints.ts'
 import { wallMs } from '../log/key.ts'
 import { isConflict, isExpired } from '../peers/attempt.ts'
-import { sleep } from '../../cluster/sleep.ts'
+import { sleep } from '../../core/sleep.ts'
 
 export interface HandoffHost {
   readonly env: Env

@@ -24,7 +24,7 @@ import { eventRoutes, refuseRepeats, unreachableOf } from './routes.ts'
 import type { Logger } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
-import type { Reach } from '../../cluster/http-exchange.ts'
+import type { Reach } from '../../runtime/http.ts'
 import type { LiveStream, Streams } from '../../cluster/server/streams.ts'
 import type { ResolvedServerEvents } from './options.ts'
 

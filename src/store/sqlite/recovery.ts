@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { backoffSpanMs } from '../../core/backoff.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
 import { TURN_MS } from '../../core/time-slice.ts'
@@ -166,11 +167,8 @@ export class RecoveringEngine {
     const { writes } = this.session
     this.#report({ kind: 'failed', why: messageOf(cause) })
     let failure = cause
-    for (
-      let waitMs = FIRST_WAIT_MS;
-      !signal.aborted;
-      waitMs = Math.min(2 * waitMs, LONGEST_WAIT_MS)
-    ) {
+    for (let retries = 0; !signal.aborted; retries++) {
+      const waitMs = backoffSpanMs(retries, FIRST_WAIT_MS, LONGEST_WAIT_MS)
       try {
         await releaseReserve(this.#dir)
         if (isDamage(failure) || codeOf(failure) === MUST_REOPEN)

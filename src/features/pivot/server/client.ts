@@ -1,8 +1,6 @@
-import { pipeline } from 'node:stream'
-import { createGunzip } from 'node:zlib'
-import type { Agent } from 'undici'
+import { Agents, bodyOf, send, textWithin } from '../../../runtime/http.ts'
 import type { HttpAnswer, HttpClient, HttpRequest } from '../protocol/http.ts'
-import { type Reach, reachOf } from '../../../server/access/addresses.ts'
+import { reachOf } from '../../../server/access/addresses.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import type { PeerTls } from '../../../server/access/tls.ts'
 import type { Env } from '../../../core/env.ts'
@@ -35,41 +33,33 @@ export function peerClient({
   env = machineEnv,
 }: PeerClientOptions = {}): HttpClient {
   const reach = reachOf(networks)
-  // Created on first use, so that nodes without pivot peers never load undici.
-  let agent: Promise<Agent> | undefined
+  const agents = new Agents({ maxSockets: MAX_CONNECTIONS, timeout: KEEP_ALIVE_MS })
   const closing = new AbortController()
   const processes = new ProcessNames({ headersFor, tls })
   return {
     async request(asked: HttpRequest): Promise<HttpAnswer> {
       const { url, method, body, timeoutMs, maxBytes } = asked
-      const { hostname, pathname, search } = new URL(url)
-      reach?.assertAllowed(hostname)
-      agent ??= newAgent(reach, tls)
-      const dispatcher = await agent
-      // In a bundle, a dynamically imported CommonJS package has only its default export.
-      const { default: undici } = await import('undici')
+      const target = new URL(url)
       const deadline = new Deadline(env, timeoutMs, Buffer.byteLength(body ?? ''))
+      const signal = AbortSignal.any([closing.signal, deadline.signal])
       try {
-        const answer = await undici.request(url, {
-          method,
-          dispatcher,
-          signal: AbortSignal.any([closing.signal, deadline.signal]),
+        const answer = await send({
+          ...{ url: target, method, body, agents, reach, signal },
+          tls: tls?.(),
+          connectMs: CONNECT_LIMIT_MS,
           headers: {
             'accept-encoding': 'gzip',
             ...asked.headers,
-            ...headersFor?.({ url, method, path: pathname + search, body }),
+            ...headersFor?.({ url, method, path: target.pathname + target.search, body }),
           },
-          ...(body !== undefined && { body }),
         })
-        const isPacked = answer.headers['content-encoding'] === 'gzip'
-        // Errors of either stream reach the reader, so the callback has nothing to do.
-        const stream = isPacked
-          ? pipeline(answer.body, createGunzip(), () => undefined)
-          : answer.body
-        return {
-          status: answer.statusCode,
-          body: await textWithin(deadline.follow(stream), maxBytes),
-        }
+        const text = await textWithin(deadline.follow(bodyOf(answer)), maxBytes)
+        if (text === undefined) throw new Error(`the answer is longer than ${maxBytes} bytes`)
+        return { status: answer.statusCode ?? 0, body: text }
+      } catch (error) {
+        // Node's own error says only that the request was aborted, and not why.
+        signal.throwIfAborted()
+        throw error
       } finally {
         deadline.cancel()
       }
@@ -78,34 +68,7 @@ export function peerClient({
     async close() {
       processes.close()
       closing.abort(new Error('the node is stopping'))
-      await (await agent)?.destroy()
+      agents.destroy()
     },
   }
-}
-
-async function newAgent(reach: Reach | undefined, tls: PeerTls | undefined): Promise<Agent> {
-  const { default: undici } = await import('undici')
-  return new undici.Agent({
-    connections: MAX_CONNECTIONS,
-    // Each request has a deadline of its own.
-    headersTimeout: 0,
-    keepAliveTimeout: KEEP_ALIVE_MS,
-    connect: (options, callback) =>
-      undici.buildConnector({
-        timeout: CONNECT_LIMIT_MS,
-        ...tls?.(),
-        ...(reach && { lookup: reach.lookup }),
-      })(options, callback),
-  })
-}
-
-async function textWithin(stream: AsyncIterable<Buffer>, maxBytes: number): Promise<string> {
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of stream) {
-    size += chunk.length
-    if (size > maxBytes) throw new Error(`the answer is longer than ${maxBytes} bytes`)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString('utf8')
 }

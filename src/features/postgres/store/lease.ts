@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { LeaseWatch } from '../../../core/lease.ts'
 import type { Head } from './tables.ts'
 
 /** The fewest beats in the period of a lease. */
@@ -7,10 +8,7 @@ const BEATS = 6
 /** The longest pause between beats, since a server that starts or recovers waits for the next one. */
 const MAX_PAUSE_MS = 500
 
-/**
- * A server's view of the lease on a store's links. The holder keeps raising a counter. Another server may take over
- * once it has seen that counter stand still for a whole period, so no two clocks are compared.
- */
+/** A server's part in the lease on a store's links. A holder learns of its loss from the row that each commit locks. */
 export class Lease {
   readonly server = randomUUID()
   /** The fencing number, while this server holds the lease. */
@@ -19,10 +17,13 @@ export class Lease {
   isAlive = false
   readonly #periodMs: number
   readonly #listeners = new Set<(leads: boolean) => void>()
-  #seen: { readonly beat: number; readonly atMs: number; readonly silentMs: number } | undefined
+  readonly #watch: LeaseWatch
+  #lastBeat: number | undefined
 
   constructor(periodMs: number) {
     this.#periodMs = periodMs
+    // A long gap between two looks counts as one beat: the database may have held up the holder too.
+    this.#watch = new LeaseWatch(periodMs, periodMs / BEATS)
   }
 
   watch(listener: (leads: boolean) => void): () => void {
@@ -31,12 +32,10 @@ export class Lease {
     return () => this.#listeners.delete(listener)
   }
 
-  observe({ beat }: Head): void {
-    const [seen, atMs] = [this.#seen, performance.now()]
-    if (seen && beat > seen.beat) this.isAlive = true
-    // A long gap between two looks counts as one beat: the database may have held up the holder too.
-    const gapMs = Math.min(atMs - (seen?.atMs ?? atMs), this.#periodMs / BEATS)
-    this.#seen = { beat, atMs, silentMs: beat === seen?.beat ? seen.silentMs + gapMs : 0 }
+  observe(head: Head): void {
+    if (this.#lastBeat !== undefined && head.beat > this.#lastBeat) this.isAlive = true
+    this.#lastBeat = head.beat
+    this.#watch.observe(head, performance.now())
   }
 
   isLost({ holder, term }: Head): boolean {
@@ -44,10 +43,9 @@ export class Lease {
   }
 
   /** True if this server should renew the lease now, or take it. */
-  isDue({ holder, beat }: Head): boolean {
-    const silentMs = beat === this.#seen?.beat ? this.#seen.silentMs : 0
-    if (this.term !== undefined) return silentMs >= Math.min(this.#periodMs / BEATS, MAX_PAUSE_MS)
-    return holder === '' || holder === this.server || silentMs >= this.#periodMs
+  isDue(head: Head): boolean {
+    if (this.term === undefined) return head.holder === this.server || this.#watch.isFree(head)
+    return this.#watch.silentMs(head) >= Math.min(this.#periodMs / BEATS, MAX_PAUSE_MS)
   }
 
   hold(term: number | undefined): void {
@@ -58,7 +56,8 @@ export class Lease {
 
   forget(): void {
     this.isAlive = false
-    this.#seen = undefined
+    this.#lastBeat = undefined
+    this.#watch.forget()
     this.hold(undefined)
   }
 }

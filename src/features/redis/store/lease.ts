@@ -1,3 +1,4 @@
+import { LeaseWatch } from '../../../core/lease.ts'
 import type { Head, Lease as LeaseRecord } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
@@ -20,16 +21,15 @@ export interface LeaseHost {
  * A lease in Redis that elects one server to run replication and tombstone collection.
  *
  * The holder's heartbeats increment a counter. Each heartbeat extends the lease, measured from when it was sent.
- * Another server takes over if the counter stops for a whole lease period, so no wall clock is needed. The election
- * term serves as the fencing token.
+ * The election term serves as the fencing token.
  */
 export class Lease {
   readonly #keyspace: Keyspace
   readonly #host: LeaseHost
   readonly #leaseMs: number
+  readonly #watch: LeaseWatch
   #term: string | undefined
   #holds = false
-  #lastSeen: { readonly lease: LeaseRecord; readonly sinceMs: number } | undefined
   #beatTimer: NodeJS.Timeout | undefined
   #expiry: NodeJS.Timeout | undefined
   #beating: Promise<void> | undefined
@@ -38,6 +38,7 @@ export class Lease {
   constructor(keyspace: Keyspace, leaseMs: number, host: LeaseHost) {
     this.#keyspace = keyspace
     this.#leaseMs = leaseMs
+    this.#watch = new LeaseWatch(leaseMs)
     this.#host = host
   }
 
@@ -97,16 +98,10 @@ export class Lease {
     if (this.#term !== undefined) {
       if (lease.holder === server && lease.term === this.#term) this.#extend(sentMs)
       else this.#lose()
-    } else if (lease.holder === '' || this.#hasExpired(lease)) await this.#campaign(lease)
-  }
-
-  /** True if the holder's heartbeat counter has not changed for a whole lease period. */
-  #hasExpired(lease: LeaseRecord): boolean {
-    const known = this.#lastSeen?.lease
-    const same =
-      known?.holder === lease.holder && known.term === lease.term && known.beat === lease.beat
-    if (!same) this.#lastSeen = { lease, sinceMs: performance.now() }
-    return performance.now() - this.#lastSeen!.sinceMs >= this.#leaseMs
+      return
+    }
+    this.#watch.observe(lease, performance.now())
+    if (this.#watch.isFree(lease)) await this.#campaign(lease)
   }
 
   async #campaign({ holder, term, beat }: LeaseRecord): Promise<void> {
@@ -140,7 +135,7 @@ export class Lease {
     if (this.#term === undefined) return
     this.#term = undefined
     this.#holds = false
-    this.#lastSeen = undefined
+    this.#watch.forget()
     this.#host.lost()
   }
 }

@@ -1,4 +1,4 @@
-import type { Env } from '../core/env.ts'
+import type { Env } from './env.ts'
 
 /** Resolves after a delay, or as soon as `signal` is aborted. Never rejects. */
 export function sleep(

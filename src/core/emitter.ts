@@ -1,4 +1,4 @@
-import { type Env, throwLater } from '../core/env.ts'
+import { type Env, throwLater } from './env.ts'
 
 /** An event listener. A returned promise is not awaited, unless the event's documentation says so. */
 export type Listener<Args extends readonly unknown[]> = (...args: Args) => unknown
