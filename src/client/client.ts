@@ -96,6 +96,7 @@ export class Client {
         read: (members, target) => this.#ask(members, target),
         ask: (members) => this.#requests.ask(members, false),
         reconnect: () => this.#connection.renew(),
+        erased: () => this.#erased(),
       })
     }
     this.#connection = new Connection(resolved, {
@@ -180,7 +181,8 @@ export class Client {
   }
 
   /**
-   * Deletes the entry at a path, or all entries that match a glob. Succeeds even if there is none.
+   * Deletes the entry at a path, or all entries that match a glob. Succeeds even if there is none. To learn how many
+   * went, use {@link Client.batch}, whose results have `deleted`.
    * @throws ClientError
    */
   async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {
@@ -290,7 +292,8 @@ export class Client {
   }
 
   /**
-   * Closes the client, and erases the signed-in user's data from this device.
+   * Closes the client, and erases the signed-in user's data from this device. The user's clients in other tabs close
+   * too, with SKERRY_CLIENT_ERASED as their `lastError`.
    * @param options.unsent true to erase undelivered writes too
    * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost; the client then stays open
    * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
@@ -303,6 +306,19 @@ export class Client {
     this.#closed = true
     for (const shared of this.#watches.values()) shared.end()
     await this.#end(true)
+  }
+
+  /** Ends this client after another tab has signed its user out. */
+  #erased(): void {
+    this.#closed = true
+    const lastError = clientError('CLIENT_ERASED')
+    for (const shared of this.#watches.values()) {
+      shared.clear()
+      shared.fail(lastError)
+      shared.end()
+    }
+    void this.#end(false)
+    this.sync.change({ pending: 0, refused: [], overruled: [], lastError })
   }
 
   #end(erase: boolean): Promise<void> | undefined {

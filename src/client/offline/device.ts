@@ -51,6 +51,7 @@ export async function takeOver(
   into: Storage,
   { randomHex } = platform,
 ): Promise<number> {
+  await from.open()
   await from.requeue(() => true, randomHex(32))
   const writes = await from.release(randomHex(32))
   if (writes.length === 0 || !(await into.adopt(writes, await from.receipts(writes)))) return 0

@@ -1,7 +1,8 @@
 import { type Change, type Engine, MemoryEngine, type Step, type TableName } from './engine.ts'
 import { lock } from './lock.ts'
+import { changesIn, lineOf } from './log-line.ts'
 import { type FileHandle, type Files, node } from './node.ts'
-import { fromText, toText } from './text.ts'
+import { scrub } from './scrub.ts'
 
 /** The log is compacted once it has this size and has doubled since the last compaction. */
 const MIN_COMPACT_BYTES = 1024 * 1024
@@ -78,6 +79,40 @@ class DiskEngine extends MemoryEngine {
     return this.change(names, step, true)
   }
 
+  purge(names: readonly TableName[], run: Step<void>): Promise<void> {
+    // Run as a transaction without changes, so that no other comes between.
+    return this.change(names, async () => {
+      const deletes: Change[] = []
+      await run(this.tables(deletes))
+      const scrubbed = this.#lastSync.then(() => this.#scrub(deletes))
+      this.#lastSync = scrubbed.catch(() => undefined)
+      await scrubbed
+    })
+  }
+
+  async #scrub(deletes: readonly Change[]): Promise<void> {
+    if (this.#file === undefined) throw closed()
+    const { basename, dirname, join } = node('node:path')
+    const [directory, own] = [dirname(this.#path), basename(this.#path)]
+    for (const name of await this.#files.readdir(directory)) {
+      // The copy of a damaged log is there for a rescue, so it goes only with rows that are asked to go.
+      const isCopy = deletes.length > 0 && name.startsWith(`${own}.damaged-`)
+      if (isCopy || name === `${own}.new`) await this.#files.unlink(join(directory, name))
+    }
+    this.apply(deletes)
+    try {
+      const rest = await scrub(this.#path, ([table, key]) => this.rows[table].has(key))
+      this.#size = (await this.#file.stat()).size
+      if (rest.length > 0) this.#lines += lineOf(rest)
+    } catch (error) {
+      await this.#fail()
+      throw error
+    }
+    // Give the blank lines back to the disk, if it has room for the copy.
+    this.#compactAtBytes = 0
+    await this.#write()
+  }
+
   async end(): Promise<void> {
     this.isClosed = true
     await this.#lastSync
@@ -106,7 +141,8 @@ class DiskEngine extends MemoryEngine {
       await this.#file.appendFile(lines)
       await this.#file.datasync()
     } catch (error) {
-      await this.#rollBack()
+      await this.#file.truncate(this.#size).catch(() => undefined)
+      await this.#fail()
       throw error
     }
     this.#size = size
@@ -119,13 +155,12 @@ class DiskEngine extends MemoryEngine {
     }
   }
 
-  /** Truncates a failed write and closes the engine, so that the next use reloads the log. */
-  async #rollBack(): Promise<void> {
+  /** Closes the engine after a failed write, so that the next use reloads the log. */
+  async #fail(): Promise<void> {
     const file = this.#file!
     this.#file = undefined
     this.isClosed = true
     this.#hasFailed = true
-    await file.truncate(this.#size).catch(() => undefined)
     await file.close().catch(() => undefined)
   }
 
@@ -170,24 +205,6 @@ function closed(): Error {
   return Object.assign(new Error('the file is closed'), { name: 'InvalidStateError' })
 }
 
-function lineOf(changes: readonly Change[]): string {
-  const json = toText(changes)
-  return `${checksumOf(json)} ${json}\n`
-}
-
-/** Parses one line of the on-disk log into row changes. Returns undefined if the line's checksum is wrong. */
-function changesIn(line: string): readonly Change[] | undefined {
-  const json = line.slice(9)
-  if (line.slice(0, 9) !== `${checksumOf(json)} `) return undefined
-  const changes = fromText(json) as Change[]
-  // JSON stores a deleted row as null.
-  return changes.map(([table, key, row]) => [table, key, row ?? undefined])
-}
-
-function checksumOf(json: string): string {
-  return node('node:zlib').crc32(json).toString(16).padStart(8, '0')
-}
-
 interface SharedEngine {
   readonly engine: DiskEngine
   readonly opened: Promise<() => Promise<void>>
@@ -225,6 +242,7 @@ export async function diskEngine(directory: string, name: string): Promise<Engin
     lasts: true,
     change: (...given) => engine.change(...given),
     read: (...given) => engine.read(...given),
+    purge: (...given) => engine.purge(...given),
     close,
   }
 }

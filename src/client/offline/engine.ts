@@ -29,6 +29,11 @@ export interface Engine {
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>
+  /**
+   * Runs a transaction that only deletes. It needs no room, and afterwards no deleted or replaced row can be read from
+   * the storage's files. Default: `change`.
+   */
+  purge?(names: readonly TableName[], run: Step<void>): Promise<void>
   close(): void
 }
 

@@ -36,6 +36,7 @@ export function isDraft({ key }: FileRow): boolean {
 export class FileStore {
   readonly #storage: Storage
   readonly #chunks: Storage
+  readonly #adding = new Set<FileRow>()
 
   constructor(storage: Storage, chunks: Storage) {
     this.#storage = storage
@@ -73,22 +74,22 @@ export class FileStore {
     const id = randomHex(32)
     const draft = { key: `draft ${id}`, file, id, atMs: Date.now(), isUnsent: false, paths: [] }
     await this.#storage.changeRecords(async (table) => table.put(draft))
+    this.#adding.add(draft)
     try {
       await this.assertRoom(0)
       for (let at = 0; at < file.size; at += CHUNK_BYTES) {
         const text = await toBase64(blob.slice(at, at + CHUNK_BYTES))
+        if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
         await this.#chunks.changeRecords(async (table) => table.put({ key: `${id} ${at}`, text }))
       }
+      const atMs = isUnsent ? draft.atMs : 0
+      await this.#adopt({ ...draft, key: `file ${file.$file}`, isUnsent, atMs })
     } catch (error) {
-      await this.remove(draft)
+      if (this.#adding.has(draft)) await this.#purge([draft])
       throw error
+    } finally {
+      this.#adding.delete(draft)
     }
-    await this.#adopt({
-      ...draft,
-      key: `file ${file.$file}`,
-      isUnsent,
-      atMs: isUnsent ? draft.atMs : 0,
-    })
   }
 
   async read({ id, file }: FileRow, start = 0, end = file.size): Promise<Blob> {
@@ -118,8 +119,26 @@ export class FileStore {
     await this.#storage.changeRecords(async (table) => table.delete(draft.key))
   }
 
+  /** Removes all files without a trace, even on a full device. */
   async erase(): Promise<void> {
-    for (const row of await this.rows()) await this.remove(row)
+    await this.abandon()
+    await this.#purge(await this.rows())
+  }
+
+  /** Stops the files that are being added, and removes what is written of them. */
+  async abandon(): Promise<void> {
+    const drafts = [...this.#adding]
+    this.#adding.clear()
+    if (drafts.length > 0) await this.#purge(drafts)
+  }
+
+  /** Removes the bytes before the rows, so that a crash leaves no bytes unknown. */
+  async #purge(rows: readonly FileRow[]): Promise<void> {
+    await this.#chunks.purgeRecords(async (table) => {
+      for (const { id, file } of rows)
+        for (let at = 0; at < file.size; at += CHUNK_BYTES) table.delete(`${id} ${at}`)
+    })
+    await this.#storage.purgeRecords(async (table) => rows.forEach(({ key }) => table.delete(key)))
   }
 
   /** Moves another user's unsent files here. */

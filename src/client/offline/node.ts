@@ -2,6 +2,12 @@
 
 export interface FileHandle {
   appendFile(text: string): Promise<void>
+  write(
+    bytes: Uint8Array,
+    from: number,
+    length: number,
+    at: number,
+  ): Promise<{ bytesWritten: number }>
   datasync(): Promise<void>
   sync(): Promise<void>
   stat(): Promise<{ readonly size: number }>
@@ -13,6 +19,8 @@ export interface Files {
   mkdir(path: string, options: { recursive: true; mode: number }): Promise<unknown>
   open(path: string, flags: string, mode?: number): Promise<FileHandle>
   readFile(path: string, encoding: 'utf8'): Promise<string>
+  readFile(path: string): Promise<Uint8Array>
+  readdir(path: string): Promise<string[]>
   copyFile(from: string, to: string): Promise<void>
   rename(from: string, to: string): Promise<void>
   unlink(path: string): Promise<void>

@@ -71,6 +71,8 @@ export class Offline {
   #lastReport = NONE_REFUSED
   #highestStampRead = 0n
   #closed = false
+  /** True once another tab has erased the storage in use. */
+  #isErased = false
   /** Identifies the current user's offline storage. It is the subject of the user's JWT, or a hash of the token. */
   #tokenKey: string | undefined
   #identified!: () => void
@@ -352,12 +354,16 @@ export class Offline {
     this.#closed = true
     this.#cancelReopen?.()
     try {
-      const { storage, outbox, replica, files } = this.#current ?? (await this.#opening)
+      const { name, storage, outbox, replica, files } = this.#current ?? (await this.#opening)
       files.close()
       outbox.close()
       await replica.close()
-      if (erase) await files.store.erase()
-      if (erase) await storage.erase()
+      if (this.#isErased) await files.store.abandon()
+      if (!erase) return
+      await files.store.erase()
+      await storage.erase()
+      outbox.tellTabs()
+      await (await this.#storage(this.#user.name)).unassign(name)
     } catch (error) {
       if (erase) throw storageError(error)
     } finally {
@@ -493,6 +499,11 @@ export class Offline {
       await replica.close()
       throw error
     })
+    storage.onErased = () => {
+      if (this.#replica !== replica) return
+      this.#isErased = true
+      if (!this.#closed) this.#user.erased()
+    }
     this.#replica = replica
     this.#files = files
     return { name, storage, outbox, replica, files }

@@ -286,6 +286,14 @@ export class Outbox {
     })
   }
 
+  /** Makes the other tabs read the storage again, also after {@link Outbox.close}. */
+  tellTabs(): void {
+    const { BroadcastChannel } = this.#platform.globals
+    const channel = BroadcastChannel && new BroadcastChannel(this.#user.name)
+    channel?.postMessage('outbox')
+    channel?.close()
+  }
+
   close(): void {
     this.#closed = true
     this.#cancelRetry?.()

@@ -33,13 +33,6 @@ export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): 
   }
 }
 
-/** Deletes the saved server confirmations of this client's counter increments. False if there were none. */
-export async function dropReceipts(record: Table): Promise<boolean> {
-  const rows = ((await record.all()) as { key: string }[]).filter((row) => 'members' in row)
-  for (const { key } of rows) record.delete(key)
-  return rows.length > 0
-}
-
 /** Formats the saved confirmations of counter increments as a request field: `,"receipts":{…}`. Empty if none. */
 export function receiptsMember(rows: readonly ReceiptRow[]): string {
   const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))

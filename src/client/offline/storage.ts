@@ -2,8 +2,9 @@ import { type Engine, type Step, type Table, type TableName } from './engine.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../writes.ts'
 import { partsOf } from './parts.ts'
 import type { StorageMap } from './storage-map.ts'
+import { ClientError, clientError } from '../error.ts'
 import { randomHex } from '../platform.ts'
-import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
+import { keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
 export interface ClientRecord {
   /** The client id: 32 random hex digits that identify this device as the author of its writes. */
@@ -14,6 +15,8 @@ export interface ClientRecord {
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
+  /** The client id with which this record was made. A tab that finds another knows that the storage was erased. */
+  readonly firstClient?: string
 }
 
 export interface Outgoing {
@@ -50,7 +53,10 @@ const MAX_OVERRULED = 10_000
  * the browser is reopened; if it was wiped, the pending writes are stored again.
  */
 export class Storage {
+  /** Called when a transaction finds that another tab has erased the storage. */
+  onErased: (() => void) | undefined
   readonly #connect: Connect
+  #firstClient: string | undefined
   #newRecord = newRecord
   #opening: Promise<Engine> | undefined
   /** An in-memory copy of the undelivered writes, used to restore them if the browser wipes the database. */
@@ -62,8 +68,10 @@ export class Storage {
   }
 
   /** Opens or creates the storage; resolves to whether it is durable. */
-  async open(make: () => ClientRecord = newRecord): Promise<boolean> {
+  async open(make = this.#newRecord): Promise<boolean> {
     this.#newRecord = make
+    // The storage may have been erased since its engine was opened.
+    if (this.#opening !== undefined) await this.#run((engine) => this.#initialise(engine, []))
     return (await this.#engine()).lasts
   }
 
@@ -203,7 +211,7 @@ export class Storage {
     const names = ['record', 'outbox', 'refused'] as const
     const found = await this.#read(names, async ({ record, outbox, refused }) => {
       const [{ client }, rows, failed] = await Promise.all([
-        recordIn(record),
+        this.#assertNotErased(record),
         outbox.all() as Promise<OutboxRow[]>,
         refused.all() as Promise<RefusedRow[]>,
       ])
@@ -228,15 +236,27 @@ export class Storage {
   }
 
   /** Changes those rows, and takes the writes that they now include out of the outbox. */
-  changeCopies<T>(
+  async changeCopies<T>(
     landed: readonly PendingWrite[],
     change: (copies: Table) => Promise<T>,
   ): Promise<T> {
-    // Leave the outbox free if possible, so that no write waits for a large load.
-    return this.#change(landed.length > 0 ? ['copies', 'outbox'] : ['copies'], (tables) => {
-      for (const write of landed) tables.outbox.delete(keyOf(write))
-      return change(tables.copies)
+    // Leave the record and the outbox free if possible, so that no write waits for a large load. The checks for an
+    // erase are therefore transactions of their own, and the second takes back a save that came just after one.
+    const check = () => this.readRecords((record) => this.#assertNotErased(record))
+    await check()
+    const result = await this.#change(
+      landed.length > 0 ? ['copies', 'outbox'] : ['copies'],
+      (tables) => {
+        for (const write of landed) tables.outbox.delete(keyOf(write))
+        return change(tables.copies)
+      },
+    )
+    await check().catch(async (error: unknown) => {
+      if (error instanceof ClientError)
+        await this.#purge(['copies'], async ({ copies }) => copies.clear())
+      throw error
     })
+    return result
   }
 
   /** Reads the table `record`, in which files have their rows too. */
@@ -250,37 +270,58 @@ export class Storage {
 
   /** Updates the stored map from users to their local database names, and returns the new map. */
   async updateStorageMap(change: (places: StorageMap) => StorageMap): Promise<StorageMap> {
+    // If the save fails, the choice still applies for this page.
+    return (await this.#updatePlaces(change)).places
+  }
+
+  async #updatePlaces(change: (places: StorageMap) => StorageMap) {
     let places: StorageMap | undefined
-    try {
-      await this.#change(['record'], async ({ record }) => {
-        const found = (await record.get('places')) as { places: StorageMap } | undefined
-        places = change(found?.places ?? {})
-        if (JSON.stringify(places) !== JSON.stringify(found?.places)) {
-          record.put({ key: 'places', places })
-        }
-      })
-    } catch (error) {
-      // If the save fails, the choice still applies for this page.
-      if (places === undefined) throw error
+    const update: Step<void> = async ({ record }) => {
+      const found = await placesIn(record)
+      places = change(found)
+      if (JSON.stringify(places) !== JSON.stringify(found)) record.put({ key: 'places', places })
     }
-    return places!
+    try {
+      await this.#run((engine) => engine.change(['record'], update))
+      return { places: places!, isSaved: true }
+    } catch (error) {
+      if (places === undefined) throw error
+      return { places, isSaved: false }
+    }
   }
 
   async forget(): Promise<void> {
     await this.dismiss(() => true)
-    await this.#clear(['copies'])
+    await this.#purge(['copies'], async ({ copies }) => copies.clear())
   }
 
-  async erase(): Promise<void> {
+  /** Removes the user's entries, writes and client id, even on a full device. Other tabs can't bring them back. */
+  erase(): Promise<void> {
     this.#writes = []
-    await this.#clear(['outbox'])
-    await this.forget()
-    await this.#change(['record'], async ({ record }) => {
-      const before = await recordIn(record)
-      // Additions under the old client id would need the dropped receipts.
-      if (await dropReceipts(record))
-        record.put({ ...before, client: this.#newRecord().client, key: 0 })
+    return this.#purge(['record', 'outbox', 'refused', 'copies'], async (tables) => {
+      const rows = (await tables.record.all()) as { key: string | number }[]
+      // The map of storages belongs to all users of the device.
+      for (const { key } of rows) if (key !== 'places') tables.record.delete(key)
+      for (const table of [tables.outbox, tables.refused, tables.copies]) table.clear()
     })
+  }
+
+  /** Takes the names of a storage's user out of the map. On a full device that others use too, they stay. */
+  async unassign(name: string): Promise<void> {
+    const others = (places: StorageMap): StorageMap =>
+      Object.fromEntries(Object.entries(places).filter(([, each]) => each !== name))
+    let isShared = false
+    await this.purgeRecords(async (record) => {
+      isShared = Object.keys(others(await placesIn(record))).length > 0
+      if (!isShared) record.delete('places')
+    })
+    if (isShared && (await this.#updatePlaces(others)).isSaved)
+      await this.purgeRecords(() => Promise.resolve())
+  }
+
+  /** Deletes rows of the table `record`, as {@link Engine.purge} does. */
+  purgeRecords(remove: (record: Table) => Promise<void>): Promise<void> {
+    return this.#purge(['record'], ({ record }) => remove(record))
   }
 
   close(): void {
@@ -288,14 +329,28 @@ export class Storage {
     void this.#opening?.then((engine) => engine.close()).catch(() => undefined)
   }
 
-  #clear(names: readonly TableName[]): Promise<void> {
-    return this.#change(names, async (tables) => {
-      for (const name of names) tables[name].clear()
-    })
+  async #purge(names: readonly TableName[], step: Step<void>): Promise<void> {
+    const purge = (engine: Engine) => engine.purge?.(names, step) ?? engine.change(names, step)
+    if (this.#opening !== undefined) return this.#run(purge)
+    // Skip the initialisation, which needs room.
+    const engine = await this.#connect((bare) => Promise.resolve(bare))
+    await purge(engine).finally(() => engine.close())
   }
 
   #change<T>(names: readonly TableName[], step: Step<T>, isRepeatable = false): Promise<T> {
-    return this.#run((engine) => engine.change(names, step, isRepeatable))
+    const checked: Step<T> = async (tables) => {
+      if (names.includes('record')) await this.#assertNotErased(tables.record)
+      return step(tables)
+    }
+    return this.#run((engine) => engine.change(names, checked, isRepeatable))
+  }
+
+  async #assertNotErased(table: Table): Promise<ClientRecord> {
+    const record = (await table.get(0)) as ClientRecord | undefined
+    if (record !== undefined && record.firstClient === this.#firstClient) return record
+    this.#writes = []
+    this.onErased?.()
+    throw clientError('CLIENT_ERASED')
   }
 
   #read<T>(names: readonly TableName[], step: Step<T>): Promise<T> {
@@ -326,13 +381,15 @@ export class Storage {
     return this.#opening
   }
 
-  async #initialise(engine: Engine): Promise<Engine> {
-    const writes = this.#writes
+  async #initialise(engine: Engine, writes = this.#writes): Promise<Engine> {
     await engine.change(['record', 'outbox'], async ({ record, outbox }) => {
-      if ((await record.get(0)) !== undefined) return
+      const found = (await record.get(0)) as ClientRecord | undefined
+      this.#firstClient = found?.firstClient
+      if (found !== undefined) return
       const made = this.#newRecord()
+      const firstClient = (this.#firstClient = made.client)
       // Keep the clock above the restored writes.
-      record.put({ ...made, mark: writes.at(-1)?.stamp ?? made.mark, key: 0 })
+      record.put({ ...made, firstClient, mark: writes.at(-1)?.stamp ?? made.mark, key: 0 })
       for (const write of writes) outbox.put(rowOf(write))
     })
     return engine
@@ -347,6 +404,10 @@ function newRecord(): ClientRecord {
 
 async function recordIn(table: Table): Promise<ClientRecord> {
   return (await table.get(0)) as ClientRecord
+}
+
+async function placesIn(table: Table): Promise<StorageMap> {
+  return ((await table.get('places')) as { places: StorageMap } | undefined)?.places ?? {}
 }
 
 function confirmed(record: ClientRecord, settled: readonly PendingWrite[]): ClientRecord {

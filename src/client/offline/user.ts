@@ -31,4 +31,6 @@ export interface OfflineUser {
   /** Sends a request to the node and returns the JSON result. `members` is the request's JSON without its braces. */
   ask(members: string): Promise<string>
   reconnect(): void
+  /** Called when another tab has erased the storage in use. */
+  erased(): void
 }

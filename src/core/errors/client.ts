@@ -37,6 +37,10 @@ export const clientErrors = {
     status: 503,
     message: () => 'the client is closed; connect anew',
   },
+  CLIENT_ERASED: {
+    status: 410,
+    message: () => "the user's data was erased from this device, as at a sign-out; connect anew",
+  },
   CLIENT_OPTION_INVALID: {
     status: 400,
     message: (name: string, why: string) => `option '${name}' of the client is not valid: ${why}`,

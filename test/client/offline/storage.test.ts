@@ -49,6 +49,7 @@ describe('the storage', () => {
     await storage.settle({ ...landed(), overruled: [{ write: set('c', 3n), partly: false }] })
     await storage.settle(refused(set('a', 1n)))
     await storage[end]()
+    await storage.open()
     const writes = end === 'erase' ? [] : [{ path: 'b' }]
     expect(await storage.outgoing()).toMatchObject({ writes, refused: [] })
     expect([await storage.copies(), (await storage.delivered()).overruled]).toEqual([[], []])
@@ -63,6 +64,7 @@ describe('the storage', () => {
     expect(await storage.receipts(add, client)).toMatchObject([{ members: { x: 1, y: 2 } }])
     expect(await storage.receipts([set('a', 1n)], client)).toEqual([])
     await storage.erase()
+    await storage.open()
     expect(await storage.receipts(add, client)).toEqual([])
     expect((await recordOf(storage)).client).not.toBe(client)
   })
