@@ -1,4 +1,5 @@
 import type { CommitLevel } from '../core/commitment.ts'
+import { isGlob } from '../core/path.ts'
 import type { Where } from '../core/query/options.ts'
 import { exactJson } from '../core/query/target.ts'
 import { jsonOf } from '../core/value.ts'
@@ -45,6 +46,8 @@ export interface Written {
    * - `known`: the node had it already
    */
   readonly outcome: WriteOutcome
+  /** For a delete by glob: how many entries went. Absent if it went through the outbox, or the node is too old to tell. */
+  readonly deleted?: number
 }
 
 export interface WriteOptions extends Conditions {
@@ -124,12 +127,33 @@ export async function sendWrites(
   // Nodes of earlier releases would ignore a condition outside a batch.
   const isBatch = drafts.length > 1 || isConditional(drafts[0]!)
   const members = isBatch ? `"op":"batch","data":${batchJson(drafts)}` : membersOf(drafts[0]!)
+  const tellsDeleted = (isBatch && drafts.some(isGlobDelete)) || undefined
   assertSendable(members)
-  const level = JSON.stringify({ commit, timeoutMs }).slice(1, -1)
+  const level = JSON.stringify({ commit, timeoutMs, tellsDeleted }).slice(1, -1)
   const answer = await requests.ask(level ? `${members},${level}` : members, false)
-  if (isBatch) return written(JSON.parse(answer) as string[], 'written')
+  if (isBatch) {
+    const told = JSON.parse(answer) as string[] | { paths: string[]; deleted: number[] }
+    return Array.isArray(told)
+      ? written(told, 'written')
+      : withDeleted(drafts, told.paths, told.deleted)
+  }
   // Only a push gets its path from the node.
-  return written([op === 'push' ? (JSON.parse(answer) as Written).path : path], 'written')
+  if (op === 'push') return written([(JSON.parse(answer) as Written).path], 'written')
+  return withDeleted(drafts, [path], [Number(answer)])
+}
+
+function withDeleted(
+  drafts: readonly Draft[],
+  paths: readonly string[],
+  deleted: readonly number[],
+): Written[] {
+  return written(paths, 'written').map((each, at) =>
+    isGlobDelete(drafts[at]!) ? { ...each, deleted: deleted[at]! } : each,
+  )
+}
+
+function isGlobDelete({ op, path }: Draft): boolean {
+  return op === 'delete' && isGlob(path)
 }
 
 export function batchJson(drafts: readonly Draft[]): string {

@@ -6,3 +6,6 @@ export const NODE_HEADER = 'x-skerry-node'
  * last line of a streamed response. The client can thus detect truncation, which some proxies hide.
  */
 export const END_HEADER = 'x-skerry-end'
+
+/** The number of entries that a delete has removed. */
+export const DELETED_HEADER = 'skerry-deleted'

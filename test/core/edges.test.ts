@@ -111,7 +111,7 @@ test('a count adds up long numbers, and refuses a sum or groups beyond its bound
     return tally.result('scan')
   }
   expect(counted({ sum: 'n' }, [2n ** 60n, '"7"']).sum).toBe(2 ** 60)
-  expect(counted({ groupBy: 'n' }, ['[1]', '{}']).groups).toEqual([{ value: {}, count: 2 }])
+  expect(counted({ groupBy: 'n' }, ['[[1]]', '{}']).groups).toEqual([{ value: {}, count: 2 }])
   expect(counted({ groupBy: 'n' }, numbers(10_000)).groups).toHaveLength(10_000)
   expect(() => counted({ groupBy: 'n' }, numbers(10_001))).toThrow(/more than 10000/)
   expect(() => counted({ sum: 'n' }, [1e308, 1e308])).toThrow(/too large/)

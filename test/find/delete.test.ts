@@ -35,6 +35,51 @@ test.each(Object.keys(WAYS))('a delete by where takes only what matches: %s', as
   expect(await left(node)).toBe('pot sencha')
 })
 
+test.each([
+  ['an array', { tags: ['keep'] }, { tags: { ne: 'keep' } }],
+  ['a text against a number', { tags: '5' }, { tags: { notIn: [5, 6] } }],
+  ['a text inside an array', { tags: [{ n: 1 }, { n: '5' }] }, { 'tags.n': { ne: 5 } }],
+])('a delete is refused if it would take %s only for its type', async (_, data, where) => {
+  for (const index of [undefined, { 'notes/*': Object.keys(where) }]) {
+    const { state } = await shop({ index })
+    await state.set('notes/bare', {})
+    await state.set('notes/null', { tags: null })
+    await state.set('notes/kept', data)
+    await expect(state.delete('notes/*', { where })).rejects.toMatchObject({
+      code: 'SKERRY_CONDITION_MISFIT',
+    })
+    await state.delete('notes/kept')
+    expect(await state.delete('notes/*', { where })).toBe(2)
+  }
+})
+
+test('a delete by glob refuses a parameter that it does not know, but no cache buster', async () => {
+  const node = await shop({ history: { '**': 1 } })
+  const remove = (target: string) => fetch(`${node.url}/${target}`, { method: 'DELETE' })
+  for (const query of ['done=true', 'done', 'id=eq.1', 'timestamp=lt.5', 'where=stock<5&group=tea'])
+    for (const route of ['', '_skerry/history/'])
+      expect((await remove(`${route}${GLOB}?${query}`)).status, query).toBe(400)
+  expect(await left(node)).toBe(ALL)
+  expect((await remove('articles/pot?done=true')).status).toBe(204)
+  expect((await remove(`${GLOB}?_=a1&t=17&0.5`)).headers.get('skerry-deleted')).toBe('3')
+})
+
+test('commands and clients tell how many entries went', async () => {
+  const { url, state } = await shop()
+  const client = connected(url)
+  const writes = [
+    { op: 'set', path: 'a/1', data: 1 },
+    { op: 'delete', path: GLOB, where },
+  ] as const
+  expect((await client.batch(writes)).map(({ deleted }) => deleted)).toEqual([undefined, 2])
+  expect(await client.batch([{ op: 'delete', path: GLOB }])).toMatchObject([{ deleted: 2 }])
+  await state.set('a/2', 2)
+  expect(await run(['delete', 'a/*', '--url', url])).toMatchObject({
+    stdout: 'a/*\n',
+    stderr: '2 entries deleted\n',
+  })
+})
+
 test('an entry that stops matching between the search and the commit stays', async () => {
   const node = await shop()
   const write = node.store.write.bind(node.store)

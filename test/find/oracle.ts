@@ -137,6 +137,30 @@ function holds(entry: Entry, member: string, operator: string, given: unknown): 
   return { lt: a < b, lte: a <= b, gt: a > b, gte: a >= b }[operator]!
 }
 
+/** The groups that an entry counts in. */
+export function groupsOf(entry: Entry, member: string): unknown[] {
+  const whole = wholeIn(entry, member)
+  if (!Array.isArray(whole)) return [memberIn(entry, member)]
+  return whole.length === 0
+    ? [undefined]
+    : whole.map((each: unknown) => (Array.isArray(each) ? OBJECT : each))
+}
+
+/** True if `ne` or `notIn` matches the entry only because its value has another type. */
+export function isMisfit(entry: Entry, where: NonNullable<Range['where']>): boolean {
+  const typeOf = (value: unknown) => (typeof value).replace('bigint', 'number')
+  return Object.entries(where).some(([member, each]) => {
+    const { ne = null, notIn = [ne] } = each as Operators
+    const [types, value] = [
+      notIn.filter((one) => one !== null).map(typeOf),
+      memberIn(entry, member),
+    ]
+    return (
+      types.length > 0 && value !== undefined && value !== null && !types.includes(typeOf(value))
+    )
+  })
+}
+
 export function answer(
   all: readonly Entry[],
   { where = {}, orderBy, order, limit, collate }: Range,

@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
 import { SkerryError, skerryError } from '../../core/errors.ts'
+import { DELETED_HEADER } from '../../core/headers.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { whereOf } from '../../core/query/words.ts'
 import { addListFlags, addWhereFlag, find, type ListFlags, type MatchFlags } from './find.ts'
-import { print } from '../output.ts'
+import { count, print } from '../output.ts'
 import {
   addRemoteFlags,
   type Asked,
@@ -184,6 +185,9 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
   const { index, committed, missing } = answer === '' ? {} : (JSON.parse(answer) as WriteAnswer)
   if (json !== true) await print(index === undefined ? path : path.replace(/\*$/, index))
   else if (answer !== '') await print(answer)
+  const deleted = response.headers[DELETED_HEADER]
+  if (deleted !== undefined && path.includes('*'))
+    process.stderr.write(`${count(Number(deleted), 'entry', 'entries')} deleted\n`)
   if (response.status === 202) throw skerryError('COMMIT_UNREACHED', committed ?? [], missing ?? [])
 }
 

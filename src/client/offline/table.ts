@@ -1,5 +1,5 @@
 import { covers, EVERYTHING, isGlob, matches, sharedKeys } from '../../core/path.ts'
-import { fieldsOf } from '../../core/query/fields.ts'
+import { fieldsOf, keysAt } from '../../core/query/fields.ts'
 import type { Key } from '../../core/query/key.ts'
 import { isEquality } from '../../core/query/query.ts'
 import type { Selector } from './selector.ts'
@@ -120,19 +120,19 @@ class Folder {
       for (const version of this.versions.values()) this.#index(member, version, 'add')
     }
     const index = this.#indexes.get(member)!
-    return [...new Set(operands)].flatMap((key) =>
-      Array.from(index.get(key) ?? [], (path) => this.versions.get(path)!),
-    )
+    const paths = new Set(operands.flatMap((key) => [...(index.get(key) ?? [])]))
+    return Array.from(paths, (path) => this.versions.get(path)!)
   }
 
   #index(member: string, version: Version | undefined, change: 'add' | 'delete'): void {
     if (!version?.data) return
     const index = this.#indexes.get(member)!
-    const key = fieldsOf(version)(member)
-    const paths = index.get(key) ?? new Set<string>()
-    paths[change](version.path)
-    if (paths.size === 0) index.delete(key)
-    else index.set(key, paths)
+    for (const key of keysAt(fieldsOf(version), member)) {
+      const paths = index.get(key) ?? new Set<string>()
+      paths[change](version.path)
+      if (paths.size === 0) index.delete(key)
+      else index.set(key, paths)
+    }
   }
 }
 

@@ -33,6 +33,12 @@ export const stateErrors = {
     status: 400,
     message: (why: string) => `the condition can't be used: ${excerpt(why)}`,
   },
+  CONDITION_MISFIT: {
+    status: 400,
+    message: (member: string, path: string) =>
+      `'${excerpt(member)}' of '${excerpt(path)}' has another type than the condition, so the entry would go whatever it holds; ` +
+      'nothing was deleted. Use has for an array, or compare with a value of its type',
+  },
   RANGE_INVALID: {
     status: 400,
     message: (name: string, value: unknown, why: string) =>

@@ -1,32 +1,67 @@
+import { CommaList } from '../comma-list.ts'
 import type { Entry } from '../entry.ts'
 import { nameIn, nextPart, partsIn, skipSpace, stringEnd, valueEnd, valueStart } from '../json.ts'
-import { type Fields, type Key, keyOfJson } from './key.ts'
+import { COMPOSITE, type Fields, type Key, keyOfJson } from './key.ts'
 import { type Envelope, namesOf, ownKey } from './member.ts'
 
 /** The length from which searching data for a name is faster than stepping over its members. */
 const SEARCHED_FROM = 1024
 
-/** A member to look up. `names` leads to it, as in `['address', 'city']`; the lookup fills in `json`. */
-type Wanted = { readonly names: readonly string[]; json: string | undefined }
+const NOT_FOUND = { json: undefined, isInArray: false }
+
+/** A member to look up. The lookup fills in all but `names`, which leads to it, as in `['address', 'city']`. */
+interface Wanted {
+  readonly names: readonly string[]
+  json: string | undefined
+  /** True if an array lies on the way. `json` is then an array of the values that its objects have. */
+  isInArray: boolean
+}
 
 /** Returns a cached lookup of an entry's JSON fields by name. It reads raw text, so big integers stay exact. */
 export function fieldsOf(entry: Envelope & Pick<Entry, 'data'>): Fields {
   const keys = new Map<string, Key>()
+  let gathered: Map<string, string> | undefined
   const fields: Fields = (member, all = [member]) => {
     const own = ownKey(entry, member)
     if (own !== undefined || keys.has(member)) return own ?? keys.get(member)
-    const wanted = all.map((each): Wanted => ({ names: namesOf(each), json: undefined }))
+    const wanted = all.map((each) => wantedAt(namesOf(each)))
     cutOut(entry.data!, skipSpace(entry.data!, 0), wanted, 0)
-    wanted.forEach(({ json }, at) => keys.set(all[at]!, keyOfMember(json)))
+    wanted.forEach(({ json, isInArray }, at) => {
+      keys.set(all[at]!, keyOfMember(json))
+      if (isInArray) (gathered ??= new Map<string, string>()).set(all[at]!, json!)
+    })
     return keys.get(member)
   }
   fields.whole = (member) => {
     const own = ownKey(entry, member)
-    if (typeof own === 'string') return own
-    const json = memberJson(entry.data!, namesOf(member))
-    return json?.[0] === '"' ? (nameOrNone(json, 0, json.length) ?? '') : elementKeys(json)
+    return typeof own === 'string' ? own : wholeOf(memberJson(entry.data!, namesOf(member)))
+  }
+  fields.inArrays = (member) => {
+    const json = fields(member) === COMPOSITE ? gathered?.get(member) : undefined
+    return json === undefined ? undefined : elementFields(json)
   }
   return fields
+}
+
+/** Lists the values that a condition on a member is tested with: its own, or each of those inside arrays. */
+export function keysAt(fields: Fields, member: string): Key[] {
+  const values = fields.inArrays?.(member)
+  return values ? [...new Set(Array.from(values, (value) => value(member)))] : [fields(member)]
+}
+
+function wantedAt(names: readonly string[]): Wanted {
+  return { names, json: undefined, isInArray: false }
+}
+
+function wholeOf(json: string | undefined): string | Iterable<Key> | undefined {
+  if (json?.[0] === '[') return elementKeys(json)
+  return json?.[0] === '"' ? (nameOrNone(json, 0, json.length) ?? '') : undefined
+}
+
+/** Yields a lookup for each element of an array, which answers with that element for any member. */
+function* elementFields(json: string): Generator<Fields> {
+  for (const [, element] of partsIn(json))
+    yield Object.assign(() => keyOfMember(element), { whole: () => wholeOf(element) })
 }
 
 /** Yields the keys of an array's elements, and none for any other value. */
@@ -36,13 +71,14 @@ export function* elementKeys(json: string | undefined): Generator<Key> {
 
 /** Cuts a member out of a JSON text without parsing the other members. Of two members with one name, the last counts. */
 export function memberJson(data: string, names: readonly string[]): string | undefined {
-  const wanted: Wanted = { names, json: undefined }
+  const wanted = wantedAt(names)
   cutOut(data, skipSpace(data, 0), [wanted], 0)
   return wanted.json
 }
 
 /** Finds all wanted members in one pass over the value at `start`. Below the top level, returns where the value ends. */
 function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: number): number {
+  if (data[start] === '[' && depth > 0) return gather(data, start, wanted, depth)
   if (data[start] !== '{') return depth === 0 ? start : valueEnd(data, start)
   const isSearched = depth === 0 && wanted.length === 1 && data.length >= SEARCHED_FROM
   const last = isSearched ? lastPlaceOf(data, wanted[0]!.names[0]!) : Infinity
@@ -53,12 +89,34 @@ function cutOut(data: string, start: number, wanted: readonly Wanted[], depth: n
     const from = valueStart(data, nameEnd)
     let met: Wanted[] | undefined
     for (const each of wanted) if (each.names[depth] === name) (met ??= []).push(each)
-    if (met) for (const each of met) each.json = undefined
+    if (met) for (const each of met) Object.assign(each, NOT_FOUND)
     const end = met ? cutOut(data, from, met, depth + 1) : valueEnd(data, from)
     if (met)
       for (const each of met) if (each.names.length === depth + 1) each.json = data.slice(from, end)
     at = nextPart(data, end)
   }
+  return at + 1
+}
+
+/** Collects the wanted members of each object in the array at `start`, and returns where the array ends. */
+function gather(data: string, start: number, wanted: readonly Wanted[], depth: number): number {
+  const inner = wanted.filter(({ names }) => names.length > depth)
+  if (inner.length === 0) return valueEnd(data, start)
+  const lists = new Map<Wanted, CommaList>()
+  let at = skipSpace(data, start + 1)
+  while (at < data.length && data[at] !== ']') {
+    const end = data[at] === '{' ? cutOut(data, at, inner, depth) : valueEnd(data, at)
+    for (const each of inner) {
+      if (each.json === undefined) continue
+      const list = lists.get(each) ?? lists.set(each, new CommaList()).get(each)!
+      // An array gives its elements, so that `lines.tags` is one list of tags.
+      const values = each.json[0] === '[' ? each.json.slice(1, -1).trim() : each.json
+      if (values !== '') list.add(values)
+      Object.assign(each, NOT_FOUND)
+    }
+    at = Math.max(at + 1, nextPart(data, end))
+  }
+  for (const [each, { text }] of lists) Object.assign(each, { json: `[${text}]`, isInArray: true })
   return at + 1
 }
 

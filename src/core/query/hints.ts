@@ -1,6 +1,6 @@
 import { excerpt } from '../errors/excerpt.ts'
 import { COMPOSITE, compareKeys, type Fields, type Key, PATH, rankOf } from './key.ts'
-import { isOwnTime, namesOf } from './member.ts'
+import { isNested, isOwnTime } from './member.ts'
 import { MOMENT, OPERATORS } from './operators.ts'
 import type { CountOptions } from './options.ts'
 import { type Clause, isEquality, type Query } from './query.ts'
@@ -41,7 +41,10 @@ export class Hints {
 
   /** Notes an entry that was searched, whether it matches or not. */
   see(fields: Fields): void {
-    for (const member of this.#members) this.#note(member, fields(member, this.#members))
+    for (const member of this.#members) {
+      this.#note(member, fields(member, this.#members))
+      for (const value of fields.inArrays?.(member) ?? []) this.#note(member, value(member))
+    }
   }
 
   /** Notes examples of the values that an index has skipped. A lookup that found its value needs none. */
@@ -50,7 +53,10 @@ export class Hints {
     for (const member of this.#query.members) {
       if (!this.#members.includes(member) || lookups.some((each) => each.member === member))
         continue
-      for (const key of examplesOf(member)) this.#note(member, key)
+      const examples = examplesOf(member)
+      // An index does not show the values inside arrays.
+      if (isNested(member) && examples.includes(COMPOSITE)) continue
+      for (const key of examples) this.#note(member, key)
     }
   }
 
@@ -95,8 +101,8 @@ function spellingOf(member: string): string {
   if (/^(created|updated|path)$/.test(member)) return `for the entry's own, write $${member}`
   if (member === 'index' || member === 'id') return `for the entry's path, write ${PATH}`
   if (member.startsWith('data.')) return "leave out 'data.'"
-  return namesOf(member).length > 1
-    ? 'put a name with a dot in double quotes'
+  return isNested(member)
+    ? 'check its spelling, or put a name with a dot in double quotes'
     : 'check its spelling'
 }
 

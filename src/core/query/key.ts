@@ -18,7 +18,12 @@ export interface Fields {
   /** Returns a member, such as `address.city`. `all` lists it and the others to read in the same pass. */
   (member: string, all?: readonly string[]): Key
   /** Returns what a key leaves out: a long text to its end, or the elements of an array. Indexes lack it. */
-  whole?: (member: string) => string | Iterable<Key>
+  whole?: (member: string) => string | Iterable<Key> | undefined
+  /**
+   * Returns the values of a member inside an array of objects, such as `lines.sku`; undefined for any other member. Its
+   * own key is that of an array. Indexes lack this too.
+   */
+  inArrays?: (member: string) => Iterable<Fields> | undefined
 }
 
 /** Converts valid JSON text to a comparable value. Integers beyond 2^53 become bigints, so equal values are `===`. */

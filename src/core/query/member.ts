@@ -52,11 +52,23 @@ export function ownKey(entry: Envelope, member: string): Key {
   return keyOf((member === UPDATED && entry.updated) || entry.created)
 }
 
-/** Reads a member of parsed data. Elements of arrays are not members. */
+/** True if an array may lie on the way to the member. */
+export function isNested(member: string): boolean {
+  return namesOf(member).length > 1
+}
+
+/** Reads a member of parsed data. Inside an array of objects, it is the array of their values. */
 export function memberOf(data: unknown, member: string): unknown {
-  for (const name of namesOf(member)) {
-    data =
-      isObject(data) && !Array.isArray(data) && Object.hasOwn(data, name) ? data[name] : undefined
-  }
-  return data
+  return Array.isArray(data) ? undefined : valueAt(data, namesOf(member))
+}
+
+function valueAt(data: unknown, names: readonly string[]): unknown {
+  const [name, ...rest] = names
+  if (name === undefined) return data
+  if (!Array.isArray(data))
+    return isObject(data) && Object.hasOwn(data, name) ? valueAt(data[name], rest) : undefined
+  const values = data
+    .map((element) => (Array.isArray(element) ? undefined : valueAt(element, names)))
+    .filter((value) => value !== undefined)
+  return values.length === 0 ? undefined : values.flat()
 }

@@ -1,10 +1,10 @@
 import { COMPOSITE, compareKeys, type Fields, type Key, MAX_KEY_CHARACTERS, rankOf } from './key.ts'
-import { isOwnTime } from './member.ts'
+import { isNested, isOwnTime } from './member.ts'
 import type { Operators } from './options.ts'
 import { folded, momentOf } from './texts.ts'
 
-/** Tests a member's value. An index has no `whole`: where the key alone can't tell, the test then passes. */
-export type Test = (key: Key, whole?: Fields['whole']) => boolean
+/** Tests a member's value. An index has only keys: where the key alone can't tell, the test then passes. */
+export type Test = (key: Key, fields: Fields) => boolean
 
 interface Operator {
   /** The types of its operands. */
@@ -12,6 +12,8 @@ interface Operator {
   readonly takesList?: true
   /** True if the test may need more of a value than its key. */
   readonly readsWhole?: true
+  /** True if it matches what its opposite does not. Inside an array, it must then hold for each value. */
+  readonly isNegative?: boolean
   readonly test: (operands: readonly Key[], member: string) => Test
 }
 
@@ -24,6 +26,7 @@ const SCALAR = [...ORDERED, 'boolean', 'null']
 function equality(isEqual: boolean): Operator {
   return {
     takes: SCALAR,
+    isNegative: !isEqual,
     test(operands) {
       const all = new Set(operands)
       return (key) => all.has(key) === isEqual
@@ -58,9 +61,10 @@ const has: Operator = {
   readsWhole: true,
   test(operands, member) {
     const all = new Set(operands)
-    return (key, whole) => {
+    return (key, { whole }) => {
       if (key !== COMPOSITE) return false
-      for (const element of whole?.(member) ?? operands) if (all.has(element)) return true
+      for (const element of whole ? (whole(member) ?? []) : operands)
+        if (all.has(element)) return true
       return false
     }
   },
@@ -71,7 +75,7 @@ const contains: Operator = {
   readsWhole: true,
   test([operand], member) {
     const part = folded(operand as string)
-    return (key, whole) => {
+    return (key, { whole }) => {
       if (typeof key !== 'string') return false
       const text = key.length < MAX_KEY_CHARACTERS ? key : whole?.(member)
       return text === undefined || (typeof text === 'string' && folded(text).includes(part))
@@ -105,4 +109,23 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
       return (key) => (key !== undefined) === exists
     },
   },
+}
+
+/** True if the operator is applied to each value of a member inside an array. The others take them as one array. */
+export function looksIntoArrays(operator: keyof Operators, member: string): boolean {
+  return isNested(member) && operator !== 'has' && operator !== 'hasAny' && operator !== 'exists'
+}
+
+/** Makes the test of a condition. Inside an array of objects, one value must pass, or with `ne` and `notIn` all. */
+export function testOf(operator: keyof Operators, operands: readonly Key[], member: string): Test {
+  const { test, isNegative = false } = OPERATORS[operator]
+  const holds = test(operands, member)
+  if (!looksIntoArrays(operator, member)) return holds
+  return (key, fields) => {
+    if (key === COMPOSITE && fields.inArrays === undefined) return true
+    const values = key === COMPOSITE ? fields.inArrays!(member) : undefined
+    if (values === undefined) return holds(key, fields)
+    for (const value of values) if (holds(value(member), value) !== isNegative) return !isNegative
+    return isNegative
+  }
 }

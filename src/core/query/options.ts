@@ -18,7 +18,7 @@ export interface Operators<V = Operand, Element = Operand> {
   /** Matches an array with at least one of these elements. */
   readonly hasAny?: readonly Element[]
   readonly startsWith?: V extends string ? string : never
-  /** Matches a text with this part, regardless of case and accents. */
+  /** Matches a text with this part, regardless of case, accents, and the kind of quotes and spaces. */
   readonly contains?: V extends string ? string : never
   /** Matches a time at or after this moment, such as `2026-01-31T10:00+01:00`. Both need `Z` or an offset. */
   readonly since?: string
@@ -32,7 +32,7 @@ type OperandFor<V> = unknown extends V ? Operand : V extends number ? V | bigint
 
 /**
  * A member of the data: its name, `address.city` for a nested one, or `"Art.-Nr."` for a name with signs. `$path`,
- * `$created` and `$updated` are those of the entry.
+ * `$created` and `$updated` are those of the entry. A dot also leads into an array of objects, as in `lines.sku`.
  */
 export type Member<T = unknown> = unknown extends T
   ? string
@@ -89,7 +89,7 @@ export interface ListOptions<T = unknown> extends MatchOptions<T> {
 
 /** The options of a count: conditions, grouping and a sum. */
 export interface CountOptions<T = unknown> extends MatchOptions<T> {
-  /** Counts separately for each value of this member; at most 10,000 values. */
+  /** Counts separately for each value of this member, or for each element of an array; at most 10,000 values. */
   readonly groupBy?: Member<T> | undefined
   /** The JSON field to sum over the matching entries. Values that are not numbers are ignored. */
   readonly sum?: Member<T> | undefined

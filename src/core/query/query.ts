@@ -1,7 +1,7 @@
 import { matches } from '../path.ts'
 import { compareKeys, type Fields, type Key, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
 import { isMember } from './member.ts'
-import { MOMENT, OPERATORS, type Test } from './operators.ts'
+import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { collation, momentOf, type TextOrder } from './texts.ts'
 
@@ -95,7 +95,7 @@ export class Query {
     const { after } = this.options
     if (!this.isInPeriod(entry) || !this.isWithin(entry.path)) return false
     for (const { member, holds } of this.clauses)
-      if (!holds(fields(member, this.members), fields.whole)) return false
+      if (!holds(fields(member, this.members), fields)) return false
     return after === undefined || this.compare(this.placeOf(entry, fields), after) > 0
   }
 }
@@ -151,7 +151,7 @@ function clauseOf(member: string, word: string, given: unknown, refuse: Refuse):
     refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested member`)
   }
   const operator = word as keyof Operators
-  const { takes, takesList, test } = OPERATORS[operator]
+  const { takes, takesList } = OPERATORS[operator]
   const values: unknown = takesList ? given : [given]
   if (!Array.isArray(values) || values.length > MAX_VALUES) {
     refuse(name, given, `'${operator}' takes a list of at most ${MAX_VALUES} values`)
@@ -169,7 +169,7 @@ function clauseOf(member: string, word: string, given: unknown, refuse: Refuse):
     }
     return keyOf(value)
   })
-  return { member, operator, operands, holds: test(operands, member) }
+  return { member, operator, operands, holds: testOf(operator, operands, member) }
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -24,7 +24,11 @@ export class Tally {
     const amount = typeof key === 'number' || typeof key === 'bigint' ? Number(key) : 0
     this.#all.add(amount)
     if (groupBy === undefined) return
-    const value = fields(groupBy)
+    for (const value of groupsOf(fields, groupBy)) this.#addTo(value, amount)
+  }
+
+  #addTo(value: Key, amount: number): void {
+    const { groupBy } = this.#options
     if (!this.#groups.has(value)) this.#groups.set(value, new Sum())
     this.#groups.get(value)!.add(amount)
     if (this.#groups.size <= MAX_GROUPS) return
@@ -48,6 +52,15 @@ export class Tally {
     if (Number.isFinite(rounded)) return { count, sum: rounded + error }
     return this.#refuse('sum', this.#options.sum, 'it is too large for a number')
   }
+}
+
+/** Lists the groups that an entry counts in: one for each different element of an array, or else that of its value. */
+function groupsOf(fields: Fields, member: string): Iterable<Key> {
+  const key = fields(member)
+  const elements = key === COMPOSITE ? fields.whole!(member) : undefined
+  if (elements === undefined) return [key]
+  const groups = new Set(elements)
+  return groups.size === 0 ? [undefined] : groups
 }
 
 /** A sum that compensates for rounding errors. After: Neumaier's compensated summation. */

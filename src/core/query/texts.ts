@@ -17,13 +17,15 @@ const PLAIN: Readonly<Record<string, string>> = {
 const ZONED =
   /^(\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d)?)(?:\.(\d{1,9}))?(?:Z|([+-])([01]\d)(?::?([0-5]\d))?)$/i
 
-/** Removes case and accents. Marks that make another letter, as in Japanese or Hindi, stay. */
+/** Removes case and accents, and makes quotes straight and each space plain. Marks that make another letter, as in Japanese or Hindi, stay. */
 export function folded(text: string): string {
-  const lower = text.toLowerCase()
+  const lower = text.toLowerCase().replace(/[^\S ]/g, ' ')
   if (!/[\x80-\uffff]/.test(lower)) return lower
   return lower
     .normalize('NFD')
     .replace(/[\u0300-\u036f]+/g, '')
+    .replace(/[‘’‚‛ʼ′]/g, "'")
+    .replace(/[“”„‟″]/g, '"')
     .replace(/[ßæœøłđıς]/g, (letter) => PLAIN[letter]!)
     .normalize()
 }

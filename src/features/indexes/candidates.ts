@@ -43,7 +43,7 @@ export function* matchingRows(glob: string, query: Query, rows: Rows, candidates
     const passes =
       query.isInPeriod(row) &&
       query.isWithin(row.path) &&
-      clauses.every(({ member, holds }) => holds(fields(member)))
+      clauses.every(({ member, holds }) => holds(fields(member), fields))
     yield passes && matches(glob, row.path) ? row : undefined
   }
 }

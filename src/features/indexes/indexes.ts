@@ -2,7 +2,8 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { covers, matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
-import { type Fields, type Key, PATH } from '../../core/query/key.ts'
+import { COMPOSITE, type Fields, type Key, PATH } from '../../core/query/key.ts'
+import { isNested } from '../../core/query/member.ts'
 import { OPERATORS } from '../../core/query/operators.ts'
 import type { Position, Query } from '../../core/query/query.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
@@ -112,8 +113,17 @@ export class Indexes implements SecondaryIndexes {
     const { rows } = index
     const found = matchingRows(glob, query, rows, rows.candidates(query, members).rows)
     if (!isCovered) return this.#read(glob, found, (entry) => visitor(entry, fieldsOf(entry)))
-    await new TimeSlice(this.#env).each(found, (row) => row && visitor(row, rows.fieldsOf(row)))
-    return true
+    // A row lacks the values inside arrays, so such an entry is read.
+    const inner = [...members, ...needed.filter(isNested)]
+    function* unread(): Generator<Position | undefined> {
+      for (const row of found) {
+        const fields = row && rows.fieldsOf(row)
+        const hasArray = fields && inner.some((member) => fields(member) === COMPOSITE)
+        if (fields && !hasArray) visitor(row, fields)
+        yield hasArray ? row : undefined
+      }
+    }
+    return this.#read(glob, unread(), (entry) => visitor(entry, fieldsOf(entry)))
   }
 
   /** Finds an index on one of the query's filter fields. For a query with a limit, the sort field qualifies too. */

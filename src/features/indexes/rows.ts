@@ -2,7 +2,8 @@ import type { Entry } from '../../core/entry.ts'
 import { keyOfMember, memberJson } from '../../core/query/fields.ts'
 import { COMPOSITE, compareKeys, type Fields, type Key, PATH } from '../../core/query/key.ts'
 import { namesOf, ownKey, UPDATED } from '../../core/query/member.ts'
-import type { Clause, Position, Query } from '../../core/query/query.ts'
+import { looksIntoArrays } from '../../core/query/operators.ts'
+import { type Clause, isEquality, type Position, type Query } from '../../core/query/query.ts'
 import { elementHashes, hashesFor } from './elements.ts'
 import { type RecordReader, RecordWriter } from './encoding.ts'
 import { type Span, spansOf, TYPE_SPANS } from './spans.ts'
@@ -176,6 +177,8 @@ export class Rows {
     const hashes = this.#hashesIn(best, clauses)
     if (hashes)
       return { rows: { [Symbol.iterator]: () => snapshot.#having(hashes) }, isOrdered: false }
+    const inArrays = snapshot.#inArrays(best, clauses)
+    if (inArrays) return { rows: { [Symbol.iterator]: inArrays }, isOrdered: false }
     const needsAllKeys = [...choices, ...wanted].some(
       (other) => other !== best && this.#members.includes(other),
     )
@@ -185,6 +188,26 @@ export class Rows {
     const spans = spansOf(member, clauses)
     const walk = { member, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
     return { rows: { [Symbol.iterator]: () => snapshot.#walk(walk) }, isOrdered }
+  }
+
+  /**
+   * Walks the candidates of a member that some entries have inside arrays, such as `lines.sku`; undefined for any other.
+   * An equality finds those by their elements. Any other condition takes them all.
+   */
+  #inArrays(member: string, clauses: readonly Clause[]): (() => Generator<Row>) | undefined {
+    const own = clauses.filter(
+      (each) => each.member === member && looksIntoArrays(each.operator, member),
+    )
+    const arrays: Walk = { member, spans: [[COMPOSITE, COMPOSITE]], needsAllKeys: true }
+    if (own.length === 0 || this.#walk(arrays).next().done) return undefined
+    const [at, equality] = [this.#members.indexOf(member), own.find(isEquality)]
+    const plain = () => this.#walk({ ...arrays, spans: spansOf(member, clauses) })
+    const nested = () =>
+      equality ? this.#having(hashesFor(at, equality.operands)) : this.#walk(arrays)
+    return function* () {
+      for (const row of plain()) if (row.keys[at] !== COMPOSITE) yield row
+      for (const row of nested()) if (row.keys[at] === COMPOSITE) yield row
+    }
   }
 
   #oldRowsOf(updates: readonly Update[]): (Row | undefined)[] {

@@ -11,7 +11,7 @@ import { Run } from './run.ts'
 import { RecordTree } from './tree.ts'
 
 /** The version of the snapshot format, hashed into the file name. Raise it when records, pages or chunks change. */
-const FORMAT = 3
+const FORMAT = 4
 
 /** Minimum number of store changes since an index's last snapshot before a new snapshot is saved. */
 const MIN_CHANGES = 1000

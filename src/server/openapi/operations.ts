@@ -56,6 +56,7 @@ const state: Record<string, Operation> = {
     errors: [404, 412, 413],
     query: ['where', ...COMMIT],
     headers: CONDITIONS,
+    responseHeaders: { 'Skerry-Deleted': 'The number of entries that were deleted.' },
   },
   'POST /_skerry/batch': {
     summary: 'Does several writes, all or none.',

@@ -1,12 +1,13 @@
 import type { FastifyInstance } from 'fastify'
-import { assertHonoured, unhonoured } from '../../state/writes/narrowing.ts'
-import { targetQuery } from '../http/address.ts'
+import { isGlob } from '../../core/path.ts'
+import { assertAllKnown, assertHonoured, unhonoured } from '../../state/writes/narrowing.ts'
+import { targetPath, targetQuery } from '../http/address.ts'
 import type { Operation } from '../operation.ts'
 import { commitOf } from './commit.ts'
 
 const HEADERS = ['if-match', 'if-none-match', 'if-unmodified-since']
 
-/** Makes each writing route of the tables refuse the narrowing parameters and headers that its row does not list. */
+/** Makes each writing route of the tables refuse the narrowing parameters and headers that its row does not list. A delete by glob refuses any other parameter too. */
 export function refuseUnlistedNarrowings(
   app: FastifyInstance,
   tables: readonly (Readonly<Record<string, Operation>> | undefined)[],
@@ -23,6 +24,8 @@ export function refuseUnlistedNarrowings(
     // A misspelt commit level has an error of its own.
     if (operation.query?.includes('commit')) commitOf(query)
     assertHonoured(query.keys(), operation.query ?? [])
+    if (method === 'DELETE' && isGlob(targetPath(url!)))
+      assertAllKnown(query, operation.query ?? [])
     for (const name of conditions) {
       if (!operation.headers?.some((each) => each.toLowerCase() === name))
         throw unhonoured(name, [])

@@ -1,6 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
+import { DELETED_HEADER } from '../../core/headers.ts'
 import { EVERYTHING, isGlob, isReserved, lastSegment, STATUS_PATH } from '../../core/path.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { HINTS_HEADER, SOURCE_HEADER, whereOf } from '../../core/query/words.ts'
@@ -237,6 +238,7 @@ async function remove(
   const done = await performed(state, request, asked)
   const { deleted } = done.result as { deleted: number }
   if (deleted === 0 && !isGlob(path)) throw skerryError('NOT_FOUND', path)
+  void reply.header(DELETED_HEADER, deleted)
   const short = await commitShortfall(reply, done)
   if (short === undefined) return reply.code(204).send()
   const body = JSON.stringify({ index: lastSegment(path), ...short })

@@ -273,9 +273,13 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
       throw redactedBatchError(principal, requests, error)
     })
   const results = await reached(done)
-  return JSON.stringify(
-    results.map((result, at) => ('entry' in result ? result.entry : requests[at]!).path),
-  )
+  const paths = results.map((result, at) => ('entry' in result ? result.entry : requests[at]!).path)
+  // Clients of earlier releases take nothing but the list of paths.
+  if (!request.names?.includes('tellsDeleted')) return JSON.stringify(paths)
+  return JSON.stringify({
+    paths,
+    deleted: results.map((result) => ('deleted' in result ? result.deleted : null)),
+  })
 }
 
 function refusalOf(principal: Principal, writes: readonly ClientWrite[]): SkerryError | undefined {

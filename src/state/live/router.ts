@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { fieldsOf } from '../../core/query/fields.ts'
+import { fieldsOf, keysAt } from '../../core/query/fields.ts'
 import type { Key } from '../../core/query/key.ts'
 import { isEquality, type Query } from '../../core/query/query.ts'
 import { Patterns } from '../../core/patterns.ts'
@@ -61,7 +61,12 @@ export class Router {
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
     for (const { member, views } of this.#patterns.matching(entry.path)) {
-      for (const view of views.get(member === undefined ? undefined : fields(member)) ?? []) {
+      const keys = member === undefined ? [undefined] : keysAt(fields, member)
+      const found =
+        keys.length === 1
+          ? views.get(keys[0])
+          : new Set(keys.flatMap((key) => [...(views.get(key) ?? [])]))
+      for (const view of found ?? []) {
         if (this.#routes.get(view)!.query?.accepts(entry, fields) !== false) visitor(view)
         yield
       }

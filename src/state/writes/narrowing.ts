@@ -26,6 +26,23 @@ export function assertHonoured(given: Iterable<string>, honoured: readonly strin
   }
 }
 
+/** Matches a parameter that only defeats caches. Names that a member may have too count only with a number. */
+const CACHE_BUSTER =
+  /^(_+|cb|no-?cache|cache[-_]?bust(er)?|[\d.]+)=|^(t|ts|v|timestamp|rand|random|rnd)=[\d.]+$/i
+
+/**
+ * Refuses all that a delete by glob does not know. It may be meant to narrow the delete, as `?done=true` is.
+ * @throws SKERRY_CONDITION_INVALID
+ */
+export function assertAllKnown(
+  given: Iterable<[name: string, value: string]>,
+  known: readonly string[],
+): void {
+  for (const [name, value] of given)
+    if (!known.includes(name) && !CACHE_BUSTER.test(`${name}=${value}`))
+      throw unhonoured(name, known)
+}
+
 export function unhonoured(name: string, honoured: readonly string[]): Error {
   const taken = honoured.filter((each) => CONDITIONS.includes(each))
   const instead = taken.length > 0 ? `; it takes ${taken.join(', ')}` : ''

@@ -5,6 +5,7 @@ import { MAX_DEPTH, scanData } from '../../core/json-scan.ts'
 import { assertWritable, isGlob, matches, MAX_PATH_LENGTH } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { PATH } from '../../core/query/key.ts'
+import { misfitIn } from '../../core/query/misfit.ts'
 import type { Where } from '../../core/query/options.ts'
 import { runThrough } from '../../core/backlog.ts'
 import { authorName, type EntryStore } from '../../store/entry-store.ts'
@@ -288,7 +289,8 @@ export class Planner {
     const reader = rules.reader(glob)
     const decide: Decide = (held) => {
       const shown = held && reader ? runThrough(reader.showAll([held]))[0] : held
-      return shown && query.accepts(shown, fieldsOf(shown)) ? null : undefined
+      const fields = shown && fieldsOf(shown)
+      return fields && query.accepts(shown, fields) && !misfitIn(query, fields) ? null : undefined
     }
     const writes: Write[] = []
     if (this.#options.store.catchUp) await this.#options.store.catchUp()
@@ -297,6 +299,8 @@ export class Planner {
         throw skerryError('DELETE_TOO_LARGE', glob, MAX_LISTED_DELETES)
       }
       const path = fields(PATH) as string
+      const misfit = misfitIn(query, fields)
+      if (misfit) throw skerryError('CONDITION_MISFIT', misfit.member, path)
       rules.delete(path, by)
       writes.push({ path, decide, by, caller })
     })

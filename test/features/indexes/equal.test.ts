@@ -10,7 +10,7 @@ import type { Store } from '../../../src/store/store.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { diskPlace, memoryPlace } from '../../store/places.ts'
-import { answer, anyData, anyRange, memberIn } from '../../find/oracle.ts'
+import { answer, anyData, anyRange, groupsOf, isMisfit } from '../../find/oracle.ts'
 
 const RUNS = Number(process.env['FIND_RUNS'] ?? 4)
 const GLOB = 'x/*/*'
@@ -64,7 +64,7 @@ async function checkLists(state: State, glob: string, range: Range, all: Entry[]
   }
   expect(lines(paged)).toEqual(lines(whole))
   const { count, groups } = await state.count(glob, { where: range.where, groupBy: 'a' })
-  const values = new Set(whole.map((entry) => memberIn(entry, 'a')))
+  const values = new Set(whole.flatMap((entry) => groupsOf(entry, 'a')))
   expect([count, groups!.length]).toEqual([whole.length, values.size])
 }
 
@@ -128,8 +128,11 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
     for (const { state, range } of [asked[0]!, asked.at(-1)!]) {
       const where = { b: { exists: true }, ...range.where }
       const { entries: before } = await writer.list('x/1/*')
-      const taken = answer(before, { where })
-      expect(await state.delete('x/1/*', { where })).toBe(taken.length)
+      const isRefused = answer(before, { where }).some((entry) => isMisfit(entry, where))
+      const taken = isRefused ? [] : answer(before, { where })
+      expect(
+        await state.delete('x/1/*', { where }).catch(({ code }: { code: string }) => code),
+      ).toBe(isRefused ? 'SKERRY_CONDITION_MISFIT' : taken.length)
       expect(lines((await writer.list('x/1/*')).entries).sort()).toEqual(
         lines(before.filter((entry) => !taken.includes(entry))).sort(),
       )

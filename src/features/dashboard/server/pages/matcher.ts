@@ -77,7 +77,7 @@ export class Matcher {
     if (data.length > MAX_SEARCHED_CHARACTERS) return false
     const fields = fieldsOf({ path, data })
     this.#hints.see(fields)
-    return this.#clauses.every(({ member, holds }) => holds(fields(member), fields.whole))
+    return this.#clauses.every(({ member, holds }) => holds(fields(member), fields))
   }
 
   /** Returns an excerpt of `data` around the first search word that does not occur in `path`. */
