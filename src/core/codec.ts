@@ -68,7 +68,7 @@ export function readAuthor(value: unknown): AuthorFields {
 }
 
 /**
- * Decodes and validates an {@link entryTuple}, or a `sharedTuple`.
+ * Decodes and validates an {@link entryTuple}, or one of `SharedTuples`.
  * @throws SKERRY_CODEC_INVALID if a field has the wrong type or range
  */
 export function readEntry(value: unknown): Entry {

@@ -1,8 +1,7 @@
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { versionIn } from '../../src/core/members/entries.ts'
-import { doubtfulKeys } from '../../src/core/members/version.ts'
+import { doubtfulCounts } from '../../src/core/members/members.ts'
 import { restoreBackup } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -19,7 +18,7 @@ async function sell(at: Shop, times: number): Promise<void> {
 
 /** Resolves to the count, or to `doubt` if a person is told not to trust it. */
 async function shown(at: Shop) {
-  return doubtfulKeys(versionIn(await at.entry())).includes('left') ? 'doubt' : at.left()
+  return doubtfulCounts(await at.entry()).includes('left') ? 'doubt' : at.left()
 }
 
 async function settled(...shops: Shop[]) {

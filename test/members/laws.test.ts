@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compare, compareVersions, type Entry, stampOf } from '../../src/core/entry.ts'
+import { joinPaged } from '../../src/core/members/encoding/paged.ts'
+import { ledgerIn } from '../../src/core/members/encoding/pages.ts'
 import {
   joinEntries,
   membersFault,
   mergedEntry,
   versionIn,
 } from '../../src/core/members/entries.ts'
-import { ledgerIn } from '../../src/core/members/encoding/pages.ts'
-import { join } from '../../src/core/members/version.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { PATH, type Shop, shop, Till } from './shop.ts'
 
@@ -173,7 +173,7 @@ law(
   ({ ever }) => {
     for (const [a, b, c] of triples(ever)) {
       const stored = joined(joined(a, b), c)
-      const unpacked = [a, b, c].map(versionIn).reduce((x, y) => join(x, y))
+      const unpacked = [a, b, c].map(versionIn).reduce((x, y) => joinPaged(x, y))
       expect(contents(mergedEntry(PATH, unpacked, stampOf(stored)))).toEqual(contents(stored))
       expect(membersFault(stored)).toBeUndefined()
       for (const part of [a, b, c]) expect(compareVersions(stored, part, hash)).not.toBe(-1)

@@ -1,13 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { foldIfFull, KEPT_ROWS } from '../../src/core/members/encoding/paged.ts'
+import { ledgerIn, pagesOf, rowWith } from '../../src/core/members/encoding/pages.ts'
 import { inFormat4, versionIn } from '../../src/core/members/entries.ts'
 import { type AdditionRow, sumsOf } from '../../src/core/members/rule/ledger.ts'
-import {
-  foldIfFull,
-  KEPT_ROWS,
-  ledgerIn,
-  pagesOf,
-  rowWith,
-} from '../../src/core/members/encoding/pages.ts'
 import { State } from '../../src/state/state.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import { Loop, loopNode } from '../sync/loop.ts'

@@ -1,14 +1,7 @@
 import { expect, test } from 'vitest'
 import { pack, type Packable } from '../../src/core/codec.ts'
 import { type Entry, sizeOf } from '../../src/core/entry.ts'
-import {
-  amountOf,
-  amountText,
-  boundedAmountOf,
-  ONE,
-  plus,
-} from '../../src/core/members/rule/amount.ts'
-import { edited, floorFor, hasWrite } from '../../src/core/members/edit.ts'
+import { applyPaged, plain } from '../../src/core/members/encoding/paged.ts'
 import {
   joinEntries,
   membersFault,
@@ -19,18 +12,26 @@ import {
   wholeStamp,
 } from '../../src/core/members/entries.ts'
 import { lossOf, ownLossOf } from '../../src/core/members/loss.ts'
-import { restampedVersion } from '../../src/core/members/restamp.ts'
-import { ledgerIn } from '../../src/core/members/encoding/pages.ts'
+import {
+  amountOf,
+  amountText,
+  boundedAmountOf,
+  ONE,
+  plus,
+} from '../../src/core/members/rule/amount.ts'
+import { floorFor } from '../../src/core/members/rule/changes.ts'
+import { restampedVersion } from '../../src/core/members/rule/restamp.ts'
 import {
   isLaterCopy,
+  mergeOldSteps,
   type Signature,
   type Step,
   sumOf,
   type Tally,
-  mergeOldSteps,
 } from '../../src/core/members/rule/tally.ts'
 import { MemberTree } from '../../src/core/members/rule/tree.ts'
-import { lastWrite, type Version } from '../../src/core/members/version.ts'
+import { lastWrite } from '../../src/core/members/rule/writes.ts'
+import { hasWrite } from '../../src/core/members/writing.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
 const { hash } = new VirtualEnv()
@@ -51,8 +52,8 @@ function changed(entry: Entry, by: string | Signature, stamp: bigint, changes: o
       added.push([key, change])
     }
   }
-  const editor = { stamp, author, source, serial: stamp, id: stamp, horizon: 0n }
-  const version = edited(versionIn(entry), { set, added, object: tree.text }, editor)
+  const editor = { stamp, author, source, serial: stamp, id: stamp }
+  const version = applyPaged(versionIn(entry), { set, added, object: tree.text }, editor)
   return mergedEntry('a', version, lastWrite(version).stamp)
 }
 
@@ -228,8 +229,8 @@ test.each([
     300n,
     { n: ONE },
   )
-  const { whole, members, pages }: Version = restampedVersion(versionIn(entry), floor, right)
-  const added = ledgerIn(pages).rows.map(({ stamp }) => stamp)
+  const { whole, members, ledger } = restampedVersion(plain(versionIn(entry)), floor, right)
+  const added = ledger.rows.map(({ stamp }) => stamp)
   expect([whole.created, whole.stamp, members.get('m')!.assignment!.stamp, ...added]).toEqual(
     expected,
   )
@@ -246,7 +247,11 @@ test.each([
 ])(
   'a clock correction leaves a creation at %d no later than its whole write',
   (created, expected) => {
-    const { whole } = restampedVersion(versionIn({ ...BASE, created, updated: 100n }), 20n, 50n)
+    const { whole } = restampedVersion(
+      plain(versionIn({ ...BASE, created, updated: 100n })),
+      20n,
+      50n,
+    )
     expect([whole.created, whole.stamp]).toEqual([expected, 50n])
   },
 )

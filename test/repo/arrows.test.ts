@@ -95,6 +95,19 @@ test('the dashboard reaches a node only as its clients do', () => {
   expect(new Set(doors)).toEqual(new Set(['src/client.ts']))
 })
 
+test('merging is entered by one door, and its rule knows no bytes', () => {
+  const folder = 'src/core/members/'
+  const mayImport = (path: string, target: string): boolean => {
+    if (!path.startsWith('src/') || !target.startsWith(folder)) return true
+    if (path.startsWith(`${folder}rule/`)) return target.startsWith(`${folder}rule/`)
+    return path.startsWith(folder) || target === `${folder}members.ts`
+  }
+  const strays = [...graph].flatMap(([path, { files }]) =>
+    files.flatMap((target) => (mayImport(path, target) ? [] : `${path} imports ${target}`)),
+  )
+  expect(strays).toEqual([])
+})
+
 test('what is published imports only packages it depends on', () => {
   const { dependencies, devDependencies, peerDependencies } = packageFile()
   const missing: string[] = []

@@ -3,39 +3,25 @@ import { crc32 } from '../crc32.ts'
 import { compareVersions, type Entry, type Hash, stampOf } from '../entry.ts'
 import { messageOf } from '../errors.ts'
 import { isFormat4, packHead, pagesIn, unpackMembers } from './encoding/head.ts'
-import { isSame } from './edit.ts'
-import { packFormat4, unpackFormat4, withoutCopies } from './format-4/codec.ts'
+import { joinPaged, type Version } from './encoding/paged.ts'
+import { assertPages, checksumOf, concatenated, NO_PAGES } from './encoding/pages.ts'
+import { packFormat4, unpackFormat4 } from './format-4/codec.ts'
+import { withoutFormat4Duplicates } from './format-4/copies.ts'
+import { isSame } from './rule/changes.ts'
 import type { Ledger } from './rule/ledger.ts'
-import { assertPages, checksumOf, NO_PAGES, withHead } from './encoding/pages.ts'
 import { isObject } from './rule/tree.ts'
-import { dataOf, join, lastWrite, type Member, type Version } from './version.ts'
+import { lastWrite, type Member } from './rule/writes.ts'
 
 // An entry with members is an ordinary version too: it has the data that readers see, a stamp above all that went into
 // that, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** The most members that local writes may change since the whole write, and the most bytes besides rows. */
-export const MAX_CHANGED_MEMBERS = 1024
-export const MAX_MEMBERS_BYTES = 256 * 1024
-
 /** The most bytes of members after a merge. A larger one leaves a flat copy. */
 export const MAX_MERGED_BYTES = 4 * 1024 * 1024
-
-/** The bytes of members from which a node of format 4 keeps few steps, and those that it refuses. */
-const FORMAT_4_BYTES = { crowded: 64 * 1024, most: 1024 * 1024 }
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
 const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
-
-/** The versions that were last used, newest first. A write or a merge asks for the same few many times. */
-const recent: (readonly [Entry, Entry['members'], Version])[] = []
-const MAX_RECENT = 4
-
-function remember(entry: Entry, version: Version): Version {
-  if (recent.unshift([entry, entry.members, version]) > MAX_RECENT) recent.pop()
-  return version
-}
 
 /** Decodes an entry into its last whole write and the changes since. */
 export function versionIn(entry: Entry): Version {
@@ -45,10 +31,7 @@ export function versionIn(entry: Entry): Version {
     const whole = { created, stamp: stampOf(entry), author: { origin, by, via }, instead }
     return { whole, members: NO_MEMBERS, pages: NO_PAGES, object }
   }
-  const found = recent.find((each) => each[0] === entry && each[1] === members)
-  return (
-    found?.[2] ?? remember(entry, isFormat4(entry) ? unpackFormat4(entry) : unpackMembers(entry))
-  )
+  return isFormat4(entry) ? unpackFormat4(entry) : unpackMembers(entry)
 }
 
 /**
@@ -57,19 +40,18 @@ export function versionIn(entry: Entry): Version {
  * @param salt tells entries apart whose members are equal
  */
 export function mergedEntry(path: string, version: Version, least: bigint, salt = 0): Entry {
-  const [data, last] = [dataOf(version), lastWrite(version)]
+  const { instead } = version.whole
+  const [data, last] = [instead === undefined ? version.object : instead, lastWrite(version)]
   const updated = data !== null && last.stamp > least ? last.stamp : least
   const head = packHead(version, updated)
   const checksum = crc32(head, checksumOf(version.pages) ^ salt)
   const origin = `merged.${(checksum >>> 1).toString(36).padStart(6, '0')}`
-  const members = withHead(head, version.pages)
+  const members = concatenated([head, version.pages])
   const kept = members.length <= MAX_MERGED_BYTES && { members }
-  const entry = withAuthor(
+  return withAuthor(
     { path, created: version.whole.created, updated, origin, data, ...kept },
     last.author,
   )
-  remember(entry, version)
-  return entry
 }
 
 /**
@@ -79,10 +61,8 @@ export function mergedEntry(path: string, version: Version, least: bigint, salt 
 export function inFormat4(entry: Entry, ledger?: Ledger): Entry {
   if (entry.members === undefined || isFormat4(entry)) return entry
   if (isWaiting(entry)) return flatCopy(entry)
-  const packed = (steps: number) => packFormat4(versionIn(entry), stampOf(entry), steps, ledger)
-  const detailed = packed(128)
-  const members = detailed.length > FORMAT_4_BYTES.crowded ? packed(2) : detailed
-  return members.length > FORMAT_4_BYTES.most ? flatCopy(entry) : { ...entry, members }
+  const members = packFormat4(versionIn(entry), stampOf(entry), ledger)
+  return members === undefined ? flatCopy(entry) : { ...entry, members }
 }
 
 export function flatCopy({ members: _, ...flat }: Entry): Entry {
@@ -111,16 +91,16 @@ export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
     if (!isWaiting(older, stampOf(newer))) return newer
   }
   if (older.members === undefined && !isWholeWrite(older, newer)) return newer
-  const own = versionIn(newer)
-  const version = join(sideOf(own, older), sideOf(versionIn(older), newer))
+  const [own, other] = [versionIn(newer), versionIn(older)]
+  const version = joinPaged(sideOf(own, older, other), sideOf(other, newer, own))
   if (version === own) return newer
   // Keep the version if it lacked only the originals of its copies. Another one would go back and forth for ever.
   if (
     isFormat4(newer) &&
     isSame(version.object, own.object) &&
-    join(own, versionIn(inFormat4(older))) === own
+    joinPaged(own, versionIn(inFormat4(older))) === own
   )
-    return { ...newer, members: withHead(packHead(version, stampOf(newer)), version.pages) }
+    return { ...newer, members: concatenated([packHead(version, stampOf(newer)), version.pages]) }
   // Hash the text too, since the order of its members depends on the order of joins.
   const salt = parseInt(hash(version.object).slice(0, 8), 16)
   const joined = mergedEntry(held.path, version, stampOf(newer) + 1n, salt)
@@ -128,13 +108,13 @@ export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
 }
 
 /** Prepares an entry's version for the join with `other`, so that no copy replaces its original. */
-function sideOf(version: Version, other: Entry): Version {
+function sideOf(version: Version, other: Entry, theirs: Version): Version {
   if (other.members === undefined) return version
   const { whole } = version
   const isFlat = whole.instead === undefined && isMergedOrigin(whole.author.origin)
-  const yields = isFlat && wholeStamp(other) < whole.stamp && whole.stamp <= stampOf(other)
+  const yields = isFlat && theirs.whole.stamp < whole.stamp && whole.stamp <= stampOf(other)
   const side = yields ? { ...version, whole: { ...whole, stamp: -1n } } : version
-  return isFormat4(other) ? side : withoutCopies(side, versionIn(other))
+  return withoutFormat4Duplicates(side, theirs, isFormat4(other))
 }
 
 function isFlatCopy(copy: Entry, of: Entry): boolean {
@@ -168,18 +148,15 @@ export function stampOrigin(entry: Entry): string {
   return stamp === stampOf(entry) ? author.origin : entry.origin
 }
 
-/** The entries whose merge metadata is known to be valid. */
-const checked = new WeakSet<Entry>()
-
 /** Returns why a received entry's per-field merge metadata is invalid; undefined if it is valid. */
 export function membersFault(entry: Entry): string | undefined {
-  if (entry.members === undefined || checked.has(entry)) return undefined
+  if (entry.members === undefined) return undefined
   if (entry.members.length > MAX_MERGED_BYTES) return 'its members are too large'
   try {
     if (lastWrite(versionIn(entry)).stamp > stampOf(entry) && entry.data !== null)
       return 'its members are newer than it is'
     assertPages(pagesIn(entry))
-    return void checked.add(entry)
+    return undefined
   } catch (error) {
     return messageOf(error)
   }

@@ -1,19 +1,14 @@
 import type { Entry } from '../entry.ts'
-import { isSame } from './edit.ts'
+import { plain, type Version } from './encoding/paged.ts'
+import { ledgerIn, talliesIn } from './encoding/pages.ts'
 import { isMergedOrigin, versionIn } from './entries.ts'
 import { NESTED } from './format-4/codec.ts'
-import { folded } from './rule/ledger.ts'
-import { ledgerIn, talliesIn } from './encoding/pages.ts'
+import { isSame } from './rule/changes.ts'
+import { intoTallies } from './rule/ledger.ts'
 import type { Signature } from './rule/tally.ts'
 import { MemberTree, namesOf } from './rule/tree.ts'
-import {
-  withoutAdditions,
-  compareWholes,
-  countedKeys,
-  lastWrite,
-  lastAssignment,
-  type Version,
-} from './version.ts'
+import { withoutAdditions } from './rule/version.ts'
+import { compareWholes, countedKeys, lastAssignment, lastWrite } from './rule/writes.ts'
 
 /** Describes the data that an entry's version lost when it was merged with a concurrent write. */
 export interface Loss {
@@ -46,7 +41,7 @@ function overwritten(before: Version, after: Version): string[] {
     return isKnown ? [] : key
   })
   if (keys.length === 0) return keys
-  const [old, values] = [withoutAdditions(before), withoutAdditions(after)]
+  const [old, values] = [withoutAdditions(plain(before)), withoutAdditions(plain(after))]
   return keys.filter((key) => !isSame(old.get(key), values.get(key), before.object))
 }
 
@@ -95,18 +90,20 @@ function writtenBack(
   isOwn: (author: Signature) => boolean,
 ): string[] {
   if (before.pages.length === 0 || compareWholes(before.whole, after.whole) >= 0) return []
-  const [old, values] = [withoutAdditions(before), withoutAdditions(after)]
+  const [old, values] = [withoutAdditions(plain(before)), withoutAdditions(plain(after))]
   const isKept = (key: string) => isSame(old.get(key), values.get(key) ?? '0', after.object)
   const filled = new MemberTree(values.text)
   for (const key of countedKeys(before)) filled.add(key, 0n)
   if (after.whole.instead === undefined && isSame(old.text, filled.text, after.object)) return []
-  return folded(ledgerIn(before.pages), Infinity).tallies.flatMap(({ member, author, steps }) => {
-    const isErased = steps.some(([stamp, amount]) => stamp <= after.whole.stamp && amount !== 0n)
-    return isErased &&
-      isOwn(author) &&
-      lastAssignment(after, member) === after.whole &&
-      isKept(member)
-      ? member
-      : []
-  })
+  return intoTallies(ledgerIn(before.pages), Infinity).tallies.flatMap(
+    ({ member, author, steps }) => {
+      const isErased = steps.some(([stamp, amount]) => stamp <= after.whole.stamp && amount !== 0n)
+      return isErased &&
+        isOwn(author) &&
+        lastAssignment(after, member) === after.whole &&
+        isKept(member)
+        ? member
+        : []
+    },
+  )
 }

@@ -1,53 +1,11 @@
-// The one door to merging and counts. No other file of `src` imports from this folder.
+// The one door to merging and counts: no other file of `src` imports from this folder. Begin at README.md.
 
-export {
-  type Changes,
-  changesOf,
-  countStanding,
-  edited,
-  type Editor,
-  floorFor,
-  hasWrite,
-  isSame,
-  leavesOf,
-} from './edit.ts'
-export { pagesIn, withoutPages } from './encoding/head.ts'
-export {
-  assertPages,
-  checksumOf,
-  commonLength,
-  concatenated,
-  haveSameTallies,
-  idRangesIn,
-  ledgerIn,
-  NO_PAGES,
-  type Pages,
-  pagesOf,
-  rowWith,
-  startsOf,
-  talliesIn,
-  tallyBytes,
-} from './encoding/pages.ts'
-export {
-  flatCopy,
-  inFormat4,
-  isMergedOrigin,
-  isWaiting,
-  joinEntries,
-  MAX_CHANGED_MEMBERS,
-  MAX_MEMBERS_BYTES,
-  MAX_MERGED_BYTES,
-  membersFault,
-  mergedEntry,
-  stampOrigin,
-  versionIn,
-  wholeOrigin,
-  wholeStamp,
-} from './entries.ts'
-export { sharedTuple } from './format-4/shared-tuple.ts'
-export { inexactAfter, lossOf, ownLossOf } from './loss.ts'
-export { foldBetween, recounted } from './recount.ts'
-export { restampedVersion } from './restamp.ts'
+// Merge what a peer sent, and tell what lost.
+export { joinEntries, membersFault } from './entries.ts'
+export { lossOf, ownLossOf } from './loss.ts'
+
+// Write single members.
+export { checkedAmounts, type Excess, Room } from './limits.ts'
 export {
   type Amounts,
   amountsIn,
@@ -55,29 +13,40 @@ export {
   type Edit,
   MAX_MEMBER_DEPTH,
 } from './rule/addition.ts'
-export { amountText, ONE } from './rule/amount.ts'
-export { idRangesAround } from './rule/id-ranges.ts'
+export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
+
+// Keep counts exact: recount after a late stocktake, and find retries.
+export { withVoidedRows } from './duplicates.ts'
+export { type EntryChange, foldIn, recountedMembers } from './recount.ts'
+export { commonLength, ledgerIn, rowWith } from './encoding/pages.ts'
+export { amountText } from './rule/amount.ts'
+export { type AdditionRow, amountsOf, authorOf, isKeyed, isVoid } from './rule/ledger.ts'
+
+// Ask about an entry.
 export {
-  type AdditionRow,
-  amountsOf,
-  authorOf,
-  FIRST_ROW_SLOT,
-  isKeyed,
-  isVoid,
-  type Ledger,
-} from './rule/ledger.ts'
-export { dotted, isObject, MemberTree, namesOf, valuesOf, wayTo } from './rule/tree.ts'
+  isMergedOrigin,
+  isWaiting,
+  stampOrigin,
+  versionIn,
+  wholeOrigin,
+  wholeStamp,
+} from './entries.ts'
+export { doubtfulCounts, lastWriteIn } from './reading.ts'
+export { countedKeys, lastChange } from './rule/writes.ts'
+
+// Read JSON member by member.
+export { isSame, leavesOf } from './rule/changes.ts'
+export { dotted, isObject, MemberTree, valuesOf } from './rule/tree.ts'
+
+// Store or send a ledger in parts, or for an earlier release.
+export { pagesIn, withoutPages } from './encoding/head.ts'
 export {
-  countedKeys,
-  doubtfulKeys,
-  inDoubt,
-  lastAssignment,
-  lastChange,
-  lastWrite,
-  latestWithin,
-  newestOf,
-  type Stamped,
-  type Version,
-  withoutAdditions,
-  withVoided,
-} from './version.ts'
+  assertPages,
+  checksumOf,
+  concatenated,
+  NO_PAGES,
+  type Pages,
+  startsOf,
+} from './encoding/pages.ts'
+export { flatCopy, inFormat4, MAX_MERGED_BYTES } from './entries.ts'
+export { SharedTuples } from './format-4/shared-tuple.ts'

@@ -1,23 +1,70 @@
-import { folded, isVoid, type Ledger, union } from './rule/ledger.ts'
-import { ledgerIn, ledgerUpTo, pagesOf, talliesIn, idRangesIn } from './encoding/pages.ts'
+import { type Entry, stampOf } from '../entry.ts'
+import { pagesIn } from './encoding/head.ts'
+import type { Version } from './encoding/paged.ts'
+import {
+  haveSameTallies,
+  idRangesIn,
+  ledgerIn,
+  ledgerUpTo,
+  type Pages,
+  pagesOf,
+  talliesIn,
+} from './encoding/pages.ts'
+import { mergedEntry, versionIn } from './entries.ts'
+import { intoTallies, isVoid, type Ledger, NO_LEDGER, union } from './rule/ledger.ts'
 import {
   above,
   keyOfTally,
   lastStamp,
+  mergeOldSteps,
   sumOf,
   type Tally,
   tallyKey,
-  mergeOldSteps,
 } from './rule/tally.ts'
-import { withoutAdditions, lastAssignment, type Version } from './version.ts'
+import { withoutAdditions } from './rule/version.ts'
+import { lastAssignment } from './rule/writes.ts'
 
 // A tally can't tell which of its additions came after a stocktake that arrives late. The node that accepted them can:
 // it keeps the rows of each fold, with the tallies that they went into. So the folds of a tally form a chain.
 
-const NOTHING: Ledger = { tallies: [], rows: [] }
+/** A change of an entry. */
+export interface EntryChange {
+  readonly before: Entry | undefined
+  readonly entry: Entry
+}
+
+/** Returns the fold to keep if a change has folded rows of this node from after the horizon. */
+export function foldIn(change: EntryChange, nodeId: string, horizon: bigint): Pages | undefined {
+  if (change.before === undefined || ownTalliesAfter(change, nodeId).length === 0) return undefined
+  const fold = foldBetween(versionIn(change.before), versionIn(change.entry), nodeId)
+  return fold.rows.some(({ serial }) => serial >= horizon) ? pagesOf(fold) : undefined
+}
+
+/**
+ * Returns the changed entry, with the tallies of this node recounted that a late stocktake has made inexact.
+ * @param folds reads those of the entry, newest first
+ */
+export async function recountedMembers(
+  change: EntryChange,
+  nodeId: string,
+  folds: () => AsyncIterable<Pages>,
+): Promise<Entry> {
+  const { entry } = change
+  const inexact = ownTalliesAfter(change, nodeId).filter(({ isInexact }) => isInexact)
+  if (inexact.length === 0) return entry
+  const version = versionIn(entry)
+  const next = await recounted(version, inexact, folds())
+  return next === version ? entry : mergedEntry(entry.path, next, stampOf(entry) + 1n)
+}
+
+/** Lists the tallies of this node, if any tally has changed. */
+function ownTalliesAfter({ before, entry }: EntryChange, nodeId: string): Tally[] {
+  if (before && haveSameTallies(pagesIn(before), pagesIn(entry))) return []
+  return talliesIn(pagesIn(entry)).filter(({ author }) => author.origin === nodeId)
+}
 
 /** Returns the rows of a node that `after` has folded, and their tallies as they were `before`. */
-export function foldBetween(before: Version, after: Version, nodeId: string): Ledger {
+function foldBetween(before: Version, after: Version, nodeId: string): Ledger {
   const own = byKey(talliesIn(after.pages).filter(({ author }) => author.origin === nodeId))
   const reach = [...own.values()].reduce((most, { serial }) => (serial > most ? serial : most), 0n)
   const old = ledgerUpTo(before.pages, reach)
@@ -30,7 +77,7 @@ export function foldBetween(before: Version, after: Version, nodeId: string): Le
   }
   // Leave a gap in the chain if the peer that folded knew more of these rows, as after a disk was put back.
   const floorOf = (member: string) => lastAssignment(after, member).stamp
-  const addsUp = folded(union(fold, NOTHING, floorOf), Infinity).tallies.every((tally) => {
+  const addsUp = intoTallies(union(fold, NO_LEDGER, floorOf), Infinity).tallies.every((tally) => {
     const real = own.get(keyOfTally(tally)) ?? tally
     return (
       real.isInexact === true ||
@@ -41,23 +88,24 @@ export function foldBetween(before: Version, after: Version, nodeId: string): Le
   const wasVoided = idRangesIn(after.pages).some(({ source, voided }) =>
     rows.some((row) => row.serial === voided && row.source === source && !isVoid(row)),
   )
-  return addsUp && !wasVoided ? fold : NOTHING
+  return addsUp && !wasVoided ? fold : NO_LEDGER
 }
 
 /**
  * Makes inexact tallies of a version exact again. Leaves those whose chain has a gap.
  * @param folds those of the entry, newest first
  */
-export async function recounted(
+async function recounted(
   version: Version,
   inexact: readonly Tally[],
-  folds: AsyncIterable<Ledger>,
+  folds: AsyncIterable<Pages>,
 ): Promise<Version> {
   const chains = new Set(inexact.map((rest) => ({ rest, found: emptied(rest) })))
   const exact = new Map<string, Tally>()
-  for await (const { tallies, rows } of folds) {
+  for await (const fold of folds) {
+    const { tallies, rows } = ledgerIn(fold)
     const earlier = byKey(tallies)
-    const parts = byKey(folded({ tallies: [], rows }, Infinity, Infinity).tallies)
+    const parts = byKey(intoTallies({ tallies: [], rows }, Infinity, Infinity).tallies)
     for (const chain of chains) {
       const key = keyOfTally(chain.rest)
       const [start, part] = [earlier.get(key), parts.get(key)]
@@ -97,7 +145,7 @@ function byKey(tallies: readonly Tally[]): Map<string, Tally> {
 function withTallies(version: Version, exact: ReadonlyMap<string, Tally>): Version {
   const ledger = ledgerIn(version.pages)
   const tallies = ledger.tallies.map((tally) => exact.get(keyOfTally(tally)) ?? tally)
-  const tree = withoutAdditions(version, { tallies: ledger.tallies, rows: [] })
+  const tree = withoutAdditions({ ...version, ledger: { tallies: ledger.tallies, rows: [] } })
   for (const { member, steps } of tallies) tree.add(member, sumOf(steps))
   return { ...version, pages: pagesOf({ ...ledger, tallies }), object: tree.text }
 }

@@ -1,6 +1,6 @@
 import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { lastWrite, versionIn } from '../../core/members/members.ts'
+import { lastWriteIn } from '../../core/members/members.ts'
 import { storedHashes } from '../rules/read-filter.ts'
 
 /** The prefix that marks a write's origin (its writer id) as a client. Other writers' ids never have it. */
@@ -33,7 +33,7 @@ export class Versions {
 
   /** Returns the id of the node or client that last wrote the entry. A client's id is secret, so it is hashed. */
   writerOf(entry: Entry): string {
-    return this.shownOrigin(lastWrite(versionIn(entry)).author.origin)
+    return this.shownOrigin(lastWriteIn(entry).author.origin)
   }
 
   /** Returns a writer's id in a form safe to show to readers. Client ids are secret, so they are hashed. */

@@ -10,11 +10,9 @@ import {
   isVoid,
   leavesOf,
   ledgerIn,
-  mergedEntry,
   pagesIn,
   rowWith,
-  versionIn,
-  withVoided,
+  withVoidedRows,
 } from '../../core/members/members.ts'
 import type { Write } from '../entry-store.ts'
 import { noteKey } from '../layout.ts'
@@ -94,7 +92,7 @@ export class IdempotencyKeys {
       else if (row.serial > first.serial && !isVoid(row)) repeats.push(row)
     })
     if (repeats.length === 0) return offered
-    return mergedEntry(offered.path, withVoided(versionIn(offered), repeats), stampOf(offered) + 1n)
+    return withVoidedRows(offered, repeats)
   }
 
   get #horizon(): bigint {

@@ -1,5 +1,5 @@
 import { pack, readEntry, readText, readTuple, unpack } from '../../core/codec.ts'
-import { sharedTuple } from '../../core/members/members.ts'
+import { SharedTuples } from '../../core/members/members.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { KIND, prefixRange, withheldKey } from '../layout.ts'
 import type { Store, Withheld } from '../store.ts'
@@ -60,7 +60,7 @@ export async function withheldPage(
 }
 
 export function withheldOp({ entry, peer }: Withheld): EngineOp {
-  return { key: withheldKey(entry.path), value: pack([sharedTuple(entry), peer]) }
+  return { key: withheldKey(entry.path), value: pack([new SharedTuples().of(entry), peer]) }
 }
 
 export function unpackWithheld(bytes: Uint8Array): Withheld {

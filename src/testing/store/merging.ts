@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { compareVersions, type Entry } from '../../core/entry.ts'
-import { ONE } from '../../core/members/members.ts'
+import { amountsIn } from '../../core/members/members.ts'
 import type { Write } from '../../store/store.ts'
 import { VirtualEnv } from '../env.ts'
 import {
@@ -83,7 +83,7 @@ function lastWriteWins(test: Test): void {
 function members(test: Test): void {
   const sale: Write = {
     path: 'a',
-    edit: () => new Map([['left', -ONE]]),
+    edit: () => amountsIn('{"left":-1}'),
     decide: (seen) => `{"left":${(JSON.parse(seen!.data!) as { left: number }).left - 1}}`,
   }
 

@@ -3,7 +3,8 @@ import { type Entry, stampOf } from '../../entry.ts'
 import { FieldReader, FieldWriter, invalid, readJson, readKey } from './fields.ts'
 import { concatenated, NO_PAGES, type Pages } from './pages.ts'
 import { isObject } from '../rule/tree.ts'
-import type { Member, Version } from '../version.ts'
+import type { Member } from '../rule/writes.ts'
+import type { Version } from './paged.ts'
 
 // `Entry.members` holds what merging needs besides the data that readers see:
 //

@@ -10,23 +10,23 @@ import {
   unpack,
 } from '../../codec.ts'
 import { crc32 } from '../../crc32.ts'
-import { checkedStamp, FieldReader, FieldWriter, invalid, readKey, short } from './fields.ts'
+import { type AdditionRow, authorOf, type IdRange, type Ledger } from '../rule/ledger.ts'
+import type { Tally } from '../rule/tally.ts'
 import {
-  amountsOf,
-  authorOf,
-  folded,
-  type Ledger,
-  type AdditionRow,
-  type IdRange,
-} from '../rule/ledger.ts'
-import { sourceOf, type Tally } from '../rule/tally.ts'
-import { joinIdRanges, idRangesOf } from '../rule/id-ranges.ts'
+  checkedStamp,
+  FieldReader,
+  FieldWriter,
+  invalid,
+  readAmount,
+  readKey,
+  short,
+} from './fields.ts'
 
 // A ledger is stored as pages. The first has the tallies, and each other one up to 16 rows:
 //
 //   page      length of the body (4 bytes), body, CRC-32 of all bodies so far (4 bytes)
-//   tallies   [authors, idRanges, [member, tally, is summed, is inexact, is copy]…]
-//   idRanges    the bytes of [[source, sender, serial, voided, first, last]…], which few readers need
+//   tallies   [authors, id ranges, [member, tally, is summed, is inexact, is copy]…]
+//   id ranges the bytes of [[source, sender, serial, voided, first, last]…], which few readers need
 //   rows      [texts, [serial minus the one before, serial minus stamp, id, source, writer, members, amounts]…]
 //
 // An addition changes only the last page. Merges and links skip the pages that both sides have.
@@ -35,17 +35,7 @@ export type Pages = Uint8Array
 
 export const NO_PAGES: Pages = new Uint8Array()
 
-const PAGE_ROWS = 16
-
-/** The newest rows that a ledger keeps, unless they are behind the horizon or take more than {@link KEPT_BYTES}. */
-export const KEPT_ROWS = 5000
-const KEPT_BYTES = 384 * 1024
-
-/** The newest rows that stay however old they seem, since a clock may be wrong. */
-const LEAST_ROWS = 256
-
-/** Rows fold once there are this many times as many as are kept. Each fold sends the whole ledger to all peers. */
-const SLACK = 1.25
+export const PAGE_ROWS = 16
 
 const ROW_SOURCE = /^\S+ [1-9]\d{9}$/
 
@@ -117,7 +107,7 @@ export function haveSameTallies(a: Pages, b: Pages): boolean {
 export function idRangesIn(pages: Pages): IdRange[] {
   if (pages.length === 0) return []
   const [, bytes] = readTuple(unpack(bodyAt(pages, 0)), 'tallies')
-  return readTuple(unpack(readBytes(bytes, 'idRanges')), 'idRanges').map((tuple) => {
+  return readTuple(unpack(readBytes(bytes, 'id ranges')), 'id ranges').map((tuple) => {
     const [source, sender, serial, voided, first, last] = readTuple(tuple, 'range')
     const stamp = (value: unknown) => checkedStamp(readStamp(value, 'stamp'))
     return {
@@ -135,7 +125,7 @@ function idRangeTuple({ source, sender, serial, voided, first, last }: IdRange):
   return [source, sender, serial, voided || 0, first, last]
 }
 
-function rowsAt(pages: Pages, at: number): AdditionRow[] {
+export function rowsAt(pages: Pages, at: number): AdditionRow[] {
   const [table, ...tuples] = readTuple(unpack(bodyAt(pages, at)), 'rows')
   const texts = readTuple(table, 'texts')
   const text = (number: unknown) => readText(texts[readCount(number, 'text')], 'text')
@@ -171,16 +161,10 @@ export function ledgerUpTo(pages: Pages, serial: bigint): Ledger {
   return ledgerIn(pages.subarray(0, end))
 }
 
-/** The room that new pages leave for the head of their entry. Copies of the ledger are the largest cost of an addition. */
-const HEADROOM = new Uint8Array(192)
-
-/** The pages that were encoded last, while their room is unused. */
-let roomy: Pages | undefined
-
 /** Encodes a ledger, or the rows that follow the pages `before`. */
 export function pagesOf({ tallies, idRanges = [], rows }: Ledger, before = NO_PAGES): Pages {
   if (tallies.length + rows.length === 0) return before
-  const parts = [HEADROOM, before]
+  const parts = [before]
   let checksum = checksumOf(before)
   const add = (tuple: Packable): void => {
     const body = pack(tuple)
@@ -201,16 +185,7 @@ export function pagesOf({ tallies, idRanges = [], rows }: Ledger, before = NO_PA
     ])
   }
   for (let at = 0; at < rows.length; at += PAGE_ROWS) add(rowsTuple(rows.slice(at, at + PAGE_ROWS)))
-  return (roomy = concatenated(parts).subarray(HEADROOM.length))
-}
-
-/** Puts a head before pages, and copies those only if there is no room for it. */
-export function withHead(head: Uint8Array, pages: Pages): Uint8Array {
-  if (pages !== roomy || head.length > HEADROOM.length) return concatenated([head, pages])
-  roomy = undefined
-  const all = new Uint8Array(pages.buffer, HEADROOM.length - head.length)
-  all.set(head)
-  return all
+  return concatenated(parts)
 }
 
 function rowsTuple(rows: readonly AdditionRow[]): Packable {
@@ -227,62 +202,6 @@ function rowsTuple(rows: readonly AdditionRow[]): Packable {
     number(row.amounts),
   ])
   return [texts, ...tuples]
-}
-
-/** The last page of a ledger, and the serial number that the next row of a source must exceed. */
-interface End {
-  readonly pages: Pages
-  readonly source: string
-  readonly start: number
-  readonly rows: readonly AdditionRow[]
-  readonly last: bigint
-}
-
-/** The end of the ledger that grew last. A hot count would decode it for each addition. */
-let lastEnd: End | undefined
-
-function endOf(pages: Pages, source: string): End {
-  if (lastEnd?.pages === pages && lastEnd.source === source) return lastEnd
-  const start = startsOf(pages).at(-1) || pages.length
-  const { rows } = ledgerIn(pages, start)
-  let last = rows.at(-1)?.serial ?? 0n
-  for (const tally of talliesIn(pages))
-    if (tally.serial > last && sourceOf(tally) === source) last = tally.serial
-  return { pages, source, start, rows, last }
-}
-
-/**
- * Adds a row at the end, and raises its serial number if that is needed.
- * @param horizon the time before which rows may fold
- */
-export function appended(pages: Pages, row: AdditionRow, horizon: bigint): Pages {
-  const { start, rows, last } = endOf(pages, row.source)
-  // Step by a part of the time, or a node whose disk was put back would use a number again.
-  const serial = row.serial > last ? row.serial : last + 1n + (row.serial % 65_521n)
-  const more = [...rows, { ...row, serial }]
-  const longer = pagesOf({ tallies: [], rows: more }, pages.subarray(0, start))
-  if (start > 0 && more.length <= PAGE_ROWS)
-    lastEnd = { pages: longer, source: row.source, start, rows: more, last: serial }
-  return rows.length === PAGE_ROWS || longer.length > KEPT_BYTES
-    ? foldIfFull(longer, horizon)
-    : longer
-}
-
-/** Folds the oldest rows if there are too many, or if enough of them are older than `horizon`. */
-export function foldIfFull(pages: Pages, horizon = 0n): Pages {
-  const starts = startsOf(pages).slice(1)
-  if (starts.length < 2) return pages
-  const sample = rowsAt(pages, starts[Math.ceil(starts.length * (1 - 1 / SLACK))]!)[0]!
-  const isLarge =
-    starts.length * PAGE_ROWS > SLACK * KEPT_ROWS || pages.length - starts[0]! > SLACK * KEPT_BYTES
-  const isOld = sample.serial < horizon && starts.length * PAGE_ROWS > SLACK * LEAST_ROWS
-  if (!isLarge && !isOld) return pages
-  const ledger = ledgerIn(pages)
-  const old = ledger.rows.slice(0, -LEAST_ROWS).findLastIndex(({ serial }) => serial < horizon) + 1
-  const heavy = PAGE_ROWS * starts.filter((at) => pages.length - at > KEPT_BYTES).length
-  const count = Math.max(old, heavy, ledger.rows.length - KEPT_ROWS)
-  const idRanges = joinIdRanges([...ledger.idRanges!, ...idRangesOf(ledger.rows.slice(0, count))])
-  return pagesOf({ idRanges, ...folded(ledger, count) })
 }
 
 /** Finds the row with an id. Looks for its bytes, which is far faster than decoding all pages. */
@@ -322,6 +241,10 @@ export function assertPages(pages: Pages, from = 0): void {
     checkedStamp(row.serial)
     checkedStamp(row.stamp)
     if (!ROW_SOURCE.test(row.source) || authorFault(authorOf(row))) invalid('an author')
-    for (const [member] of amountsOf(row)) readKey(member)
+    const amounts = row.amounts.split('\t')
+    for (const [at, member] of row.members.split('\t').entries()) {
+      readKey(member)
+      readAmount(amounts[at])
+    }
   }
 }

@@ -1,19 +1,13 @@
 import { pack, type Packable, readTuple, unpack } from '../../codec.ts'
 import { type Entry, stampOf } from '../../entry.ts'
 import { FieldReader, FieldWriter, invalid, readJson, readKey } from '../encoding/fields.ts'
-import { FIRST_ROW_SLOT, folded, sumsOf } from '../rule/ledger.ts'
-import { haveSameTallies, ledgerIn, pagesOf, talliesIn } from '../encoding/pages.ts'
-import { keyOfTally, lastStamp, sourceOf, sumOf, type Tally } from '../rule/tally.ts'
+import type { Version } from '../encoding/paged.ts'
+import { ledgerIn, pagesOf } from '../encoding/pages.ts'
+import { FIRST_ROW_SLOT, intoTallies, type Ledger } from '../rule/ledger.ts'
+import { lastStamp, sumOf, type Tally } from '../rule/tally.ts'
 import { isObject, keyOf, MemberTree, valuesOf, wayTo } from '../rule/tree.ts'
-import {
-  withoutAdditions,
-  compareWholes,
-  latestWithin,
-  type Member,
-  newestOf,
-  lastAssignment,
-  type Version,
-} from '../version.ts'
+import { withoutAdditions } from '../rule/version.ts'
+import { latestWithin, type Member, newestOf } from '../rule/writes.ts'
 
 // Converts from and to the members of data format 4, which has neither rows nor nested members:
 //
@@ -22,6 +16,9 @@ import {
 //
 // Its nodes get the rows of each source as a tally, and nested changes as an assignment of the outermost member. Those
 // are copies, and must not replace their originals when they come back, nor after their node is upgraded.
+
+/** The bytes of members from which a node of format 4 keeps few steps, and those that it refuses. */
+const BYTES = { crowded: 64 * 1024, most: 1024 * 1024 }
 
 /** The author of an assignment that stands for nested changes. */
 export const NESTED = { origin: 'merged.nested' }
@@ -52,25 +49,31 @@ export function unpackFormat4(entry: Entry): Version {
   return { whole, members, pages: pagesOf({ tallies, rows: [] }), object }
 }
 
-function lastAddition(tallies: readonly Tally[]): Member['added'] {
+export function lastAddition(tallies: readonly Tally[]): Member['added'] {
   return newestOf(tallies.map((tally) => ({ stamp: lastStamp(tally), author: tally.author })))
 }
 
-/** Encodes a version in format 4, with at most `most` steps for the rows of a source. */
-export function packFormat4(
-  version: Version,
-  stamp: bigint,
-  most: number,
-  ledger = ledgerIn(version.pages),
-): Uint8Array {
+/**
+ * Encodes a version in format 4. Returns undefined if a node of that format would refuse its size.
+ * @param ledger the version's ledger, if the caller has it
+ */
+export function packFormat4(version: Version, stamp: bigint, ledger = ledgerIn(version.pages)) {
+  const detailed = packWithSteps(version, stamp, 128, ledger)
+  const bytes =
+    detailed.length > BYTES.crowded ? packWithSteps(version, stamp, 2, ledger) : detailed
+  return bytes.length > BYTES.most ? undefined : bytes
+}
+
+/** @param most the most steps for the rows of a source */
+function packWithSteps(version: Version, stamp: bigint, most: number, ledger: Ledger): Uint8Array {
   const { whole, members } = version
   const writer = new FieldWriter(stamp)
   writer.author({ origin: whole.author.origin })
   const nested = nestedIn(version)
-  const tallies = folded(ledger, Infinity, most).tallies.filter(
+  const tallies = intoTallies(ledger, Infinity, most).tallies.filter(
     ({ member }) => !nested.has(wayTo(member)[0]!),
   )
-  const base = withoutAdditions(version, { tallies, rows: [] })
+  const base = withoutAdditions({ ...version, ledger: { tallies, rows: [] } })
   const isShown = whole.instead === undefined
   const names = isShown ? valuesOf(version.object).keys() : []
   const places = new Map(Array.from(names, (name, place) => [keyOf(name), place]))
@@ -89,60 +92,8 @@ export function packFormat4(
 }
 
 /** Maps the outermost members that have nested changes to the stamp of the latest. */
-function nestedIn(version: Version): Map<string, bigint> {
+export function nestedIn(version: Version): Map<string, bigint> {
   const latest = latestWithin(version)
   const ways = Array.from(version.members.keys(), wayTo).filter(({ length }) => length > 1)
   return new Map(ways.map(([key]) => [key!, latest.get(key!)!]))
-}
-
-/** Takes the copies of what `original` has out of a version. Only its join with `original` is whole again. */
-export function withoutCopies(version: Version, original: Version): Version {
-  const [copies, nested] = [copiedTallies(version, original), copiedMembers(version, original)]
-  if (copies.size + nested.length === 0) return version
-  const all = ledgerIn(version.pages)
-  const ledger = { ...all, tallies: all.tallies.filter((each) => !copies.has(keyOfTally(each))) }
-  const members = new Map(version.members)
-  // Let the original name the last addition, since a copy has lost its writer.
-  for (const { member: key } of all.rows.length === 0 ? all.tallies : []) {
-    const added = lastAddition(ledger.tallies.filter(({ member }) => member === key))
-    members.set(key, { ...members.get(key), added })
-  }
-  const tree = withoutAdditions(version, all)
-  if (nested.length > 0) {
-    for (const key of nested) members.delete(key)
-    const [own, base] = [new MemberTree(tree.text), withoutAdditions(original)]
-    for (const key of nested) tree.set(key, base.get(key))
-    for (const [key, { assignment }] of members) if (assignment) tree.set(key, own.get(key))
-  }
-  for (const [key, sum] of sumsOf(ledger)) tree.add(key, sum)
-  return { whole: version.whole, members, pages: pagesOf(ledger), object: tree.text }
-}
-
-/** Lists the keys of the tallies for which `original` has the rows, or more of them. */
-function copiedTallies({ pages }: Version, original: Version): Set<string> {
-  if (haveSameTallies(pages, original.pages)) return new Set()
-  const copies = talliesIn(pages).filter(({ isCopy }) => isCopy)
-  if (copies.length === 0) return new Set()
-  const { tallies, rows } = ledgerIn(original.pages)
-  const reach = new Map(rows.map(({ source, serial }) => [source, serial]))
-  const theirs = new Map(tallies.map((each) => [keyOfTally(each), each]))
-  const isCovered = (copy: Tally): boolean => {
-    const tally = theirs.get(keyOfTally(copy))
-    if (tally && tally.serial >= copy.serial) return !tally.isCopy
-    return copy.serial <= (reach.get(sourceOf(copy)) ?? -1n)
-  }
-  return new Set(copies.filter(isCovered).map(keyOfTally))
-}
-
-/** Lists the members whose assignment stands for nested changes that `original` has. */
-function copiedMembers({ whole, members }: Version, original: Version): string[] {
-  const copies = [...members].flatMap(([key, { assignment, added }]) =>
-    !added && assignment?.author.origin === NESTED.origin ? { key, stamp: assignment.stamp } : [],
-  )
-  // Under a later whole write, the copy is all that is known of the member.
-  if (copies.length === 0 || compareWholes(whole, original.whole) > 0) return []
-  const latest = nestedIn(original)
-  return copies.flatMap(({ key, stamp }) =>
-    lastAssignment(original, key).stamp < stamp && stamp <= (latest.get(key) ?? 0n) ? key : [],
-  )
 }

@@ -2,10 +2,11 @@ import { compare } from '../../entry.ts'
 import { authorOf, isKeyed, isVoid, type Ledger, type AdditionRow, type IdRange } from './ledger.ts'
 import { sourceOf } from './tally.ts'
 
-// A row loses its id when it folds, so its twin from another node can no longer be matched with it. Traces tell when
-// there may be such a twin, so that nothing counts twice in silence.
+// One addition may be accepted by two nodes: a till delivers it again, or a request is retried. The id in both rows shows
+// the duplicate. But a row loses its id when it folds. An id range remembers whose rows of which times have folded, so
+// that a possible duplicate puts the count in doubt and does not count twice in silence.
 
-/** The most idRanges that name their sender, and the most of the rest, which are one for each source. */
+/** The most ranges that name their sender, and the most of the rest, which are one for each source. */
 const MAX_RANGES = 128
 
 const ANYBODY = '*'
@@ -20,7 +21,7 @@ export function idRangesOf(rows: readonly AdditionRow[]): IdRange[] {
   })
 }
 
-/** Joins the idRanges of each source and sender, and bounds their number. */
+/** Joins the id ranges of each source and sender, and bounds their number. */
 export function joinIdRanges(idRanges: readonly IdRange[]): IdRange[] {
   const all = combined(idRanges)
   const named = new Set(all.filter(({ sender }) => sender !== ANYBODY).slice(0, MAX_RANGES))
@@ -46,7 +47,7 @@ function combined(idRanges: readonly IdRange[]): IdRange[] {
   )
 }
 
-/** Lists the idRanges that may stand for an offline client's addition. */
+/** Lists the id ranges that may stand for an offline client's addition. */
 export function idRangesAround(
   idRanges: readonly IdRange[],
   names: readonly string[],
@@ -63,19 +64,19 @@ export function doubtBetween(a: Ledger, b: Ledger): bigint {
   return higher(doubtOf(a, b), doubtOf(b, a))
 }
 
-function doubtOf(folder: Ledger, other: Ledger): bigint {
-  if (!folder.idRanges?.length) return 0n
+function doubtOf(folding: Ledger, other: Ledger): bigint {
+  if (!folding.idRanges?.length) return 0n
   const theirs = [...(other.idRanges ?? []), ...idRangesOf(other.rows)]
-  const news = unknownTo(folder, theirs)
+  const news = unknownTo(folding, theirs)
   let doubt = 0n
   for (const { source, voided, last } of theirs) {
-    const own = voided > 0n ? folder.idRanges.filter((each) => each.source === source) : []
-    // One side has found a twin, after the other had folded it.
+    const own = voided > 0n ? folding.idRanges.filter((each) => each.source === source) : []
+    // One side has found a duplicate, after the other had folded it.
     if (own.some((each) => each.serial >= voided) && own.every((each) => each.voided < voided))
       doubt = higher(doubt, last)
   }
   // A side that knew of both has compared them already.
-  for (const mine of unknownTo(other, folder.idRanges))
+  for (const mine of unknownTo(other, folding.idRanges))
     for (const each of news)
       if (mayOverlap(mine, each)) doubt = higher(doubt, lower(mine.last, each.last))
   return doubt

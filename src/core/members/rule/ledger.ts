@@ -1,6 +1,5 @@
 import { compare } from '../../entry.ts'
-import { amountText } from './amount.ts'
-import { readAmount } from '../encoding/fields.ts'
+import { amountOf, amountText } from './amount.ts'
 import {
   above,
   isLaterCopy,
@@ -55,6 +54,8 @@ export interface Ledger {
   readonly rows: readonly AdditionRow[]
 }
 
+export const NO_LEDGER: Ledger = { tallies: [], rows: [] }
+
 /** The lowest slot of a source of rows. Nodes of format 4 use those below, and 0 for offline clients. */
 export const FIRST_ROW_SLOT = 2 ** 32
 
@@ -69,7 +70,7 @@ export function amountFields(
 
 export function amountsOf(row: AdditionRow): [member: string, amount: bigint][] {
   const amounts = row.amounts.split('\t')
-  return row.members.split('\t').map((member, at) => [member, readAmount(amounts[at])])
+  return row.members.split('\t').map((member, at) => [member, amountOf(amounts[at]!)!])
 }
 
 export function writerField({ origin, via, by }: Signature): string {
@@ -104,7 +105,7 @@ export function union(a: Ledger, b: Ledger, floorOf: (member: string) => bigint)
     if (rest && (kept === undefined || isLaterCopy(rest, kept))) tallies.set(key, rest)
   }
   const rows: AdditionRow[] = []
-  for (const row of withoutRepeats([...a.rows, ...b.rows], tallies)) {
+  for (const row of withoutRepeats([...a.rows, ...b.rows])) {
     const counts = (member: string): boolean =>
       row.stamp > floorOf(member) &&
       row.serial > (tallies.get(tallyKey(row.source, member))?.serial ?? -1n)
@@ -117,7 +118,7 @@ export function union(a: Ledger, b: Ledger, floorOf: (member: string) => bigint)
 }
 
 /** Sorts rows and keeps each once. An addition that another source has too stays with amounts of 0, so that all learn of it. */
-function withoutRepeats(all: AdditionRow[], tallies: ReadonlyMap<string, Tally>): AdditionRow[] {
+function withoutRepeats(all: AdditionRow[]): AdditionRow[] {
   // Of two copies the earlier stamp wins, since it comes from correcting a fast clock.
   all.sort(
     (a, b) =>
@@ -128,7 +129,7 @@ function withoutRepeats(all: AdditionRow[], tallies: ReadonlyMap<string, Tally>)
   for (const row of all) {
     const last = rows.at(-1)
     if (last?.serial !== row.serial || last.source !== row.source) {
-      rows.push(row.id !== 0n && (ids.has(row.id) || isInTally(row, tallies)) ? voided(row) : row)
+      rows.push(row.id !== 0n && ids.has(row.id) ? voided(row) : row)
       ids.add(row.id)
     } else if (isVoid(row)) {
       rows[rows.length - 1] = voided(last)
@@ -147,19 +148,21 @@ export function isVoid({ amounts }: AdditionRow): boolean {
 }
 
 export function voided(row: AdditionRow): AdditionRow {
-  return { ...row, amounts: row.amounts.replace(/[^\t]+/g, '0') }
+  return isVoid(row) ? row : { ...row, amounts: row.amounts.replace(/[^\t]+/g, '0') }
 }
 
-/** True if a node of format 4 has accepted this addition of an offline client too. */
-function isInTally(row: AdditionRow, tallies: ReadonlyMap<string, Tally>): boolean {
-  const source = sourceOf({ author: authorOf(row), slot: 0 })
-  return row.members
-    .split('\t')
-    .some((member) => tallies.get(tallyKey(source, member))?.steps.some(([at]) => at === row.stamp))
+/** Adds a row at the end. Raises its serial number above all rows, and above the tallies of its source. */
+export function appended(ledger: Ledger, row: AdditionRow): Ledger {
+  let last = ledger.rows.at(-1)?.serial ?? 0n
+  for (const tally of ledger.tallies)
+    if (tally.serial > last && sourceOf(tally) === row.source) last = tally.serial
+  // Step by a part of the time, or a node whose disk was put back would use a number again.
+  const serial = row.serial > last ? row.serial : last + 1n + (row.serial % 65_521n)
+  return { ...ledger, rows: [...ledger.rows, { ...row, serial }] }
 }
 
 /** Moves the first `count` rows into the tallies of their sources, which keep at most `most` steps. */
-export function folded(ledger: Ledger, count: number, most?: number): Ledger {
+export function intoTallies(ledger: Ledger, count: number, most?: number): Ledger {
   const tallies = new Map(ledger.tallies.map((each) => [keyOfTally(each), each]))
   const grown = new Map<string, Tally & { serial: bigint; steps: Step[] }>()
   for (const row of ledger.rows.slice(0, count)) {

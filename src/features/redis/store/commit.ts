@@ -1,4 +1,4 @@
-import { sharedTuple } from '../../../core/members/members.ts'
+import type { SharedTuples } from '../../../core/members/members.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { EngineOp } from '../../../store/engine.ts'
 import type { StoredVersion } from '../../../store/stored-version.ts'
@@ -52,6 +52,7 @@ export interface Commit {
   readonly channel: string
   readonly commit: number
   readonly message: Buffer
+  readonly tuples: SharedTuples
 }
 
 export function countChanges(group: Group): number {
@@ -90,12 +91,12 @@ export function commitArguments(commit: Commit): Argument[] {
 }
 
 /** Adds the rows of a commit's records. Returns true if all of them are tombstones. */
-function addRecords({ group, provisional }: Commit, writes: Rows): boolean {
+function addRecords({ group, provisional, tuples }: Commit, writes: Rows): boolean {
   let storesNoData = true
   for (const [path, held] of group.records) {
     const isNew = held.seq > provisional
     const seq = isNew ? held.seq - provisional : held.seq
-    const record = packHeld(held, sharedTuple)
+    const record = packHeld(held, tuples.of)
     writes.add(isNew ? 'put' : 'release', escapePath(path), seq, record)
     if (group.replaced(path) === undefined) writes.add('index', '0', heldKey(path))
     storesNoData &&= held.entry.data === null

@@ -1,6 +1,7 @@
 import { sizeOf } from '../../../core/entry.ts'
 import type { HybridClock } from '../../../core/hlc.ts'
 import { messageOf, type SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { SharedTuples } from '../../../core/members/members.ts'
 import type { Env } from '../../../core/env.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import { GATHER_MS } from '../../../store/commit/queue.ts'
@@ -58,6 +59,7 @@ export interface CommitHost {
  * those records are unchanged.
  */
 export class Committer {
+  readonly #tuples = new SharedTuples()
   readonly #keyspace: Keyspace
   readonly #host: CommitHost
   #cache = new ClockCache<StoredVersion>(CACHE_CHARACTERS)
@@ -182,7 +184,8 @@ export class Committer {
       mark: clock.mark,
       channel: this.#keyspace.channel,
       commit,
-      message: packSteps(group, provisional),
+      message: packSteps(group, provisional, this.#tuples),
+      tuples: this.#tuples,
     }
     const given = commitArguments(staged)
     this.#sent.set(commit, undefined)

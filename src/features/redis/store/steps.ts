@@ -8,7 +8,7 @@ import {
   unpack,
 } from '../../../core/codec.ts'
 import type { Entry } from '../../../core/entry.ts'
-import { sharedTuple } from '../../../core/members/members.ts'
+import type { SharedTuples } from '../../../core/members/members.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import type { StoredVersion, Replaced } from '../../../store/stored-version.ts'
 import { readReplaced, replacedTuple } from '../../../store/layout.ts'
@@ -53,9 +53,11 @@ export function* stepsOf(group: Group, provisional: number, seq: number): Iterab
 }
 
 /** Encodes a commit's changes for publishing to other servers. Returns an empty buffer for a large commit. */
-export function packSteps(group: Group, provisional: number): Buffer {
+export function packSteps(group: Group, provisional: number, tuples: SharedTuples): Buffer {
   if (group.characters > MAX_MESSAGE_CHARACTERS) return Buffer.alloc(0)
-  return pack(Array.from(stepsOf(group, provisional, 0), packStep)) as Buffer
+  return pack(
+    Array.from(stepsOf(group, provisional, 0), (step) => packStep(step, tuples)),
+  ) as Buffer
 }
 
 export function unpackSteps(bytes: Buffer, seq: number): Step[] {
@@ -101,12 +103,13 @@ function collectedStep({ entry, seq, from }: StoredVersion): Step {
   return { collected: true, ...step }
 }
 
-function packStep({ change, old, isDeferred, replaced, release, collected }: Step): Packable {
+function packStep(step: Step, tuples: SharedTuples): Packable {
+  const { change, old, isDeferred, replaced, release, collected } = step
   const { seq, from, entry, before, after } = change
   const hidden = after !== (entry.data === null ? undefined : entry)
-  const tuple = (of: Entry | undefined) => (of === undefined ? null : sharedTuple(of))
+  const tuple = (of: Entry | undefined) => (of === undefined ? null : tuples.of(of))
   const oldPart = old !== undefined && old === before ? true : tuple(old)
   const replacedPart = replaced === undefined ? null : replacedTuple(replaced)
-  const fields = [seq, from, sharedTuple(entry), tuple(before), oldPart, replacedPart]
+  const fields = [seq, from, tuples.of(entry), tuple(before), oldPart, replacedPart]
   return [...fields, hidden, isDeferred, release, collected]
 }

@@ -1,4 +1,4 @@
-import { dotted, doubtfulKeys, versionIn } from '../../../core/members/members.ts'
+import { doubtfulCounts } from '../../../core/members/members.ts'
 import type { Logger } from '../../../server/log.ts'
 import type { Change, Commit } from '../../../store/store.ts'
 
@@ -29,7 +29,7 @@ export class Doubts {
     for (const { entry, before, after } of changes)
       if (after?.members ?? before?.members) latest.set(entry.path, after)
     for (const [path, after] of latest) {
-      const members = after?.members ? doubtfulKeys(versionIn(after)).map(dotted) : []
+      const members = after?.members ? doubtfulCounts(after) : []
       const wasNamed = this.#named.delete(path)
       if (members.length === 0) {
         if (wasNamed) this.#logger.info({ path }, 'a count is no longer in doubt')

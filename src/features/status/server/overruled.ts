@@ -1,12 +1,5 @@
-import type { Entry } from '../../../core/entry.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
-import {
-  lastWrite,
-  namesOf,
-  newestOf,
-  type Stamped,
-  versionIn,
-} from '../../../core/members/members.ts'
+import { lastWriteIn } from '../../../core/members/members.ts'
 import type { Conflict } from '../../../sync/options.ts'
 
 /** The most conflicts listed; the newest are kept. */
@@ -35,7 +28,7 @@ export class Overruled {
   }
 
   note({ winner, loser, members }: Conflict): void {
-    const [lost, won] = [writeOf(loser, members?.[0]), writeOf(winner, members?.[0])]
+    const [lost, won] = [lastWriteIn(loser, members?.[0]), lastWriteIn(winner, members?.[0])]
     const version = {
       path: loser.path,
       writtenMs: Number(lost.stamp / NS_PER_MS),
@@ -46,12 +39,4 @@ export class Overruled {
     }
     this.#named = [version, ...this.#named].slice(0, MAX_NAMED)
   }
-}
-
-/** Returns when and by whom the JSON field `member` was last set. Without `member`, describes the whole entry. */
-export function writeOf(entry: Entry, member: string | undefined): Stamped {
-  const version = versionIn(entry)
-  if (member === undefined) return lastWrite(version)
-  const within = [...version.members].filter(([key]) => namesOf(key)[0] === member)
-  return newestOf(within.map(([, { assignment }]) => assignment)) ?? version.whole
 }

@@ -3,7 +3,7 @@ import type { Entry } from '../../../../core/entry.ts'
 import { matches } from '../../../../core/path.ts'
 import type { Inspector } from '../inspector.ts'
 import type { Conflict } from '../../../../sync/options.ts'
-import { writeOf } from '../../../status/server/overruled.ts'
+import { lastWriteIn } from '../../../../core/members/members.ts'
 import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_CONFLICTS = 500
@@ -59,7 +59,7 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
 
   #logged(entry: Entry, member: string | undefined): LoggedVersion {
     const { path, created, data } = entry
-    const { stamp: updated, author } = writeOf(entry, member)
+    const { stamp: updated, author } = lastWriteIn(entry, member)
     const { by, via } = author
     // A value with a time to live must not outlive it in this log.
     const isKept =

@@ -1,7 +1,7 @@
-import { compare } from '../entry.ts'
-import { ledgerIn, pagesOf } from './encoding/pages.ts'
-import type { Step } from './rule/tally.ts'
-import { lastWrite, type Member, type Stamped, type Version } from './version.ts'
+import { compare } from '../../entry.ts'
+import type { Step } from './tally.ts'
+import type { PlainVersion } from './version.ts'
+import { lastWrite, type Member, type Stamped } from './writes.ts'
 
 /**
  * Corrects the timestamps in an entry's version after a clock error. Preserves their order, so the entry's data does
@@ -9,7 +9,11 @@ import { lastWrite, type Member, type Stamped, type Version } from './version.ts
  * @param floor only timestamps above `floor` are corrected, and they stay above it
  * @param right the correct time of the version's newest write
  */
-export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
+export function restampedVersion(
+  version: PlainVersion,
+  floor: bigint,
+  right: bigint,
+): PlainVersion {
   const shift = right - lastWrite(version).stamp
   const wrong = new Set<bigint>()
   mapStamps(version, (stamp) => {
@@ -27,8 +31,8 @@ export function restampedVersion(version: Version, floor: bigint, right: bigint)
   return mapStamps(version, (stamp) => corrected.get(stamp) ?? stamp)
 }
 
-function mapStamps(version: Version, map: (stamp: bigint) => bigint): Version {
-  const { whole, object } = version
+function mapStamps(version: PlainVersion, map: (stamp: bigint) => bigint): PlainVersion {
+  const { whole, ledger, object } = version
   const moved = <T extends Pick<Stamped, 'stamp'>>(write: T): T => ({
     ...write,
     stamp: map(write.stamp),
@@ -40,12 +44,16 @@ function mapStamps(version: Version, map: (stamp: bigint) => bigint): Version {
       added: added && moved(added),
       doubted: doubted && map(doubted),
     })
-  const ledger = ledgerIn(version.pages)
   const tallies = ledger.tallies.map((tally) => {
     return { ...tally, steps: tally.steps.map(([stamp, amount]): Step => [map(stamp), amount]) }
   })
-  const pages = pagesOf({ ...ledger, tallies, rows: ledger.rows.map(moved) })
+  const rows = ledger.rows.map(moved)
   const stamp = map(whole.stamp)
   const created = whole.created === whole.stamp || whole.created > stamp ? stamp : whole.created
-  return { whole: { ...whole, stamp, created }, members, pages, object }
+  return {
+    whole: { ...whole, stamp, created },
+    members,
+    ledger: { ...ledger, tallies, rows },
+    object,
+  }
 }

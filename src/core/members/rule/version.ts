@@ -1,0 +1,155 @@
+import { compare } from '../../entry.ts'
+import { type Changes, floorFor } from './changes.ts'
+import { doubtBetween, idRangesOf, joinIdRanges } from './id-ranges.ts'
+import {
+  type AdditionRow,
+  amountFields,
+  appended,
+  intoTallies,
+  type Ledger,
+  NO_LEDGER,
+  sumsOf,
+  union,
+  voided,
+  writerField,
+} from './ledger.ts'
+import { MemberTree } from './tree.ts'
+import {
+  countedKeys,
+  inDoubt,
+  isUnchanged,
+  joinWrites,
+  lastAssignment,
+  latestWithin,
+  type Member,
+  type Stamped,
+  type Writes,
+} from './writes.ts'
+
+// The rule: `apply` a write, `join` two versions, `fold` old rows. A version shows what would be there if all writes had
+// been made in one place, in the order of their stamps. `../README.md` works through an example.
+
+export interface PlainVersion extends Writes {
+  /** The additions that are later than the last assignment of their member. */
+  readonly ledger: Ledger
+  /**
+   * The JSON object with all changes: each member has its last assigned value, plus its sum in the ledger. While the
+   * whole write is a delete or no object, this keeps the changes for an object that may yet arrive.
+   */
+  readonly object: string
+}
+
+/** The author and stamp of a write to members, and the fields of its row if it adds. */
+export type Editor = Stamped & Pick<AdditionRow, 'source' | 'serial' | 'id'>
+
+const NEVER = 2n ** 63n
+
+/** Applies a write to a version. A write that arrives late changes no member that was set after it. */
+export function apply(held: PlainVersion, changes: Changes, editor: Editor): PlainVersion {
+  const { stamp, author, source, serial, id } = editor
+  // The latest write has made the result already, with the members in the order that its writer chose.
+  const result = stamp > floorFor(held, changes) ? changes.object : undefined
+  const version =
+    changes.set.length > 0 ? join(held, assignmentsOf(held, changes, editor), result) : held
+  const added = changes.added.filter(([key]) => stamp > lastAssignment(version, key).stamp)
+  const tree = new MemberTree(result ?? version.object)
+  const members = new Map(version.members)
+  for (const [key, amount] of added) {
+    if (result === undefined) tree.add(key, amount)
+    const { assignment, added: last, doubted } = members.get(key) ?? {}
+    if (stamp > (last?.stamp ?? 0n))
+      members.set(key, { assignment, added: { stamp, author }, doubted })
+  }
+  const writes = {
+    whole: held.whole,
+    members: new Map([...members].sort(([a], [b]) => compare(a, b))),
+  }
+  // Spell all counts in one way, as 2.5 and not 2.50, whatever a filter made of them.
+  for (const key of countedKeys(writes)) tree.add(key, 0n)
+  const row = { source, serial, stamp, id, writer: writerField(author), ...amountFields(added) }
+  const ledger = added.length > 0 ? appended(version.ledger, row) : version.ledger
+  return { ledger, object: tree.text, ...writes }
+}
+
+/** Makes the version that has only the assignments of a write. */
+function assignmentsOf(held: Writes, changes: Changes, { stamp, author }: Stamped): PlainVersion {
+  const seen = latestWithin(held, ({ assignment }) =>
+    assignment?.author.origin === author.origin ? assignment.knew : (assignment?.stamp ?? 0n),
+  )
+  const members = new Map<string, Member>()
+  for (const key of changes.set)
+    members.set(key, { assignment: { stamp, author, knew: seen.get(key) ?? 0n } })
+  return { whole: held.whole, members, ledger: NO_LEDGER, object: changes.object }
+}
+
+/**
+ * Merges two versions of an entry. The merge is commutative, associative and idempotent, but for the order of members
+ * in the text. Returns `a` itself if `b` adds nothing.
+ * @param object the merged object, if the caller has it
+ */
+export function join(a: PlainVersion, b: PlainVersion, object?: string): PlainVersion {
+  const writes = inDoubt(joinWrites(a, b), doubtBetween(a.ledger, b.ledger))
+  const ledger = joinLedgers(a.ledger, b.ledger, writes)
+  if (isUnchanged(a, writes) && isSameLedger(a.ledger, ledger)) return a
+  const { whole, members } = writes
+  if (object !== undefined) return { whole, members, ledger, object }
+  // Take each assigned value from the side whose write won, and put the sums on top.
+  const [ofA, ofB] = [withoutAdditions(a), withoutAdditions(b)]
+  const values = [...members].flatMap(([key, { assignment }]) => {
+    const winner = assignment === a.members.get(key)?.assignment ? ofA : ofB
+    return assignment ? [[key, winner.get(key)] as const] : []
+  })
+  const tree = whole === a.whole ? ofA : ofB
+  for (const [key, text] of values) tree.set(key, text)
+  for (const [key, sum] of sumsOf(ledger)) tree.add(key, sum)
+  return { whole, members, ledger, object: tree.text }
+}
+
+/** Keeps each addition of both ledgers once, unless its member was assigned after it. */
+function joinLedgers(a: Ledger, b: Ledger, writes: Writes): Ledger {
+  const floors = new Map(countedKeys(writes).map((key) => [key, lastAssignment(writes, key).stamp]))
+  const { tallies, rows } = union(a, b, (key) => floors.get(key) ?? NEVER)
+  const ranges = tallies.length + rows.length > 0 ? [a, b].flatMap((l) => l.idRanges ?? []) : []
+  const idRanges = joinIdRanges(ranges).filter(({ last }) =>
+    [...floors.values()].some((floor) => last > floor),
+  )
+  return { idRanges, tallies, rows }
+}
+
+/** True if `joined` has nothing that `ledger` lacked. A union keeps the very rows and tallies that it does not change. */
+function isSameLedger(ledger: Ledger, joined: Ledger): boolean {
+  const areSame = <T>(a: readonly T[], b: readonly T[]) =>
+    a.length === b.length && a.every((each, at) => each === b[at])
+  const fieldsOf = ({ idRanges = [] }: Ledger) =>
+    idRanges.flatMap((r) => [r.source, r.sender, r.serial, r.voided, r.first, r.last])
+  return (
+    areSame(ledger.rows, joined.rows) &&
+    areSame(ledger.tallies, joined.tallies) &&
+    areSame(fieldsOf(ledger), fieldsOf(joined))
+  )
+}
+
+/** Folds the oldest `count` rows: their amounts go into tallies, and their ids into id ranges. No sum changes. */
+export function fold(ledger: Ledger, count: number): Ledger {
+  const ranges = [...(ledger.idRanges ?? []), ...idRangesOf(ledger.rows.slice(0, count))]
+  return { idRanges: joinIdRanges(ranges), ...intoTallies(ledger, count) }
+}
+
+/** Returns an object without the additions of a ledger. For a whole version, those are the values as last assigned. */
+export function withoutAdditions({
+  object,
+  ledger,
+}: Pick<PlainVersion, 'object' | 'ledger'>): MemberTree {
+  const tree = new MemberTree(object)
+  for (const [key, sum] of sumsOf(ledger)) tree.add(key, -sum)
+  return tree
+}
+
+/** Takes the amounts of duplicate rows out of a version. The rows stay, so that other nodes learn of it. */
+export function withVoided(version: PlainVersion, repeats: readonly AdditionRow[]): PlainVersion {
+  const nameOf = ({ source, serial }: AdditionRow) => `${source} ${serial}`
+  const [{ ledger }, names] = [version, new Set(repeats.map(nameOf))]
+  const rows = ledger.rows.map((row) => (names.has(nameOf(row)) ? voided(row) : row))
+  const { text } = withoutAdditions({ ...version, ledger: { tallies: [], rows: repeats } })
+  return { ...version, ledger: { ...ledger, rows }, object: text }
+}

@@ -1,0 +1,246 @@
+import { crc32OfAscii } from '../crc32.ts'
+import { type Entry, type Hash, stampOf } from '../entry.ts'
+import { NS_PER_MS } from '../env.ts'
+import type { HybridClock } from '../hlc.ts'
+import { applyPaged, paged, plain, type Version } from './encoding/paged.ts'
+import { idRangesIn, rowWith, talliesIn } from './encoding/pages.ts'
+import { joinEntries, mergedEntry, versionIn } from './entries.ts'
+import { MAX_CHANGED_MEMBERS } from './limits.ts'
+import { inexactAfter } from './loss.ts'
+import type { Edit } from './rule/addition.ts'
+import {
+  type Changes,
+  changesOf,
+  countStanding,
+  floorFor,
+  isSame,
+  leavesOf,
+} from './rule/changes.ts'
+import { idRangesAround } from './rule/id-ranges.ts'
+import { FIRST_ROW_SLOT } from './rule/ledger.ts'
+import { restampedVersion } from './rule/restamp.ts'
+import { isObject, MemberTree } from './rule/tree.ts'
+import { type Editor, withoutAdditions } from './rule/version.ts'
+import { inDoubt, isWrite, lastAssignment, latestWithin, type Stamped } from './rule/writes.ts'
+
+// Makes the entries of writes that change single members, and of the writes of offline clients.
+
+/** An addition that is delivered within this time comes from a connected client. */
+const FRESH_NS = 2000n * NS_PER_MS
+
+/** The node that accepts a write. */
+export interface Acceptor {
+  readonly nodeId: string
+  readonly epoch: string
+  readonly clock: HybridClock
+  readonly hash: Hash
+  /** The time before which rows may fold. */
+  readonly horizon: bigint
+}
+
+/** A write that is made on this node. */
+export interface LocalWrite {
+  /** The entry's data after the write, and the members that the write names. */
+  readonly data: string
+  readonly edit: Edit
+  /** The next stamp of the node's clock. */
+  readonly next: bigint
+  readonly by: string | undefined
+  /** The id that an idempotency key gives to its row, or 0. */
+  readonly id: bigint
+}
+
+/** A write that an offline client has stamped. */
+export interface ClientWrite extends Stamped {
+  /** The members that it names; undefined if it replaces the whole entry. */
+  readonly edit: Edit | undefined
+  /** The amounts, if it is an addition. */
+  readonly amounts: Edit | undefined
+  /** The id of its row; 0 for a whole write. */
+  readonly id: bigint
+  /** The client's id when it first sent the write. */
+  readonly outbox: string
+  /** True if readers see no entry at the path. */
+  readonly isMissing: boolean
+  /** True if a write filter or a schema must see an addition, which therefore can't wait here for its entry. */
+  readonly isFiltered: boolean
+  /** Applies the write and the filters to the entry. Returns null for a delete, and undefined for a refusal. */
+  decide(): string | null | undefined
+  /** Makes the entry that the write leaves if it replaces the whole one. */
+  wholeEntry(data: string | null): Entry
+}
+
+/** The outcome of a client's write, and the entry to store, if there is one. */
+export type Outcome = readonly ['written' | 'partly' | 'overruled' | 'known' | 'left', Entry?]
+
+/** Makes the entry that follows a stored one. */
+export class EntryWriter {
+  readonly #entry: Entry
+  readonly #ceiling: bigint
+  readonly #node: Acceptor
+
+  /** @param ceiling the stamp that the next entry must exceed */
+  constructor(entry: Entry, ceiling: bigint, node: Acceptor) {
+    this.#entry = entry
+    this.#ceiling = ceiling
+    this.#node = node
+  }
+
+  /** Applies a local write. It is stamped later than all that it changes. */
+  edit({ data, edit, next, by, id }: LocalWrite): Entry {
+    const version = versionIn(this.#entry)
+    const changes = changesOf(version.object, data, edit)
+    const floor = floorFor(version, changes)
+    const stamp = next > floor ? next : floor + 1n
+    const editor = this.#editor({ stamp, author: { origin: this.#node.nodeId, by } }, id, next)
+    return this.#successor(this.#apply(version, changes, editor), stamp)
+  }
+
+  /** Gives the entry a later stamp, and leaves those of its members alone. */
+  restate(stamp: bigint): Entry {
+    return this.#successor(versionIn(this.#entry), stamp)
+  }
+
+  /** Merges the write of an offline client. An entry that never existed is a tombstone with the stamp 0. */
+  deliver(write: ClientWrite): Outcome {
+    const { edit, amounts, id, author } = write
+    const version = versionIn(this.#entry)
+    const { whole } = version
+    if (isWrite(whole, write) || (id !== 0n && hasWrite(version, write))) return ['known']
+    const now = this.#node.clock.time()
+    const stamp = amounts ? additionStamp(version, amounts, write.stamp, now) : write.stamp
+    if (whole.stamp > stamp) return ['overruled']
+    const editor = this.#editor({ stamp, author }, id, now)
+    const names = [author.origin, write.outbox]
+    const folded = amounts ? idRangesAround(idRangesIn(version.pages), names, write.stamp) : []
+    const elsewhere = folded.filter(({ source }) => source !== editor.source)
+    // A client delivers in order, so another node has settled this addition. Only at the ends is it sure to have counted.
+    const range = elsewhere.find(({ sender }) => sender === author.origin)
+    if (range) return [[range.first, range.last].includes(write.stamp) ? 'known' : 'overruled']
+    if (amounts && this.#entry.data === null && write.isMissing) {
+      const outcome = whole.stamp === 0n ? 'written' : 'overruled'
+      const mayWait = !write.isFiltered && version.members.size <= MAX_CHANGED_MEMBERS
+      if (mayWait) return [outcome, this.#waiting(version, amounts, editor)]
+      if (outcome === 'overruled') return [outcome]
+    }
+    const data = write.decide()
+    if (data === undefined) return ['left']
+    if (edit === undefined || !isObject(data)) return this.#replace(version, write.wholeEntry(data))
+    const changes = changesOf(version.object, data, edit)
+    const next = this.#apply(version, changes, editor)
+    const standing = countStanding(next, changes, editor)
+    const isWhole = standing === changes.set.length + changes.added.length
+    if ((standing === 0 && !isWhole) || this.#isTooLate(version, next, stamp)) return ['overruled']
+    const entry = this.#successor(inDoubt(next, elsewhere.length > 0 ? stamp : 0n), 0n)
+    return [isWhole ? 'written' : 'partly', entry]
+  }
+
+  /**
+   * Makes the entry that beats `earlier`, a future-dated version of this node that the entry has replaced. Returns
+   * undefined if merging that version undoes no assignment.
+   */
+  reassert(earlier: Entry, stamp: bigint): Entry | undefined {
+    const { clock, hash, nodeId } = this.#node
+    const { data, by } = this.#entry
+    if (!isObject(data)) return undefined
+    const joined = joinEntries(this.#entry, earlier, hash)
+    const version = versionIn(joined)
+    const assigned = latestWithin(version, ({ assignment }) => assignment?.stamp ?? 0n)
+    // Spare a count that differs only by additions: setting it in the future would erase those of other nodes.
+    const set = changesOf(version.object, data, new Map()).set.filter(
+      (key) =>
+        clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(lastAssignment(version, key).stamp),
+    )
+    if (set.length === 0) return undefined
+    const [tree, own] = [new MemberTree(version.object), new MemberTree(data)]
+    for (const key of set) tree.set(key, own.get(key))
+    const editor = this.#editor({ stamp, author: { origin: nodeId, by } }, 0n, stamp)
+    const next = this.#apply(version, { set, added: [], object: tree.text }, editor)
+    const ceiling = stampOf(joined) > this.#ceiling ? stampOf(joined) : this.#ceiling
+    return this.#successor(next, 0n, ceiling)
+  }
+
+  /** Keeps an addition in a tombstone, since the entry may be on its way here. */
+  #waiting(version: Version, amounts: Edit, editor: Editor): Entry {
+    const [tree, added] = [new MemberTree(version.object), addedBy(amounts)]
+    for (const [key, amount] of added) tree.add(key, amount)
+    const next = this.#apply(version, { set: [], added, object: tree.text }, editor)
+    return mergedEntry(this.#entry.path, next, stampOf(this.#entry) + 1n)
+  }
+
+  #replace(version: Version, entry: Entry): Outcome {
+    const winner = joinEntries(this.#entry, entry, this.#node.hash)
+    if (winner === this.#entry) return ['overruled']
+    if (winner.data !== null && this.#isTooLate(version, versionIn(winner), stampOf(entry)))
+      return ['overruled']
+    return [isOverwrittenIn(winner, entry) ? 'partly' : 'written', winner]
+  }
+
+  /** True for a stocktake from behind the horizon that would leave its count in doubt for good. */
+  #isTooLate(before: Version, after: Version, stamp: bigint): boolean {
+    return stamp < this.#node.horizon && inexactAfter(before, after).length > 0
+  }
+
+  #apply(version: Version, changes: Changes, editor: Editor): Version {
+    return applyPaged(version, changes, editor, this.#node.horizon)
+  }
+
+  #editor({ stamp, author }: Stamped, id: bigint, now: bigint): Editor {
+    const { nodeId, epoch } = this.#node
+    const source = `${nodeId} ${FIRST_ROW_SLOT + crc32OfAscii(epoch)!}`
+    return { stamp, author, id, source, serial: now }
+  }
+
+  /** Builds the next entry. Its stamp is above the ceiling, and not below `least`. */
+  #successor(version: Version, least: bigint, ceiling = this.#ceiling): Entry {
+    const { clock } = this.#node
+    const entry = mergedEntry(this.#entry.path, version, least > ceiling ? least : ceiling + 1n)
+    const stamp = stampOf(entry)
+    clock.observe(stamp)
+    // A stamp of this node's own clock overrules nothing, and must stay open to correction.
+    const overrules = clock.isAhead(stamp) && (least <= ceiling || stamp > clock.mark)
+    return overrules ? { ...entry, overrules } : entry
+  }
+}
+
+/** True if a version has the write of an offline client already. */
+export function hasWrite({ members, pages }: Version, write: Stamped & { id: bigint }): boolean {
+  return (
+    [...members.values()].some(({ assignment }) => isWrite(assignment, write)) ||
+    rowWith(pages, write.id) !== undefined ||
+    talliesIn(pages).some(({ author, steps }) =>
+      steps.some(([stamp]) => isWrite({ author, stamp }, write)),
+    )
+  )
+}
+
+/** Dates a fresh addition after an assignment that a fast clock has dated in the future: that one was here first. */
+function additionStamp(version: Version, amounts: Edit, stamp: bigint, now: bigint): bigint {
+  const floor = floorFor(version, { set: [], added: addedBy(amounts) })
+  return floor >= stamp && floor > now + NS_PER_MS && now - stamp < FRESH_NS ? floor + 1n : stamp
+}
+
+function addedBy(amounts: Edit): Changes['added'] {
+  return leavesOf(amounts) as Changes['added']
+}
+
+/** True if a later write has given another value to a member of the whole write `entry`. */
+function isOverwrittenIn(merged: Entry, { data }: Entry): boolean {
+  if (merged.members === undefined || !isObject(data)) return false
+  const version = versionIn(merged)
+  const [own, values] = [new MemberTree(data), withoutAdditions(plain(version))]
+  return [...version.members].some(([key, { assignment }]) => {
+    const value = assignment && own.get(key)
+    return value !== undefined && !isSame(value, values.get(key), data)
+  })
+}
+
+/**
+ * Corrects the timestamps of an entry's JSON members after a clock error. Those above `floor` are shifted, so that the
+ * newest becomes `stamp`. Returns undefined if the members have no timestamps of their own.
+ */
+export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
+  if (entry.members === undefined) return undefined
+  const version = restampedVersion(plain(versionIn(entry)), floor, stamp)
+  return mergedEntry(entry.path, paged(version), stamp)
+}
