@@ -2,7 +2,8 @@ import { skerryError } from './errors.ts'
 
 // Paths name entries: `users/42`. Globs name sets of them: in `users/*` and `users/*/posts/*` each
 // `*` stands for exactly one segment. `**` names every path at any depth, and `users/**` all below
-// `users`: these two appear in keys, filters and rights, never in a request.
+// `users`: these two appear in keys, filters and rights, never in a request. In a read or delete, a `*` may also
+// stand for the rest of a segment, as in `log/2026*`.
 
 /** The longest path or glob, in characters. */
 export const MAX_PATH_LENGTH = 1024
@@ -42,6 +43,11 @@ export function isGlob(pattern: string): boolean {
   return pattern.includes('*')
 }
 
+/** True for a glob like `users/*`, whose only `*` is its whole last segment. */
+export function isCollection(glob: string): boolean {
+  return glob === '*' || (glob.endsWith('/*') && glob.indexOf('*') === glob.length - 1)
+}
+
 /** Returns the last segment of a path, such as `42` for `users/42`. Entries expose it as `index`. */
 export function lastSegment(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
@@ -69,8 +75,7 @@ function faultOf(pattern: string): string | undefined {
   for (const segment of segments) {
     if (segment === '') return 'it has an empty segment'
     if (segment === '.' || segment === '..') return `'${segment}' can't be a segment`
-    if (segment === '*') continue
-    if (segment.includes('*')) return 'a * stands for a whole segment'
+    if (segment.slice(0, -1).includes('*')) return 'a * stands for a segment, or for the end of one'
   }
   if (UNPRINTABLE.test(pattern)) return 'it holds a control character or half of a character'
   return undefined
@@ -116,13 +121,21 @@ export function assertPattern(pattern: string): void {
 }
 
 /**
+ * Checks a path or glob to delete.
+ * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
+ */
+export function assertDeletable(pattern: string): void {
+  assertPattern(pattern)
+  if (isReserved(pattern)) throw skerryError('PATH_RESERVED', pattern)
+}
+
+/**
  * Checks a path or glob to write to: at most one `*`, and only as the last segment; no reserved name.
  * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function assertWritable(pattern: string): void {
   assertPattern(pattern)
-  const star = pattern.indexOf('*')
-  if (star !== -1 && star !== pattern.length - 1) {
+  if (isGlob(pattern) && !isCollection(pattern)) {
     throw skerryError('PATH_INVALID', pattern, 'a write takes one *, as its last segment')
   }
   if (isReserved(pattern)) throw skerryError('PATH_RESERVED', pattern)
@@ -135,6 +148,7 @@ export function assertWritable(pattern: string): void {
 export function assertKey(key: string): void {
   if (key === EVERYTHING) return
   assertPattern(isSubtree(key) ? key.slice(0, -SUBTREE.length) : key)
+  if (/[^/*]\*/.test(key)) throw skerryError('PATH_INVALID', key, 'a * stands for a whole segment')
   if (isReserved(key)) throw skerryError('PATH_RESERVED', key)
 }
 
@@ -143,7 +157,7 @@ export function isSubtree(pattern: string): boolean {
   return pattern.endsWith(SUBTREE)
 }
 
-/** True if the path matches the pattern. `*` matches one segment, and a final `**` one or more. */
+/** True if the path matches the pattern. `*` matches the rest of a segment, and a final `**` one or more. */
 export function matches(pattern: string, path: string): boolean {
   if (pattern === EVERYTHING || pattern === path) return true
   let p = 0
@@ -186,8 +200,8 @@ export function intersect(a: string, b: string): string | undefined {
 /** The intersection of two pattern segments; undefined if it is empty. */
 function narrowerOf(a: string, b: string): string | undefined {
   if (a === b || b === EVERYTHING) return a
-  if (a === EVERYTHING || a === '*') return b
-  return b === '*' ? a : undefined
+  if (a === EVERYTHING || (a.endsWith('*') && b.startsWith(a.slice(0, -1)))) return b
+  return b.endsWith('*') && a.startsWith(b.slice(0, -1)) ? a : undefined
 }
 
 /** True if every path that matches `inner` also matches `outer`. */

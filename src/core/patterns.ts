@@ -1,17 +1,17 @@
-import { literalPrefix, matches } from './path.ts'
+import { isGlob, literalPrefix, matches } from './path.ts'
 
 /** A set of items that each have a path or glob. Finds those that match a path without testing all of them. */
 export class Patterns<Item extends { readonly pattern: string }> {
-  /** The items by the text before their first `*`. */
+  /** The items by their segments before the first one with a `*`. */
   readonly #byPrefix = new Map<string, Set<Item>>()
 
   add(item: Item): void {
-    const prefix = literalPrefix(item.pattern)
+    const prefix = prefixOf(item.pattern)
     this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set<Item>()).add(item))
   }
 
   delete(item: Item): void {
-    const prefix = literalPrefix(item.pattern)
+    const prefix = prefixOf(item.pattern)
     const items = this.#byPrefix.get(prefix)
     if (items?.delete(item) && items.size === 0) this.#byPrefix.delete(prefix)
   }
@@ -25,4 +25,9 @@ export class Patterns<Item extends { readonly pattern: string }> {
       if (end === path.length) return found
     }
   }
+}
+
+function prefixOf(pattern: string): string {
+  const prefix = literalPrefix(pattern)
+  return isGlob(pattern) ? prefix.slice(0, prefix.lastIndexOf('/') + 1) : prefix
 }

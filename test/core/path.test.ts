@@ -107,15 +107,21 @@ describe('a path', () => {
 })
 
 describe('a pattern', () => {
-  test.each(['*', 'users/*', '*/posts', 'a/*/b/*', 'settings'])('may be %s', (pattern) => {
-    expect(() => assertPattern(pattern)).not.toThrow()
-  })
+  test.each(['*', 'users/*', '*/posts', 'a/*/b/*', 'a*', 'a*/b*', 'settings'])(
+    'may be %s',
+    (pattern) => {
+      expect(() => assertPattern(pattern)).not.toThrow()
+    },
+  )
 
-  test.each(['**', 'a/**', 'a*', 'a/b*', '*a/b', '', 'a//*', '*/'])('%j is refused', (pattern) => {
-    expect(() => assertPattern(pattern)).toThrow(
-      expect.objectContaining({ code: 'SKERRY_PATH_INVALID', status: 400 }),
-    )
-  })
+  test.each(['**', 'a/**', 'a**', 'a/b*c', '*a/b', '', 'a//*', '*/'])(
+    '%j is refused',
+    (pattern) => {
+      expect(() => assertPattern(pattern)).toThrow(
+        expect.objectContaining({ code: 'SKERRY_PATH_INVALID', status: 400 }),
+      )
+    },
+  )
 
   test('of a write has one * at most, at its end', () => {
     expect(() => assertWritable('users/*')).not.toThrow()
@@ -146,7 +152,7 @@ describe('a pattern', () => {
     for (const key of [EVERYTHING, 'users/*/posts/*', 'users/**', '*/posts/**']) {
       expect(() => assertKey(key)).not.toThrow()
     }
-    for (const key of ['users/**/posts', '/**', 'metrics/**', '**/**', 'a/***']) {
+    for (const key of ['users/**/posts', '/**', 'metrics/**', '**/**', 'a/***', 'a/b*', 'a*/**']) {
       expect(() => assertKey(key)).toThrow()
     }
   })
@@ -198,6 +204,12 @@ describe('the intersection', () => {
     ['a/**', 'a/b/*', 'a/b/*'],
     ['a/**', '*/b/**', 'a/b/**'],
     ['a/**', 'a', undefined],
+    ['log/20*', 'log/*', 'log/20*'],
+    ['log/20*', 'log/2026*', 'log/2026*'],
+    ['log/20*', 'log/20', 'log/20'],
+    ['log/20*', 'log/2', undefined],
+    ['log/20*', 'log/21*', undefined],
+    ['log/20*', 'log/**', 'log/20*'],
   ])('of %s and %s is %s', (a, b, both) => {
     expect(intersect(a, b)).toBe(both)
     expect(intersect(b, a)).toBe(both)

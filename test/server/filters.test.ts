@@ -38,10 +38,8 @@ test('O6: a delete filter on one path holds against a delete of the glob, and th
   const all = await books({ 'books/*': { delete: no }, 'books/z': { open: true } })
   expect(await failure(await all.send('DELETE', 'books/a'))).toEqual(REFUSED)
   expect((await all.send('DELETE', 'books/z')).status).toBe(204)
-  expect(await failure(await all.send('DELETE', '*/*'))).toEqual({
-    status: 400,
-    code: 'SKERRY_PATH_INVALID',
-  })
+  expect(await failure(await all.send('DELETE', '*/*'))).toEqual(REFUSED)
+  expect(await failure(await all.send('DELETE', 'books/a*'))).toEqual(REFUSED)
 })
 
 test('O6: what a read filter hides is hidden from single, list and glob access, sockets too', async () => {

@@ -126,7 +126,7 @@ test.each([
   ['GET', 'a/%ff', undefined, 400, 'SKERRY_REQUEST_INVALID'],
   ['GET', 'a//b', undefined, 400, 'SKERRY_PATH_INVALID'],
   ['GET', '**', undefined, 400, 'SKERRY_PATH_INVALID'],
-  ['DELETE', 'a/*/b/*', undefined, 400, 'SKERRY_PATH_INVALID'],
+  ['DELETE', 'a/*b', undefined, 400, 'SKERRY_PATH_INVALID'],
   ['DELETE', 'metrics/*', undefined, 400, 'SKERRY_PATH_RESERVED'],
   ['POST', 'a', '', 400, 'SKERRY_JSON_INVALID'],
   ['POST', 'a', '{"a":1', 400, 'SKERRY_JSON_INVALID'],

@@ -50,10 +50,11 @@ export class EntryTable {
   matching(pattern: string, selector?: Selector): Version[] {
     if (!isGlob(pattern)) return [this.get(pattern) ?? []].flat()
     const found: Version[] = []
+    const isWholeFolder = /(^|\/)\*+$/.test(pattern)
     for (const [name, folder] of this.#folders) {
       if (pattern !== EVERYTHING && !matches(folderOf(pattern), name)) continue
       for (const version of folder.candidates(selector))
-        if (pattern.endsWith('*') || matches(pattern, version.path)) found.push(version)
+        if (isWholeFolder || matches(pattern, version.path)) found.push(version)
     }
     return found
   }

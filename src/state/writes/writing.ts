@@ -2,7 +2,13 @@ import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { MAX_DEPTH, scanData } from '../../core/json-scan.ts'
-import { assertWritable, isGlob, matches, MAX_PATH_LENGTH } from '../../core/path.ts'
+import {
+  assertDeletable,
+  assertWritable,
+  isGlob,
+  matches,
+  MAX_PATH_LENGTH,
+} from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { PATH } from '../../core/query/key.ts'
 import { misfitIn } from '../../core/query/misfit.ts'
@@ -309,7 +315,7 @@ export class Planner {
 
   #assertDeletes(request: WriteRequest & { op: 'delete' }): void {
     const { path } = request
-    assertWritable(path)
+    assertDeletable(path)
     this.#options.rules.assertOpen(path, 'delete')
     if (!isGlob(path)) return assertHonoured(namesIn(request), HONOURED.delete)
     if (!isUnconditional(request)) {

@@ -1,6 +1,6 @@
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
-import { isGlob, matches } from '../../core/path.ts'
+import { isCollection, isGlob, matches } from '../../core/path.ts'
 import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
 import { SCAN_CHUNK } from '../engine.ts'
@@ -103,7 +103,7 @@ export class Reader implements OrderedReads, CreationIndex {
   }
 
   covers(glob: string): boolean {
-    return glob.indexOf('*') === glob.length - 1
+    return isCollection(glob)
   }
 
   async *entries(glob: string, range: CreationRange = {}): AsyncGenerator<Entry, void> {

@@ -1,4 +1,4 @@
-import { depthOf, EVERYTHING, isSubtree, literalPrefix } from '../../core/path.ts'
+import { depthOf, EVERYTHING, isGlob, isSubtree, literalPrefix } from '../../core/path.ts'
 import type { Order } from '../store-engine.ts'
 import type { Connection, Row } from './driver.ts'
 import { HELD } from './rows.ts'
@@ -44,34 +44,41 @@ export function rowsBy(
 
 function* byPath(connection: Connection, pattern: string, after?: string): Generator<Row, void> {
   const isDeep = pattern === EVERYTHING || isSubtree(pattern)
-  const prefix = pattern === EVERYTHING ? '' : literalPrefix(pattern)
   const least = pattern === EVERYTHING ? 1 : depthOf(pattern)
   const behind = after === undefined ? 0 : depthOf(after)
   if (behind > least && !isDeep) return
   for (let depth: number | undefined = Math.max(least, behind); depth !== undefined;) {
-    yield* inDepth(connection, depth, prefix, depth === behind ? after! : '')
+    yield* inDepth(connection, depth, pattern, depth === behind ? after! : '')
     depth = isDeep ? nextDepth(connection, depth) : undefined
   }
 }
 
-/**
- * Reads the rows whose paths have this depth and prefix, in path order, starting after the path `after`.
- * @param prefix empty, a parent path with its trailing slash, or one complete path
- */
-function inDepth(
+/** Reads the rows of this depth that begin as `pattern` does, in path order, starting after the path `after`. */
+function* inDepth(
   connection: Connection,
   depth: number,
-  prefix: string,
+  pattern: string,
   after: string,
-): Iterable<Row> {
-  const from = after > prefix ? after : prefix
-  if (prefix === '') return inBatches(connection, 'depth = ? AND path > ?', [depth, from])
-  // In the order of characters `0` comes next after the slash.
-  const range = [depth, from, `${prefix.slice(0, -1)}0`]
-  if (prefix.endsWith('/'))
-    return inBatches(connection, 'depth = ? AND path > ? AND path < ?', range)
-  if (after >= prefix) return []
-  return connection.rows(`${SELECT} WHERE depth = ? AND path = ?`, depth, prefix)
+): Generator<Row, void> {
+  const prefix = literalPrefix(pattern)
+  // The prefix is a path itself in `users/42` and `log/2026*`.
+  if (after < prefix && !prefix.endsWith('/')) {
+    yield* connection.rows(`${SELECT} WHERE depth = ? AND path = ?`, depth, prefix)
+  }
+  if (!isGlob(pattern)) return
+  const [from, to] = [after > prefix ? after : prefix, textAfterAll(prefix)]
+  yield* to === undefined
+    ? inBatches(connection, 'depth = ? AND path > ?', [depth, from])
+    : inBatches(connection, 'depth = ? AND path > ? AND path < ?', [depth, from, to])
+}
+
+/** Returns the first text above all that begin with `prefix`, in the order of code points; undefined if there is none. */
+function textAfterAll(prefix: string): string | undefined {
+  const [, head, last] = /^(.*)([^\u{10FFFF}])/su.exec(prefix) ?? []
+  if (last === undefined) return undefined
+  const next = last.codePointAt(0)! + 1
+  // Surrogates are no characters.
+  return head + String.fromCodePoint(next === 0xd800 ? 0xe000 : next)
 }
 
 /** Reads the rows of a range of paths through the SQL function {@link collect}, twice as fast as by a result set. */

@@ -1,3 +1,4 @@
+import { isCollection } from '../../../core/path.ts'
 import type { Entry } from '../../../core/entry.ts'
 import type { CreationIndex, CreationRange } from '../../../store/creation-index.ts'
 import { visible } from '../../../store/stored-version.ts'
@@ -26,7 +27,7 @@ export class RedisCreations implements CreationIndex {
   }
 
   covers(glob: string): boolean {
-    return glob.indexOf('*') === glob.length - 1 && this.#isWritable()
+    return isCollection(glob) && this.#isWritable()
   }
 
   async *entries(glob: string, range: CreationRange): AsyncGenerator<Entry, void> {
