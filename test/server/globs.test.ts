@@ -27,7 +27,7 @@ describe.each(['memory', 'disk'])('with the data in %s', (where) => {
     )
     const client = connected(node.url)
     let watched: string[] | undefined
-    client.watch(glob, (entries) => (watched = pathsOf(entries as [])))
+    client.watch(glob, (entries) => (watched = pathsOf(entries as never)))
     await expect.poll(() => watched).toEqual([])
     for (const path of PATHS) await node.state.set(path, {})
     await expect.poll(() => watched).toEqual(wanted)
