@@ -70,11 +70,11 @@ groups:
           description: Data that is written there meanwhile has no second copy.
 
       - alert: SkerryNoRights
-        expr: skerry_findings{kind="no-rights"}
+        expr: max by (instance) (skerry_findings{kind="no-rights", from=""}) or max by (peer) (skerry_findings{kind="no-rights", from!=""})
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} is not let in by a peer, or may not send a key to it.'
+          summary: '{{ or $labels.peer $labels.instance }} is not let in by a peer, or may not send a key to it.'
           description: '`skerry status --check` there names the peer. Check the token or the cluster secret.'
 
       - alert: SkerryLinkFlapping
@@ -120,12 +120,21 @@ groups:
           summary: '{{ $labels.peer }} does not answer {{ $labels.instance }}, or is not compatible.'
           description: Check its power, then its line.
 
-      # Findings without a rule of their own, and the disks of nodes that Prometheus may not reach.
+      - alert: SkerryLinksNotRunning
+        expr: max by (node) (skerry_links_running) == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: 'No server runs the links of {{ $labels.node }}.'
+          description: Nobody watches its fleet. Check its servers, and their PostgreSQL or Redis.
+
+      # Findings without a rule of their own, and those of nodes that Prometheus may not reach.
       - alert: SkerryNeedsAttention
         expr: |
-          skerry_findings{kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|keeper"}
+          skerry_findings{from="", kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events|keeper|standby"}
             or max by (kind, peer) (skerry_findings{kind=~"disk-.*|damaged", peer!=""})
-            or skerry_findings{kind="clock"} == 2
+            or skerry_findings{from="", kind="clock"} == 2
+            or (max by (kind, peer) (skerry_findings{from!="", kind!="no-rights"}) unless on (kind) skerry_findings{from=""})
         for: 5m
         labels: { severity: ticket }
         annotations:

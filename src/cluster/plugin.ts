@@ -1,3 +1,4 @@
+import { nothingToReport } from '../core/fleet/findings.ts'
 import { skerryError } from '../core/errors.ts'
 import type { Plugin } from '../server/feature.ts'
 import type { Cluster } from './cluster.ts'
@@ -14,7 +15,7 @@ export const cluster: Plugin = {
   adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),
   async open(context) {
     const given = context.options.cluster
-    if (given === undefined) return { name: 'cluster', members: withoutCluster }
+    if (given === undefined) return { name: 'cluster', diagnose: nothingToReport, members: withoutCluster }
     return (await import('./server/node.ts')).clusterFeature(context, given)
   },
   async restored(engines) {

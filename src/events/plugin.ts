@@ -1,3 +1,4 @@
+import { nothingToReport } from '../core/fleet/findings.ts'
 import { skerryError } from '../core/errors.ts'
 import type { Plugin } from '../server/feature.ts'
 import type { Coordinator } from './coordinator.ts'
@@ -17,7 +18,7 @@ export const events: Plugin = {
   },
   async open(context) {
     const given = context.options.events
-    if (given === undefined) return { name: 'events', members: withoutEvents }
+    if (given === undefined) return { name: 'events', diagnose: nothingToReport, members: withoutEvents }
     return (await import('./server/feature.ts')).eventsFeature(context, given)
   },
   async restored(engines) {

@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
+import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
@@ -50,6 +51,18 @@ export interface Feature {
   readonly operations?: Readonly<Record<string, Operation>>
   /** Returns JSON for the status of the node, which shows it under `name`. */
   status?(): unknown
+  /**
+   * Says what is wrong with the feature, and which of its data has yet to reach another node. The answer is part of
+   * `skerry status` on all nodes, of the dashboard and of the alerts. It is asked often, so it must be quick. If it
+   * throws, the node counts as not known.
+   * @example
+   * diagnose: () => ({
+   *   findings: paper ? [] : [{ kind: 'other', urgency: 'now', says: 'The printer has no paper.', advice: 'Fill it.' }],
+   * })
+   */
+  diagnose?(): Diagnosis
+  /** Lists what else would be lost with this node, such as data that never leaves it. Only `skerry retire` asks. */
+  audit?(): Promise<readonly OnlyHere[]>
   /** Runs once the server is listening. The server's `listen()` awaits this hook, and rejects if the hook fails. */
   start?(node: FeatureNode): unknown
   /** Runs as the first step of a node's shutdown, while requests are still in flight. The node waits up to 2 s. */
@@ -60,6 +73,8 @@ export interface Feature {
 
 /** A feature (plug-in) that ships with Skerry. Only such features have access to the node's internals. */
 export interface BuiltInFeature extends Feature {
+  /** Required, so that no part is left out of the verdict. One that can't be unwell takes `nothingToReport`. */
+  diagnose(): Diagnosis
   /** The getters and methods that this feature adds to the node's public object. */
   readonly members?: Partial<FeatureNode>
   /** Gives the feature the node's internals. Runs once before routes are added, so its hooks cover all routes. */

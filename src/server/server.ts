@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
+import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
@@ -19,6 +20,7 @@ import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } 
 import type { Principal } from './access/access.ts'
 import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf, logFailure } from './http/failure.ts'
+import { diagnoseAll, diagnoseServer } from './health/findings.ts'
 import { healthRoutes, type NodeStatus, storeStatus } from './health/health.ts'
 import { InFlight } from './health/inflight.ts'
 import { DiskSpace } from './health/space.ts'
@@ -174,8 +176,9 @@ export class Server {
     return this.#status()
   }
 
-  #status(caller?: Principal): NodeStatus {
-    const own = {
+  /** Describes the server itself, without its links and features. */
+  #facts() {
+    return {
       id: this.id,
       version: VERSION,
       url: this.url,
@@ -192,6 +195,26 @@ export class Server {
       sockets: this.#upgrades.size,
       watched: this.#text.watched,
       refusedWrites: this.#refusedWrites.status(),
+    } satisfies Partial<NodeStatus>
+  }
+
+  #diagnose(): Diagnosis {
+    return diagnoseAll(this.id, [
+      { name: 'server', diagnose: () => diagnoseServer(this.#facts(), this.#space.report) },
+      { name: 'links', diagnose: () => this.#links.diagnose() },
+      ...this.#features,
+    ])
+  }
+
+  /** Lists all that would be lost with this node, apart from its entries. */
+  async #audit(): Promise<OnlyHere[]> {
+    const audits = await Promise.all(this.#features.map(async (feature) => feature.audit?.() ?? []))
+    return [...(this.#diagnose().onlyHere ?? []), ...audits.flat()]
+  }
+
+  #status(caller?: Principal): NodeStatus {
+    const own = {
+      ...this.#facts(),
       sync: this.#links.sync.status(),
       fleet: this.#links.sync.fleet.reports,
     } satisfies Partial<NodeStatus>
@@ -302,9 +325,11 @@ export class Server {
       disk: this.#space.report,
       app: this.#site?.version(),
       url: outsideUrl(this.url, this.#options),
+      ...this.#diagnose(),
     })
     const own = syncOptions(this.store, this.#env, this.#options, {
       ...{ accessControl, headers, log, about, clock },
+      audit: () => this.#audit(),
       conflict: (conflict) => this.#builtIn.forEach((feature) => feature.conflict?.(conflict)),
     })
     const options = this.#protocol?.adapt(own, () => this.#links.sync.peers) ?? own
@@ -420,6 +445,10 @@ export class Server {
     healthRoutes(app, {
       status: (caller) => this.#status(caller),
       fresh: () => this.#lag.fresh(),
+      inquire: () => {
+        this.#links.pingQuietPeers()
+        return this.#links.inquire()
+      },
       isFilled: async () => !this.#options.waitForSync || this.#links.sync.addresses.hasSynced(),
     })
     const status = this.#protocol?.board ?? this.#text

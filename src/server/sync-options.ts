@@ -19,6 +19,7 @@ interface SyncParts {
   readonly log: LinkLog
   /** Returns the facts about this node, such as version and disk state, that are gossiped to all nodes. */
   readonly about: () => OwnFacts
+  readonly audit: NonNullable<SyncOptions['audit']>
   /** The node's clock. It is notified whenever the clock offsets to peers are measured. */
   readonly clock: SteadyClock
   /** Notifies the server's feature modules that a version of an entry has lost to a concurrent write. */
@@ -30,7 +31,7 @@ export function syncOptions(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  { accessControl, headers, log, about, clock, conflict: notifyFeatures }: SyncParts,
+  { accessControl, headers, log, about, audit, clock, conflict: notifyFeatures }: SyncParts,
 ): SyncOptions {
   const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
@@ -51,6 +52,7 @@ export function syncOptions(
     metered: options.metered,
     first: options.first,
     about,
+    audit,
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
       notifyFeatures(conflict)

@@ -1,4 +1,5 @@
 import type { Env } from '../core/env.ts'
+import type { OnlyHere } from '../core/fleet/findings.ts'
 import type { StoredConflict, Store } from '../store/store.ts'
 import type { SyncEvent } from './event.ts'
 import type { OwnFacts } from './fleet/gossip.ts'
@@ -77,6 +78,8 @@ export interface SyncOptions {
   readonly onConflict?: (conflict: Conflict) => void
   /** Supplies this node's health report for gossip. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
+  /** Lists what the other parts of this node hold that no other node has, for a peer's audit. Default: nothing. */
+  readonly audit?: () => Promise<readonly OnlyHere[]>
   /** Called after each ping. Must return how far the local clock has jumped since the last call, in nanoseconds. */
   readonly onClockMeasured?: () => bigint
   readonly onEvent?: (event: SyncEvent) => void

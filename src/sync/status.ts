@@ -4,6 +4,7 @@ import type { LeaderStatus } from './leader/leadership.ts'
 import type { Dialer } from './link/dialer.ts'
 import type { Link } from './link/link.ts'
 import type { KeyLag } from './peers/lag.ts'
+import type { CountedEntries } from './peers/stranded.ts'
 import type { PeerTraffic } from './peers/traffic.ts'
 import type { OversizedEntry } from './protocol/carrier.ts'
 import type { RefusedEntry } from './repair/intake.ts'
@@ -25,6 +26,12 @@ export interface LinkStatus {
   readonly pushed: readonly string[]
   /** The paths and globs that this node offers to replicate, but the peer refuses wholly or in part. */
   readonly unshared: readonly string[]
+  /** The pulled keys of which the peer sends nothing. Absent if there are none. */
+  readonly unpulled?: readonly string[]
+  /** The entries under `unshared` that stay here for that reason, counted up to 1,000. Absent if there are none. */
+  readonly stranded?: CountedEntries
+  /** The pulled entries that the leader lacks, and that stay since it may have lost them. Absent if there are none. */
+  readonly surplus?: CountedEntries
   /** True if the peer restricts the replicated paths, because this node's token has limited rights. */
   readonly bounded?: true
   /** The number of this node's changes that the peer has not acknowledged, replicated or not; 0 means caught up. */
@@ -129,10 +136,14 @@ export function repairStatus({ peer, open, session }: Link): RepairStatus {
   }
 }
 
-export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
+export function linkStatus(
+  link: Link,
+  dialer: Dialer | undefined,
+  stranded?: CountedEntries,
+): LinkStatus {
   const { session, peer, leads, clockOffsetMs } = link
   const { terms, compresses, bytesSent, bytesReceived } = link.wire
-  const { keys = [], sent = [], taken = [], unsent = [] } = session?.sharing ?? {}
+  const { keys = [], sent = [], taken = [], unsent = [], unpulled = [] } = session?.sharing ?? {}
   return {
     ...repairStatus(link),
     url: dialer?.url,
@@ -141,6 +152,8 @@ export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
     pulled: keys.filter((key) => !sent.includes(key)),
     pushed: keys.filter((key) => !taken.includes(key)),
     unshared: unsent,
+    ...(unpulled.length > 0 && { unpulled }),
+    ...(stranded && { stranded }),
     ...(peer?.bounded === true && { bounded: true }),
     unacknowledged: session?.unacknowledged ?? 0,
     doubted: session?.doubted ?? [],

@@ -10,6 +10,7 @@ import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
 import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
+import { Inquiries } from './fleet/inquiries.ts'
 import { Leadership } from './leader/leadership.ts'
 import type { SyncContext } from './link/context.ts'
 import { Dialer } from './link/dialer.ts'
@@ -54,6 +55,7 @@ export interface SyncExtension {
  */
 export class Sync {
   readonly fleet: Fleet
+  readonly inquiries: Inquiries
   readonly addresses: Addresses
   readonly leadership: Leadership
   readonly context: SyncContext
@@ -89,6 +91,10 @@ export class Sync {
     const context = { store, env, known: this.#known, unlinked, admitted: this.#admitted, emit }
     this.context = context
     this.fleet = new Fleet(context, options.about)
+    this.inquiries = new Inquiries(context, {
+      report: (link) => this.fleet.countStranded(link).then(() => this.fleet.gossip.flush(link)),
+      audit: options.audit ?? (async () => []),
+    })
     const { secrets, tokenHosts } = options
     this.leadership = new Leadership(context, { sealed: secrets !== undefined, tokenHosts })
     this.addresses = new Addresses(context, this.leadership)
@@ -118,7 +124,11 @@ export class Sync {
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       measured: (link) => this.#correctClock(link),
-      acknowledged: (nodeId) => this.#commits.progressed(nodeId),
+      acknowledged: (nodeId) => {
+        this.#commits.progressed(nodeId)
+        const link = this.#admitted.get(nodeId)
+        if (link !== undefined) this.inquiries.progressed(link)
+      },
       conflict: ({ winner, loser, members }) => {
         this.#conflicts++
         options.onConflict?.({ winner, loser, ...(members && { members }) })
@@ -175,7 +185,9 @@ export class Sync {
 
   status(): SyncStatus {
     const { store } = this.#options
-    const links = [...this.#links].map(([link, dialer]) => linkStatus(link, dialer))
+    const links = [...this.#links].map(([link, dialer]) =>
+      linkStatus(link, dialer, this.fleet.strandedOn(link)?.found),
+    )
     const waiting = this.addresses.linked
       .filter(({ link }) => link === undefined)
       .map(({ url, leads, failures, lastError }) => {
@@ -208,6 +220,11 @@ export class Sync {
         ...this.fleet.quality.of(peer),
       }
     })
+  }
+
+  /** True if this node has an address to dial, or its store has ever had a peer. Works before {@link start}. */
+  async hasPeers(): Promise<boolean> {
+    return this.addresses.linked.length > 0 || (await this.#known.isAnyStored())
   }
 
   get repairs(): RepairStatus[] {
@@ -282,6 +299,8 @@ export class Sync {
   #receive(link: Link, message: NodeMessage): Promise<void> | void {
     if (message.kind === 'reports') this.fleet.gossip.receive(link, message.reports)
     else if (message.kind === 'forget') this.fleet.receiveForgotten(message).catch(link.close)
+    else if (message.kind === 'inquiry' || message.kind === 'inquiry-answer')
+      this.inquiries.receive(link, message)
     else if (message.kind === 'relocation' || message.kind === 'relocation-answer')
       this.leadership.receive(link, message).catch(link.close)
     else return Promise.all(this.#extensions.map((one) => one.receive(link, message))).then()
@@ -380,6 +399,7 @@ export class Sync {
       }
       this.#admission.unlinked(nodeId)
     }
+    this.inquiries.progressed(link)
     dialer?.ended(error)
   }
 

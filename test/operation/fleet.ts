@@ -44,6 +44,12 @@ export class WatchedFleet {
     onTestFinished(() => void (this.#ticking = setInterval(() => this.time.advance(100), 20)))
   }
 
+  /** Lets time run at its usual pace until `work` ends, as a node needs that to give up on a slow peer. */
+  async whileTimeRuns<T>(work: Promise<T>): Promise<T> {
+    const ticking = setInterval(() => this.time.advance(20), 20)
+    return work.finally(() => clearInterval(ticking))
+  }
+
   start(id: string, options: ServerOptions = {}, clockOffsetMs = 0): Promise<Server> {
     const env: Env = {
       ...{ hash: machineEnv.hash, random: () => this.time.random() },

@@ -204,7 +204,8 @@ test.for(TROUBLES)(
     const nodes = await cause(fleet, context)
     fleet.runOnAtEnd()
     await fleet.watch(nodes, minutes)
-    const { code, stdout } = await run(['status', '--check', '--url', nodes[0]!.url])
+    const asked = run(['status', '--check', '--url', nodes[0]!.url])
+    const { code, stdout } = await fleet.whileTimeRuns(asked)
     const findings = stdout.match(/^(now|later) .*/gm) ?? []
     expect(findings, stdout).toEqual(finding ? [expect.stringMatching(finding)] : [])
     expect(code).toBe(finding ? 1 : 0)

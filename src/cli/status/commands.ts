@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import type { Item } from '../../features/status/item.ts'
-import { type Verdict, verdictOf } from '../../features/status/verdict.ts'
+import { listed } from '../../core/fleet/words.ts'
+import { type Item, type Verdict, verdictOf } from '../../features/status/verdict.ts'
 import type { NodeStatus } from '../../index.ts'
 import { count } from '../output.ts'
 import { fileWords } from '../../features/status/words.ts'
@@ -30,7 +30,7 @@ export function addStatus(program: Command): void {
 }
 
 async function showStatus(flags: StatusFlags): Promise<void> {
-  const text = await new Remote(flags).text('GET', '/_skerry/status')
+  const text = await new Remote(flags).text('GET', '/_skerry/status?inquire')
   const status = JSON.parse(text) as NodeStatus
   const now = new Date()
   const verdict = verdictOf(status, now.getTime(), (ms) => momentOf(new Date(ms), now))
@@ -83,7 +83,7 @@ function statusLines(status: NodeStatus): string[] {
       ...(lostWrites === undefined ? [] : [['lost', `acknowledged writes: ${lostWrites}`]]),
     ]),
     ...table([
-      ...sync.links.map((link) => linkRow(link, sync)),
+      ...sync.links.map((link) => linkRow(link, status)),
       ...sync.waiting.map(waitingRow),
       ...pivotRows(pivot),
     ]),
@@ -125,12 +125,14 @@ function knownRow(known: SyncStatus['peers'][number]): string[] {
   return ['known', peer, facts.join(', ')]
 }
 
-function linkRow(link: SyncStatus['links'][number], { peers }: SyncStatus): string[] {
+function linkRow(link: SyncStatus['links'][number], status: NodeStatus): string[] {
   const { peer = 'unknown', url, leads, open, repairing, refused, clockOffsetMs } = link
-  const known = peers.find((one) => one.peer === link.peer)
+  const known = status.sync.peers.find((one) => one.peer === link.peer)
   const lag = lagFact(known?.lag ?? [])
-  // Omit "has all" during a repair: it would suggest that this node is complete too.
-  const facts = [open ? 'open' : 'greeting', ...(repairing && lag === 'has all' ? [] : [lag])]
+  const owed = owedFacts(peer, status)
+  // Omit "has all" while anything is left to come from the peer: it would suggest that this node is complete too.
+  const isMisleading = lag === 'has all' && (repairing !== undefined || owed.length > 0)
+  const facts = [open ? 'open' : 'greeting', ...(isMisleading ? [] : [lag]), ...owed]
   if (repairing !== undefined) {
     facts.push(`repairing ${repairing.key}: ${repairing.done} of ${repairing.total}`)
   }
@@ -149,6 +151,13 @@ function linkRow(link: SyncStatus['links'][number], { peers }: SyncStatus): stri
     `${peer}${url === undefined ? '' : ` at ${url}`}`,
     facts.join(', '),
   ]
+}
+
+/** Says what a peer has yet to hand on. */
+function owedFacts(peer: string, { fleet = [], unconfirmed = [] }: NodeStatus): string[] {
+  const { onlyHere = [] } = fleet.find(({ id }) => id === peer) ?? {}
+  if (onlyHere.length > 0) return [`only there: ${listed(onlyHere.map(({ what }) => what))}`]
+  return unconfirmed.includes(peer) ? ['not in step yet'] : []
 }
 
 function withheldFact(versions: number): string {
@@ -263,10 +272,11 @@ function verdictLines({ headline, tally, items }: Verdict): string[] {
   return lines
 }
 
-function itemLines({ urgency, node, says, advice, command }: Item): string[] {
+function itemLines({ urgency, node, says, advice, command, from }: Item): string[] {
+  const where = from === undefined ? '' : `at ${from}: `
   return [
     `${urgency.padEnd(5)}  ${node === undefined ? '' : `${node} `}${says}`,
-    `       ${advice}${command === undefined ? '' : ` (${command})`}`,
+    `       ${advice}${command === undefined ? '' : ` (${where}${command})`}`,
   ]
 }
 

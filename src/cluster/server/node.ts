@@ -8,6 +8,7 @@ import { LocalStore } from '../../store/local.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 import { supersedeEpochs } from '../registry/embedded.ts'
 import { RowStore } from '../keepers/row-store.ts'
+import { auditCluster, diagnoseCluster } from './findings.ts'
 import { Membership } from './membership.ts'
 import { clusterMetrics } from './metrics.ts'
 import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
@@ -42,6 +43,8 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     setup: ({ metrics }) => clusterMetrics(metrics, membership),
     routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env))),
     status: () => membership.status(),
+    diagnose: () => diagnoseCluster(store.nodeId, membership.status()),
+    audit: async () => auditCluster(membership.status()),
     damage: () => (membership.damage ? [['cluster', membership.damage]] : []),
     backup() {
       const registry = membership.backup()

@@ -1,7 +1,13 @@
 import { NODE_ID } from '../entry.ts'
+import { type Diagnosis, type Finding, FINDING_KINDS, type OnlyHere } from './findings.ts'
 
 /** Limit on the JSON text of a node's report on itself and its peers. A leader with 1,000 peers fits. */
 const MAX_REPORT_CHARACTERS = 256 * 1024
+
+/** The most findings of one node that travel to others. The most urgent ones do. */
+export const MAX_REPORTED_FINDINGS = 20
+
+const MAX_TEXT_CHARACTERS = 1024
 
 /** The time span over which a node counts the disconnects of each peer. */
 export const LOSS_WINDOW_MS = 900_000
@@ -15,6 +21,8 @@ export interface DiskReport {
   readonly used?: number | undefined
   /** The number of damaged records that await repair; omitted if 0. */
   readonly damaged?: number | undefined
+  /** The bytes on a nearly full disk by what takes them, such as `files` or `other programs`. The most come first. */
+  readonly filledBy?: readonly (readonly [what: string, bytes: number])[] | undefined
   /** Set if the data is on Redis instead of a disk. */
   readonly medium?: 'redis' | 'postgres'
 }
@@ -43,8 +51,8 @@ export interface PeerReport {
   readonly replacedBy?: string | undefined
 }
 
-/** A node's description of itself and its peers. Nodes pass reports on to each other. */
-export interface NodeReport {
+/** A node's description of itself and its peers. Nodes pass reports on to each other. Before 0.3.0, none had `findings`. */
+export interface NodeReport extends Diagnosis {
   readonly id: string
   /** The report's creation time by the reporting node's clock, in Unix milliseconds. The newest report wins. */
   readonly madeMs: number
@@ -67,7 +75,8 @@ export function readReport(text: string): NodeReport | undefined {
   } catch {
     return undefined
   }
-  const { id, madeMs, version, app, startedMs, url, disk, peers } = membersOf(value)
+  const { id, madeMs, version, app, startedMs, url, disk, peers, findings, onlyHere } =
+    membersOf(value)
   if (!isNodeId(id) || !isNumber(madeMs) || !Array.isArray(peers)) return undefined
   return {
     id,
@@ -78,7 +87,43 @@ export function readReport(text: string): NodeReport | undefined {
     url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
     disk: disk === undefined ? undefined : diskIn(membersOf(disk)),
     peers: peers.map(membersOf).flatMap(peerIn),
+    findings: listIn(findings, (finding) => findingIn(membersOf(finding))),
+    onlyHere: readOnlyHere(onlyHere),
   }
+}
+
+/** Checks a peer's list of what only it has; undefined if it is no list. */
+export function readOnlyHere(value: unknown): OnlyHere[] | undefined {
+  return listIn(value, (each) => {
+    const { what, path, stays } = membersOf(each)
+    return { what: textIn(what) ?? 'data', path: textIn(path), stays: stays === true }
+  })
+}
+
+function findingIn({ kind, urgency, node, says, advice, command, paths }: Members): Finding {
+  return {
+    // A later release may have more kinds.
+    kind: FINDING_KINDS.find((known) => known === kind) ?? 'other',
+    urgency: urgency === 'now' ? urgency : 'later',
+    node: isNodeId(node) ? node : undefined,
+    says: textIn(says) ?? '',
+    advice: textIn(advice) ?? '',
+    command: typeof command === 'string' && COMMAND.test(command) ? command : undefined,
+    paths: listIn(paths, (path) => textIn(path) ?? ''),
+  }
+}
+
+/** Matches a command that is safe to paste into a shell. An operator may do that with one that a peer has sent. */
+const COMMAND = /^skerry( [\w.:/-]{1,64}| '[\w./*-]{1,200}'){1,6}$/
+
+/** Shortens a peer's text, and takes out what would control a terminal. */
+function textIn(value: unknown): string | undefined {
+  if (typeof value !== 'string') return undefined
+  return value.slice(0, MAX_TEXT_CHARACTERS).replace(/\p{Cc}/gu, ' ')
+}
+
+function listIn<T>(value: unknown, read: (each: unknown) => T): T[] | undefined {
+  return Array.isArray(value) ? value.slice(0, MAX_REPORTED_FINDINGS).map(read) : undefined
 }
 
 const MAX_VERSION_CHARACTERS = 64
@@ -88,12 +133,16 @@ const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>
 
-function diskIn({ state, refusingSinceMs, used, damaged, medium }: Members): DiskReport {
+function diskIn({ state, refusingSinceMs, used, damaged, medium, filledBy }: Members): DiskReport {
   return {
     state: state === 'full' || state === 'failed' ? state : 'ok',
     refusingSinceMs: numberIn(refusingSinceMs),
     used: numberIn(used),
     damaged: numberIn(damaged),
+    filledBy: listIn(filledBy, (each) => {
+      const { 0: what, 1: bytes } = membersOf(each)
+      return [textIn(what) ?? '', numberIn(bytes) ?? 0] as const
+    }),
     ...((medium === 'redis' || medium === 'postgres') && { medium }),
   }
 }

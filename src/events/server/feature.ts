@@ -3,6 +3,7 @@ import { reachOf } from '../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
 import { silent } from '../../server/log.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
+import { diagnoseEvents, EVENT_LOG } from './findings.ts'
 import { tokenOverTls } from './plain-token.ts'
 import { eventMetrics } from './metrics.ts'
 import { openEventNode } from './node.ts'
@@ -48,6 +49,8 @@ export async function eventsFeature(
     },
     routes: (app) => events.routes(app, streamsOf(app, env)),
     status: () => events.coordinator.status(),
+    diagnose: () => diagnoseEvents(store.nodeId, events.coordinator.status()),
+    audit: async () => [EVENT_LOG],
     damage: () => events.damage.found,
     backup: () => events.backup(),
     stop: () => events.close(),

@@ -27,6 +27,8 @@ export interface FileContext {
   readonly isShown: (attachment: Fact) => Promise<boolean>
   /** Lists the files that read filters show of a version. Undefined if none applies. */
   readonly shownIn: (entry: Entry) => Promise<string[] | undefined>
+  /** Called when the node's report on its files may have changed. */
+  readonly changed: () => void
   /** Reports a failure of work that nobody waits for. */
   readonly failed: (error: unknown) => void
 }

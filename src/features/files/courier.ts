@@ -3,6 +3,7 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { Pace } from '../../core/file.ts'
 import { sharedKeys } from '../../core/path.ts'
 import type { Link } from '../../sync/link/link.ts'
+import { isReferred } from './collection.ts'
 import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
 import { type Answer, type Asked, requestMessage } from './messages.ts'
@@ -59,6 +60,12 @@ export class Courier {
   /** The error of some job that waits for another try. */
   get refusal(): string | undefined {
     return this.#refused.values().next().value?.refusal
+  }
+
+  /** Returns the error for which the job of a fact waits, if any. */
+  refusalOf(fact: Fact): string | undefined {
+    if (this.#jobs.size === 0) return undefined
+    return this.#jobs.get(this.#context.ledger.nameOf(fact))?.refusal
   }
 
   /** Queues the request for an `owed` or `wanted` fact. */
@@ -144,17 +151,16 @@ export class Courier {
   }
 
   async #sendPiece(job: Job): Promise<void> {
-    const { volume, hashOf } = this.#context
-    const { file } = job.fact
+    const { store, volume, hashOf } = this.#context
+    const { file, path } = job.fact
     const size = await volume.size(file)
-    if (size === undefined) {
-      this.#context.failed(skerryError('FILE_FAILED', file, 'it is gone from this node'))
-      return this.#delivered(job)
-    }
+    // Stop trying once nothing refers to a refused file. A new reference makes it owed again.
+    const isGivenUp = job.refusal !== undefined || size === undefined
+    if (isGivenUp && !(await isReferred(store, path!, file))) return this.#delivered(job)
+    if (size === undefined) return this.#sendLost(job)
     // Don't send a file again and again that this node's disk has damaged.
     if (job.refusal === 'SKERRY_FILE_DAMAGED' && (await hashOf(file)) !== file)
       throw skerryError('FILE_DAMAGED', file)
-    delete job.refusal
     const at = Math.min(size, job.at ?? 0)
     const bytes = new Uint8Array(job.at === undefined ? 0 : Math.min(this.#pace.bytes, size - at))
     let filled = 0
@@ -163,10 +169,19 @@ export class Courier {
       filled += part.length
     }
     const { received, complete } = await this.#ask(job, { does: 'piece', size, at, bytes })
+    delete job.refusal
     if (complete) return this.#delivered(job)
     job.at = received
     const lane = this.#lanes[job.lane]
     if (++job.pieces % PIECES_IN_TURN[job.lane] === 0 && lane.delete(job)) lane.add(job)
+  }
+
+  /** Handles a file whose bytes are gone from this node. It stays owed, and so a finding, unless the leader has it. */
+  async #sendLost(job: Job): Promise<void> {
+    const { file, size } = job.fact
+    const question = { does: 'piece', size, at: 0, bytes: new Uint8Array() } as const
+    if (!this.#isToLeader || (await this.#ask(job, question)).complete) return this.#delivered(job)
+    throw skerryError('FILE_FAILED', file, 'it is gone from this node')
   }
 
   /** Sends a request. If the link ends first, the promise stays open, and the next link does the job. */
@@ -194,6 +209,7 @@ export class Courier {
     const { ledger } = this.#context
     if (this.#isToLeader) await ledger.inTurn(() => ledger.save([], [job.fact]))
     this.#end(job)
+    if (this.#isToLeader) this.#context.changed()
     if (this.#jobs.size === 0) this.#retryMs = RETRY_MS.least
   }
 
@@ -209,6 +225,7 @@ export class Courier {
     this.#context.failed(error)
     job.refusal = error instanceof SkerryError ? error.code : 'SKERRY_FILE_FAILED'
     job.at = undefined
+    this.#context.changed()
     this.#lanes[job.lane].delete(job)
     this.#refused.add(job)
     this.#cancelRetry ??= this.#context.env.setTimer(this.#retryMs, () => {

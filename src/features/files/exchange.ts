@@ -34,6 +34,8 @@ export class Exchange {
   /** The leader's epoch and keys, until all files were offered under them. */
   #unoffered: string | undefined
   #isAnswering = false
+  /** True until it is known which files a new or restored leader lacks. */
+  isOffering = false
 
   constructor(context: ExchangeContext, link: Link, isLeader: boolean) {
     const { sharing, peer } = link.session!
@@ -51,9 +53,13 @@ export class Exchange {
   }
 
   #offerAll(): void {
-    const { attachments, ledger, failed } = this.#context
+    const { attachments, ledger, changed, failed } = this.#context
     if (this.#unoffered === undefined || !ledger.isUsed) return
-    attachments.oweAll(this.#link.peer!.nodeId, this.#unoffered).catch(failed)
+    this.isOffering = true
+    attachments.oweAll(this.#link.peer!.nodeId, this.#unoffered).then(() => {
+      this.isOffering = false
+      changed()
+    }, failed)
     this.#unoffered = undefined
   }
 

@@ -1,5 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
+import type { Diagnosis } from '../../core/fleet/findings.ts'
 import { matches } from '../../core/path.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Link } from '../../sync/link/link.ts'
@@ -9,6 +10,7 @@ import { Attachments } from './attachments.ts'
 import { collect } from './collection.ts'
 import type { FileContext } from './context.ts'
 import { Exchange, type ExchangeContext } from './exchange.ts'
+import { diagnoseFiles } from './findings.ts'
 import type { Fact } from './ledger.ts'
 import { Uploads } from './uploads.ts'
 
@@ -41,6 +43,8 @@ export class Files {
   readonly parts: ExchangeContext
   readonly #settings: FileSettings
   readonly #exchanges = new Map<Link, Exchange>()
+  /** The open links to leaders, also to those that take no files. */
+  readonly #toLeaders = new Set<Link>()
   readonly #stops: (() => unknown)[] = []
   #isCollecting = false
   #isStopped = false
@@ -51,15 +55,17 @@ export class Files {
     this.#settings = settings
     context.ledger.listeners.add((fact) => {
       this.#startCollecting()
+      if (fact.kind === 'owed') context.changed()
       for (const exchange of this.#exchanges.values()) exchange.follow(fact)
     })
   }
 
   /** Makes the part that joins the links. */
   extension(isLeader: (link: Link) => boolean): SyncExtension {
-    const exchanges = this.#exchanges
+    const [exchanges, toLeaders] = [this.#exchanges, this.#toLeaders]
     return {
       opened: async (link) => {
+        if (isLeader(link)) toLeaders.add(link)
         if (supports(link.peer!, 'files'))
           exchanges.set(link, new Exchange(this.parts, link, isLeader(link)))
       },
@@ -69,6 +75,7 @@ export class Files {
       ended(link) {
         exchanges.get(link)?.courier.close()
         exchanges.delete(link)
+        toLeaders.delete(link)
       },
     }
   }
@@ -106,6 +113,20 @@ export class Files {
       refusal: [...this.#exchanges.values()].find(({ courier }) => courier.refusal)?.courier
         .refusal,
     }
+  }
+
+  diagnose(): Diagnosis {
+    const leaders = [...this.#toLeaders]
+    return diagnoseFiles(this.parts, {
+      isOffering: leaders.some((link) => this.#exchanges.get(link)?.isOffering),
+      obstacle: (owed) => {
+        const link = leaders.find(({ session }) => session!.sharing.sends(owed.path!))
+        // If no link carries the entry either, that is a finding of the links.
+        if (link === undefined) return undefined
+        const exchange = this.#exchanges.get(link)
+        return exchange ? exchange.courier.refusalOf(owed) : 'SKERRY_FILES_UNAVAILABLE'
+      },
+    })
   }
 
   /** Resolves to the size of a path's file. If it is not here, asks other nodes, and waits up to `waitMs`. */

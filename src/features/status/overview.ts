@@ -1,3 +1,4 @@
+import type { Finding, OnlyHere } from '../../core/fleet/findings.ts'
 import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
 
 /** The time after which an unreachable node without a disk is left out of the status. Its data is presumed lost. */
@@ -12,39 +13,14 @@ interface Lag {
   readonly more?: boolean
 }
 
-/** The fields of a node's status that are used to find problems. Fields that older releases lack are optional. */
+/** The fields of a node's status that are used to judge its fleet. Fields that older releases lack are optional. */
 export interface FleetStatus {
   readonly id: string
   readonly version: string
   readonly disk?: DiskReport['state']
-  readonly ready?: boolean
-  readonly space?: { readonly usedBytes: number; readonly freeBytes: number } | undefined
-  readonly lostWrites?: string
-  readonly accessErrors?: readonly string[]
-  readonly damagedCount?: number
-  readonly deferred?: number
   readonly fleet?: readonly NodeReport[]
+  readonly unconfirmed?: readonly string[]
   readonly sync: {
-    readonly withheld: number
-    readonly links: readonly {
-      readonly peer?: string | undefined
-      readonly bounded?: true
-      readonly keys?: readonly string[]
-      readonly unshared?: readonly string[]
-      readonly oversized?: { readonly count: number }
-      readonly unsupportedPaths?: { readonly count: number }
-      readonly unaccepted?: { readonly count: number }
-    }[]
-    readonly clones?: readonly {
-      readonly peer: string
-      readonly holders: readonly { readonly address?: string | undefined }[]
-    }[]
-    readonly relocation?:
-      | {
-          readonly url: string
-          readonly nodes: readonly { readonly node: string; readonly state: string }[]
-        }
-      | undefined
     readonly waiting: readonly {
       readonly url: string
       readonly peer?: string | undefined
@@ -57,17 +33,9 @@ export interface FleetStatus {
       readonly forgotten: boolean
       readonly sinceMs: number
       readonly lag?: readonly Lag[]
-      readonly withheld?: number
-      readonly recentLosses?: number
-      readonly lateMs?: number
     }[]
   }
-  readonly cluster?: {
-    readonly keepers?: readonly { readonly url: string; readonly state: string }[]
-  }
   readonly pivot?: {
-    readonly withheld?: number
-    readonly cannotMerge?: readonly { readonly key: string; readonly code: string }[]
     readonly nodes: readonly {
       readonly address: string
       readonly healthy: boolean
@@ -81,30 +49,6 @@ export interface FleetStatus {
       readonly healthy?: boolean
       readonly failures: number
       readonly lastCheck?: string | null
-      readonly keys: readonly { readonly undeliverable: { readonly count: number } }[]
-    }[]
-  }
-  readonly events?: { readonly underReplicated: number; readonly awaitsMembers?: boolean }
-  readonly indexes?: readonly {
-    readonly pattern: string
-    readonly state: string
-    readonly error?: string
-    readonly duplicateCount: number
-    readonly duplicates: readonly { readonly member: string; readonly paths: readonly string[] }[]
-  }[]
-  readonly unshared?: readonly {
-    readonly below: string
-    readonly count: number
-    readonly path: string
-    readonly nearest?: string
-  }[]
-  readonly refusedWrites?: {
-    readonly count: number
-    readonly named: readonly {
-      readonly client: string
-      readonly count: number
-      readonly path: string
-      readonly code: string
     }[]
   }
 }
@@ -144,6 +88,12 @@ export interface FleetNode {
   readonly lastError: string | undefined
   /** True if no connection to the node has ever succeeded. Its id is then unknown, so `id` holds its address. */
   readonly isStranger: boolean
+  /** What the node says is wrong. Undefined if it has not said, as nodes before 0.3.0 never do. */
+  readonly findings?: readonly Finding[] | undefined
+  /** What the node says it has yet to hand on. */
+  readonly onlyHere?: readonly OnlyHere[] | undefined
+  /** True if the node was asked just now, and did not confirm that it is in step. */
+  readonly isUnconfirmed?: boolean | undefined
 }
 
 /**
@@ -190,6 +140,9 @@ export function overviewOf(status: FleetStatus, nowMs: number): FleetOverview {
       startedMs: report?.startedMs,
       url: report?.url,
       lastError: errors.get(id),
+      findings: report?.findings,
+      onlyHere: report?.onlyHere,
+      isUnconfirmed: status.unconfirmed?.includes(id),
       ...(state === 'far' && OUT_OF_SIGHT),
     }
   })
@@ -351,6 +304,8 @@ const UNKNOWN = {
   ...{ endedMs: undefined, clockOffsetMs: undefined, version: undefined, disk: undefined },
   ...{ startedMs: undefined, replacedBy: undefined, lastError: undefined, sinceMs: undefined },
   ...{ atLeast: false, isStranger: false, isLeader: false },
+  // A Go peer sends no report. The pivot feature of this node answers for it.
+  findings: [],
 }
 
 function pivotNodes({ pivot, fleet = [] }: FleetStatus, self: NodeReport): FleetNode[] {

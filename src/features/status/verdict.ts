@@ -1,4 +1,5 @@
-import { type Item, ITEM_KINDS } from './item.ts'
+import { byUrgency, type Finding } from '../../core/fleet/findings.ts'
+import { counted, countOf, fillingWords, listed, spanOf } from '../../core/fleet/words.ts'
 import {
   type FleetNode,
   type FleetStatus,
@@ -6,8 +7,6 @@ import {
   type FleetOverview,
   overviewOf,
 } from './overview.ts'
-import { troublesOf } from './troubles.ts'
-import { counted, countOf, listed, spanOf } from './words.ts'
 
 /** A node is reported as a problem once it has been disconnected for this long. Most nodes return sooner. */
 export const AWAY_MS = 300_000
@@ -21,13 +20,23 @@ export const CLOCK_OFF_MS = 60_000
 /** The used fraction of a disk from which it counts as nearly full. */
 export const NEARLY_FULL = 0.85
 
+/** A node that has just linked may take this long to send its first report. */
+export const FIRST_REPORT_MS = 60_000
+
+/** A finding as the queried node shows it. */
+export interface Item extends Finding {
+  readonly action: string
+  /** The id of the node that reports it, unless that is the queried one. Its `command` is to be run there. */
+  readonly from?: string
+}
+
 export interface Verdict {
   readonly overview: FleetOverview
   readonly items: readonly Item[]
   readonly headline: string
   /** A sentence with the number of nodes in each state. */
   readonly tally: string
-  /** True if there is no problem and no node is disconnected. */
+  /** True if all nodes are linked, and each has said that nothing is wrong. */
   readonly isWell: boolean
 }
 
@@ -43,12 +52,13 @@ export function verdictOf(
 ): Verdict {
   const overview = overviewOf(status, nowMs)
   const context = { overview, moment }
-  const items = [...nodeItems(context), ...troublesOf(status)].sort((a, b) => rankOf(a) - rankOf(b))
+  const items = [...nodeItems(context), ...reportedItems(overview.nodes)].sort(byUrgency)
+  const silent = overview.nodes.filter(({ state, findings }) => state === 'linked' && !findings)
   const away = overview.nodes.filter(({ state }) => state === 'away')
   return {
     ...{ overview, items, tally: tallyOf(overview.nodes) },
-    headline: headlineOf(items, away),
-    isWell: items.length === 0 && away.length === 0,
+    headline: headlineOf(items, away, silent),
+    isWell: items.length + away.length + silent.length === 0,
   }
 }
 
@@ -57,8 +67,49 @@ interface Context {
   readonly moment: (ms: number) => string
 }
 
-function rankOf({ urgency, kind }: Item): number {
-  return (urgency === 'now' ? 0 : ITEM_KINDS.length) + ITEM_KINDS.indexOf(kind)
+/**
+ * Lists what the linked nodes report, and each problem once: both ends of a link see its troubles, and all nodes with an
+ * entry see what is wrong with that.
+ */
+function reportedItems(nodes: readonly FleetNode[]): Item[] {
+  const items: Item[] = []
+  const reporters = new Map<string, string>()
+  for (const { id, state, findings = [] } of nodes) {
+    for (const finding of state === 'linked' ? findings : []) {
+      const { kind, node, says } = finding
+      const about = node === undefined || node === id ? [node, says] : [id, node].sort()
+      const problem = JSON.stringify([kind, ...about])
+      if ((reporters.get(problem) ?? id) !== id) continue
+      reporters.set(problem, id)
+      items.push(id === nodes[0]!.id ? ownItem(finding) : itemFrom(id, finding))
+    }
+  }
+  return items
+}
+
+function ownItem(finding: Finding): Item {
+  return { ...finding, action: finding.action ?? 'What to do' }
+}
+
+function itemFrom(from: string, finding: Finding): Item {
+  const { node, says } = finding
+  const told = node === from ? says : `reports: ${node === undefined ? '' : `${node} `}${says}`
+  return { ...finding, from, node: from, says: told, action: 'What to do' }
+}
+
+/** Reports the linked nodes that don't say how they are. They may hold anything back, so they are never well. */
+function notKnownItem({ overview: { nodes, nowMs } }: Context): Item | undefined {
+  const silent = nodes.filter(({ state, findings, version, sinceMs = 0 }) => {
+    const isDue = version !== undefined || nowMs - sinceMs >= FIRST_REPORT_MS
+    return state === 'linked' && findings === undefined && isDue
+  })
+  if (silent.length === 0) return undefined
+  return {
+    ...{ kind: 'not-known', urgency: 'later', action: 'What to do' },
+    says: `It is not known how ${namesOf(silent, 'is', 'are')}.`,
+    advice:
+      'Nodes before 0.3.0 report no findings and no files. Upgrade them; until then, ask each with the skerry status of its own version.',
+  }
 }
 
 function nodeItems(context: Context): Item[] {
@@ -68,6 +119,7 @@ function nodeItems(context: Context): Item[] {
     ...nodes.flatMap((node) => [diskItem(node, context), clockItem(node), damageItem(node)]),
     ...(cutOff ? [cutOff] : nodes.map((node) => awayItem(node, context))),
     ...nodes.map(replacedItem),
+    notKnownItem(context),
   ].filter((item) => item !== undefined)
 }
 
@@ -94,7 +146,7 @@ function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefine
     return {
       ...{ kind: 'disk-full', urgency: 'now', node: id, action: 'See what fills it' },
       says: `has no space left on its disk: ${refuses}`,
-      advice: 'Free some space there. It takes writes again by itself.',
+      advice: `${fillingWords(disk.filledBy)}Free some space there. It takes writes again by itself.`,
     }
   }
   return {
@@ -112,7 +164,7 @@ function damageItem({ id, disk }: FleetNode): Item | undefined {
     ...{ kind: 'damaged', urgency: 'later', node: id, action: 'What to do' },
     says: `has ${counted(damaged, 'damaged record')} on its disk.`,
     advice:
-      'They come back from a linked node that has them. Where none has, write them again or restore a backup.',
+      'They come back from a linked node that has them. Only where none has, write them again or restore a backup.',
   }
 }
 
@@ -151,7 +203,7 @@ function awayItem(node: FleetNode, { overview: { nodes, nowMs } }: Context): Ite
     says: `${away}${awayDetail(node, behind)}.`,
     advice: isStranger
       ? `Check the address, and whether a node runs there.${errorOf(node)}`
-      : `It links again by itself once it runs and has a connection: check its power, then its line. Nothing that was written there is lost.${errorOf(node)}`,
+      : `It links again by itself once it runs and has a connection: check its power, then its line. Nothing that was written there is lost.${errorOf(node)} Forget it only if it is gone for good.`,
     ...(!isStranger && { command: `skerry forget ${id}` }),
   }
 }
@@ -193,12 +245,16 @@ function replacedItem({ id, state, replacedBy }: FleetNode): Item | undefined {
     ...{ kind: 'replaced', urgency: 'later', node: id, action: 'Forget it…' },
     says: `was replaced by ${replacedBy}, and deletes still wait for it.`,
     advice:
-      'Deletes are kept until each known node has them. Once it is forgotten, nothing waits for it.',
+      'Deletes are kept until each known node has them. Forget it only if it won’t come back.',
     command: `skerry forget ${id}`,
   }
 }
 
-function headlineOf(items: readonly Item[], away: readonly FleetNode[]): string {
+function headlineOf(
+  items: readonly Item[],
+  away: readonly FleetNode[],
+  silent: readonly FleetNode[],
+): string {
   const now = items.filter(({ urgency }) => urgency === 'now').length
   const later = items.length - now
   if (now > 0) {
@@ -206,10 +262,13 @@ function headlineOf(items: readonly Item[], away: readonly FleetNode[]): string 
     return `${counted(now, 'thing needs', 'things need')} you now${rest}`
   }
   if (later > 0) return `${counted(later, 'thing')} to look into, none urgent`
-  if (away.length === 0) return 'All is well'
   // A node that has just left may return in a moment.
-  const names = listed(away.map(({ id }) => id))
-  return `${names} ${away.length === 1 ? 'has' : 'have'} just gone out of reach`
+  if (away.length > 0) return `${namesOf(away, 'has', 'have')} just gone out of reach`
+  return silent.length > 0 ? `${namesOf(silent, 'has', 'have')} not reported yet` : 'All is well'
+}
+
+function namesOf(nodes: readonly FleetNode[], one: string, many: string): string {
+  return `${listed(nodes.map(({ id }) => id))} ${nodes.length === 1 ? one : many}`
 }
 
 function tallyOf(nodes: readonly FleetNode[]): string {
@@ -233,7 +292,9 @@ export type Group = 'away' | 'far' | 'behind' | 'step'
 
 export function groupOf(node: FleetNode): Group {
   if (node.state !== 'linked') return node.state
-  return isBehind(node) ? 'behind' : 'step'
+  const { findings, onlyHere = [], isUnconfirmed } = node
+  const isSettled = findings !== undefined && onlyHere.length === 0 && !isUnconfirmed
+  return isSettled && !isBehind(node) ? 'step' : 'behind'
 }
 
 export function groupsOf(nodes: readonly FleetNode[]): Record<Group, readonly FleetNode[]> {

@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../../server/feature.ts'
 import { NDJSON, type Operation, ref } from '../../server/operation.ts'
 import { pulledKeys } from '../../server/options/keys.ts'
@@ -51,6 +52,7 @@ export const transfer: Plugin = {
     const inTurn = serial()
     return {
       name: 'transfer',
+      diagnose: nothingToReport,
       members: {
         async sql<Row>(statement: string, values: readonly SqlValue[] = []) {
           const { data } = options

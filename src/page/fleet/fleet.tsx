@@ -1,6 +1,6 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { JournalPage } from '../../features/dashboard/journal.ts'
-import type { Item } from '../../features/status/item.ts'
+import type { Item } from '../../features/status/verdict.ts'
 import type { Verdict } from '../../features/status/verdict.ts'
 import { logLinesOf } from '../past/log-lines.ts'
 import { useJournal } from '../past/journal.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Item, Urgency } from '../../features/status/item.ts'
+import type { Item } from '../../features/status/verdict.ts'
 import { counted } from '../../features/status/words.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
@@ -24,7 +24,7 @@ export function Items(props: ItemsProps) {
 
 interface ListedProps extends ItemsProps {
   readonly title: string
-  readonly urgency: Urgency
+  readonly urgency: Item['urgency']
 }
 
 function Listed({ title, urgency, items, session, show }: ListedProps) {
@@ -37,7 +37,7 @@ function Listed({ title, urgency, items, session, show }: ListedProps) {
       <h3>{title}</h3>
       <ul>
         {shown.map((item) => (
-          <li key={`${item.kind} ${item.node ?? ''} ${item.action}`}>
+          <li key={`${item.kind} ${item.node ?? ''} ${item.action} ${item.paths?.[0] ?? ''}`}>
             <Icon
               mark={item.kind === 'away' || item.kind === 'replaced' ? 'away' : 'look'}
               item={item}
@@ -73,7 +73,7 @@ interface ActionProps {
 function Action({ item, session, show }: ActionProps) {
   const { kind, node, action, urgency } = item
   const style = urgency === 'now' ? 'primary action' : 'action'
-  if (kind === 'events') return <CopyEvents session={session} action={action} />
+  if (action === 'Copy them now') return <CopyEvents session={session} action={action} />
   // Actions on other tabs are links, so that the browser's back button works.
   if (action === 'Decide…' || action === 'See which') {
     return (
@@ -82,8 +82,16 @@ function Action({ item, session, show }: ActionProps) {
       </a>
     )
   }
+  if (node === undefined) {
+    return (
+      <details>
+        <summary>{action}</summary>
+        {unbrokenUnits(item.advice)}
+      </details>
+    )
+  }
   return (
-    <button type="button" class={style} onClick={() => show(node!)}>
+    <button type="button" class={style} onClick={() => show(node)}>
       {action}
     </button>
   )

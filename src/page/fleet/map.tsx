@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { FleetNode, FleetOverview } from '../../features/status/overview.ts'
-import type { Item } from '../../features/status/item.ts'
+import type { Item } from '../../features/status/verdict.ts'
 import { isFlat, type Spot, spotsOf } from './layout.ts'
 import { Icon, MARK_WORDS, markClass, markOf } from './marks.tsx'
 import { type Shape, shapeOf } from './shape.ts'

@@ -1,4 +1,4 @@
-import type { Item } from '../../features/status/item.ts'
+import type { Item } from '../../features/status/verdict.ts'
 import { type Group, groupOf } from '../../features/status/verdict.ts'
 import type { FleetNode } from '../../features/status/overview.ts'
 

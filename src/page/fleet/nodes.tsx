@@ -1,6 +1,6 @@
 import { useRef, useState } from 'preact/hooks'
 import type { FleetNode } from '../../features/status/overview.ts'
-import type { Item } from '../../features/status/item.ts'
+import type { Item } from '../../features/status/verdict.ts'
 import {
   CLOCK_OFF_MS,
   type Group,

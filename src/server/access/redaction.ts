@@ -1,3 +1,5 @@
+import { type Finding, summarized } from '../../core/fleet/findings.ts'
+import type { NodeReport } from '../../core/fleet/report.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import type { Principal } from './access.ts'
 import { type ErrorCode, SkerryError, skerryError } from '../../core/errors.ts'
@@ -21,6 +23,11 @@ export function redactedStatus<T>(status: T, principal: Principal): T {
   if (principal.may('read', EVERYTHING)) return status
   const isHidden = (path: unknown) => typeof path === 'string' && !principal.may('read', path)
   const text = JSON.stringify(status, function (this: { path?: unknown }, name, value: unknown) {
+    if (name === 'findings' && 'madeMs' in this) {
+      const { id, findings } = this as NodeReport
+      const shown = (one: Finding) => (one.paths?.some(isHidden) ? summarized(one, id) : one)
+      return findings?.map(shown)
+    }
     if (value !== undefined && DETAILS.has(name) && isHidden(this.path)) {
       return Array.isArray(value) ? value.map(() => HIDDEN) : HIDDEN
     }

@@ -1,4 +1,5 @@
 import { realpath } from 'node:fs/promises'
+import { nothingToReport } from '../../core/fleet/findings.ts'
 import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import type { Demand } from '../access/policy.ts'
@@ -51,6 +52,7 @@ export const backup: Plugin = {
     }
     return {
       name: 'backup',
+      diagnose: nothingToReport,
       members: {
         async backupTo(dir, progress) {
           if (store.backup === undefined) throw skerryError('BACKUP_UNAVAILABLE')

@@ -48,8 +48,10 @@ export interface NodeStatus {
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The state of replication. */
   readonly sync: SyncStatus
-  /** The latest health report of each known node, this node's first. */
+  /** The latest report of each known node, with its findings and what only it has. This node's is first. */
   readonly fleet: readonly NodeReport[]
+  /** With `?inquire`: the peers that did not confirm in time that they and their followers are in step. */
+  readonly unconfirmed?: readonly string[]
 }
 
 /** Limit on the damaged records that the status lists. */
@@ -81,6 +83,8 @@ interface HealthSource {
   readonly status: (caller?: Principal) => NodeStatus
   /** Waits briefly for the measurements of replication lag to be refreshed. */
   readonly fresh: () => Promise<void>
+  /** Asks the peers how they are now, and resolves to those that are not known to be in step. */
+  readonly inquire: () => Promise<readonly string[]>
   /** False while a node with `waitForSync` has not finished its first sync. */
   readonly isFilled: () => Promise<boolean>
 }
@@ -88,7 +92,7 @@ interface HealthSource {
 /** Adds the routes for liveness, readiness and status. */
 export function healthRoutes(
   app: FastifyInstance,
-  { status, fresh, isFilled }: HealthSource,
+  { status, fresh, inquire, isFilled }: HealthSource,
 ): void {
   app.get('/healthz', { config: { access: 'nothing' } }, async () => ({ status: 'ok' }))
   app.get('/readyz', { config: { access: 'nothing' } }, async ({ query }) => {
@@ -101,8 +105,9 @@ export function healthRoutes(
     if (!(await isFilled())) throw skerryError('NOT_SYNCED')
     return { status: 'ready' }
   })
-  app.get('/_skerry/status', { config: { access: MONITORS } }, async ({ principal }) => {
+  app.get('/_skerry/status', { config: { access: MONITORS } }, async ({ principal, query }) => {
+    const asked = 'inquire' in (query as object) && { unconfirmed: await inquire() }
     await fresh()
-    return redactedStatus(status(principal), principal)
+    return redactedStatus({ ...status(principal), ...asked }, principal)
   })
 }

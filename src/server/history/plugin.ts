@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../feature.ts'
 import { JSON_BODY, type Operation, ref } from '../operation.ts'
 
@@ -37,6 +38,7 @@ export const history: Plugin = {
     const { changesRoute } = await import('./changes.ts')
     return {
       name: 'history',
+      diagnose: nothingToReport,
       operations,
       routes(app, { store, state }) {
         historyRoutes(app, state.text)

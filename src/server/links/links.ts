@@ -1,6 +1,8 @@
 import type { CommitAsked, CommitPlace } from '../../core/commitment.ts'
 import { skerryError } from '../../core/errors.ts'
+import type { Diagnosis } from '../../core/fleet/findings.ts'
 import type { Store } from '../../store/store.ts'
+import { diagnoseSync } from '../../sync/findings.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
 import type { Sync, SyncExtension } from '../../sync/sync.ts'
 
@@ -23,6 +25,9 @@ export class Links {
   #ending: Promise<void> = Promise.resolve()
   #unwatch: () => void = () => undefined
   #deferred = 0
+  /** False while a store that another server leads is known to have no peers. */
+  #mayHavePeers = true
+  #hasPeers = false
 
   /** @param failed called with the error if shutting down the replication connections fails */
   constructor(store: Store, make: () => Sync, failed: (error: unknown) => void) {
@@ -59,7 +64,25 @@ export class Links {
   /** Counts the versions hidden for having future timestamps. Also measures each peer's lag, if replication runs. */
   async measureLag(): Promise<void> {
     this.#deferred = (await this.#store.aside(MAX_DEFERRED)).length
-    if (this.#running) await this.#sync.measureLag()
+    if (this.#running) return this.#sync.measureLag()
+    if (this.#store.lead === undefined || this.#hasPeers) return
+    this.#mayHavePeers = this.#hasPeers = await this.#sync.hasPeers()
+  }
+
+  /** Says what is wrong with the links. A server that leaves them to another one can't tell. */
+  diagnose(): Diagnosis {
+    if (this.#running || this.#store.lead === undefined || !this.#mayHavePeers)
+      return diagnoseSync(this.#sync.status())
+    const says = 'can’t tell here how its fleet is, since another server runs the links.'
+    const advice = 'Ask the server whose /readyz?leads answers 200.'
+    return {
+      findings: [{ kind: 'standby', urgency: 'later', node: this.#store.nodeId, says, advice }],
+    }
+  }
+
+  /** Asks the peers how they are now. Resolves to the ids of those that are not known to be in step. */
+  async inquire(): Promise<string[]> {
+    return this.#running ? this.#sync.inquiries.askAll() : []
   }
 
   /** Starts replication. If several servers share the store, only the current lease holder replicates. */

@@ -77,7 +77,8 @@ const node: Record<string, Operation> = {
   'GET /metrics': { summary: 'Gives metrics for Prometheus.', answers: { 200: 'text/plain' } },
   'GET /openapi.json': { summary: 'Describes all routes.', answers: { 200: ref('Any') } },
   'GET /_skerry/status': {
-    summary: 'Shows the store, sockets, links and their lag.',
+    summary: 'Shows the store, sockets, links and findings. With `inquire`, asks the peers first.',
+    query: ['inquire'],
     answers: { 200: ref('Status') },
   },
 }

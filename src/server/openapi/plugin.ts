@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../feature.ts'
 import type { Routes } from './document.ts'
 
@@ -8,6 +9,7 @@ export const openapi: Plugin = {
     const routes = new (await import('./document.ts')).Routes()
     return {
       name: 'openapi',
+      diagnose: nothingToReport,
       members: { routes },
       attach: ({ app, allFeatures }) => routes.record(app, allFeatures),
       routes: (app) => routes.serve(app),

@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../feature.ts'
 import { JSON_BODY, type Operation, ref } from '../operation.ts'
 import type { Links } from '../links/links.ts'
@@ -40,6 +41,7 @@ export const operator: Plugin = {
     let links: Links
     return {
       name: 'operator',
+      diagnose: nothingToReport,
       operations,
       attach: (parts) => (links = parts.links),
       routes(app) {

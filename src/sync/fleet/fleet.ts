@@ -3,11 +3,13 @@ import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { NODE_ID } from '../../core/entry.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
+import { EVERYTHING, matches } from '../../core/path.ts'
 import { Departures } from '../peers/departures.ts'
 import { Gossip, type OwnFacts } from './gossip.ts'
 import { LinkQuality } from './link-quality.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type { KeyLag } from '../peers/lag.ts'
+import { Stranded } from '../peers/stranded.ts'
 import { Traffic } from '../peers/traffic.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
@@ -37,6 +39,8 @@ export class Fleet {
   /** False if this node neither sends nor keeps the health reports of nodes. */
   readonly #isReporting: boolean
   readonly #departures: Departures
+  /** The counts of entries that a link does not carry, by peer. Each holds while the link has the same `terms`. */
+  readonly #stranded = new Map<string, { readonly terms: string; readonly entries: Stranded }>()
   #cancel: CancelTimer = () => undefined
 
   /** @param about supplies this node's health report; undefined turns reports off */
@@ -107,6 +111,34 @@ export class Fleet {
     for (const peer of known.all) {
       if (admitted.has(peer.nodeId)) this.quality.noteLag(peer.nodeId, this.positions.lagOf(peer))
     }
+    for (const link of admitted.values()) await this.countStranded(link)
+  }
+
+  async countStranded(link: Link): Promise<void> {
+    const stranded = this.strandedOn(link)
+    if (stranded === undefined) return
+    const before = stranded.found?.count
+    await stranded.count()
+    if (stranded.found?.count !== before) this.gossip.changed()
+  }
+
+  /** Returns the count of the entries that this node means to send over a link, but that the peer does not take. */
+  strandedOn({ session, leads }: Link): Stranded | undefined {
+    if (session === undefined || !(leads || session.peer.bounded)) return undefined
+    const { sharing, peer } = session
+    // A node that names no keys leaves the choice to its leader. A token's rights are no such choice.
+    const meant = sharing.unsent.filter((key) => peer.bounded === true || key !== EVERYTHING)
+    if (meant.length === 0) return undefined
+    const terms = JSON.stringify([meant, sharing.sent, this.#context.store.epoch])
+    const known = this.#stranded.get(peer.nodeId)
+    if (known?.terms === terms) return known.entries
+    const entries = new Stranded(
+      this.#context.store,
+      ({ entry: { path }, from }) =>
+        from !== peer.nodeId && !sharing.sends(path) && meant.some((key) => matches(key, path)),
+    )
+    this.#stranded.set(peer.nodeId, { terms, entries })
+    return entries
   }
 
   get #peers(): readonly PeerReport[] {

@@ -1,5 +1,11 @@
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
-import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
+import { summarized } from '../../core/fleet/findings.ts'
+import {
+  MAX_REPORTED_FINDINGS,
+  type NodeReport,
+  type PeerReport,
+  readReport,
+} from '../../core/fleet/report.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
@@ -24,7 +30,7 @@ const CHARACTERS_PER_SECOND = 50_000
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
 /** Replication lag below this is left out of gossiped reports, so that they rarely change. */
-const MIN_REPORTED_LAG_MS = 10_000
+export const MIN_REPORTED_LAG_MS = 10_000
 
 /** The facts that a node reports on itself, such as version and disk space. */
 export type OwnFacts = Omit<NodeReport, 'id' | 'madeMs' | 'peers'>
@@ -105,6 +111,13 @@ export class Gossip {
     })
   }
 
+  /** Sends a peer the reports that it lacks at once, since it has asked. */
+  flush(link: Link): void {
+    if (this.#ownFacts === undefined) return
+    this.#pausedUntilMs.delete(link)
+    this.#sendDue(link, this.#encodeOwnReport(this.#ownFacts()), this.#others())
+  }
+
   /** Stores the health reports gossiped by a peer. A peer with limited rights may report only on itself. */
   receive(link: Link, texts: readonly string[]): void {
     const peer = link.peer!.nodeId
@@ -166,17 +179,17 @@ export class Gossip {
     const own = this.#encodeOwnReport(facts)
     const others = this.#others()
     let characters = 0
-    for (const link of this.#context.admitted.values()) {
-      if (link.peer?.reports !== true || !link.open) continue
-      const isCheap = !link.wire.terms.metered && others.length < MAX_RELAYED_REPORTS
-      const getsAll = !link.restricted && (link.dialed || isCheap)
-      characters += this.#send(
-        link,
-        getsAll ? [own, ...others] : [encode({ ...own.report, peers: [] })],
-      )
-    }
+    for (const link of this.#context.admitted.values())
+      characters += this.#sendDue(link, own, others)
     this.#nextRoundMs =
       this.#context.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
+  }
+
+  #sendDue(link: Link, own: EncodedReport, others: readonly EncodedReport[]): number {
+    if (link.peer?.reports !== true || !link.open) return 0
+    const isCheap = !link.wire.terms.metered && others.length < MAX_RELAYED_REPORTS
+    const getsAll = !link.restricted && (link.dialed || isCheap)
+    return this.#send(link, getsAll ? [own, ...others] : [encode(aboutItself(own.report, link))])
   }
 
   /** Sends a peer the health reports that it does not have yet. Returns their length in characters. */
@@ -198,10 +211,11 @@ export class Gossip {
   #encodeOwnReport(facts: OwnFacts): EncodedReport {
     const report = this.#makeOwnReport(facts)
     const peers = report.peers.map((peer) => rounded(peer, report.madeMs))
-    const body = JSON.stringify({ ...report, madeMs: 0, peers })
+    const findings = report.findings?.slice(0, MAX_REPORTED_FINDINGS)
+    const body = JSON.stringify({ ...report, madeMs: 0, peers, findings })
     if (this.#lastOwnReport?.body === body) return this.#lastOwnReport.encoded
     this.#madeMs = Math.max(report.madeMs, this.#madeMs + 1)
-    const encoded = encode({ ...report, madeMs: this.#madeMs, peers })
+    const encoded = encode({ ...report, madeMs: this.#madeMs, peers, findings })
     this.#lastOwnReport = { body, encoded }
     return encoded
   }
@@ -211,6 +225,15 @@ export class Gossip {
     this.#sentMs.set(link, sentMs)
     return sentMs
   }
+}
+
+/** Leaves the other nodes out of a report. A peer with limited rights also gets no details of the findings. */
+function aboutItself(report: NodeReport, { restricted }: Link): NodeReport {
+  if (!restricted) return { ...report, peers: [] }
+  const ofEachKind = new Map(report.findings?.toReversed().map((one) => [one.kind, one]))
+  const findings =
+    report.findings && [...ofEachKind.values()].map((one) => summarized(one, report.id))
+  return { ...report, peers: [], findings, onlyHere: undefined }
 }
 
 function encode(report: NodeReport): EncodedReport {

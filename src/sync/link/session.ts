@@ -219,6 +219,17 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
   }
 
+  /** True if no repair is due, and the peer has acknowledged all changes up to `seq` that it shares. */
+  isInStepAt(seq: number): boolean {
+    if (!this.open || this.repairs.open.size > 0) return false
+    return this.sharing.sent.every((key) => this.position(key)! >= seq)
+  }
+
+  /** Called when the peer may have come further than before. */
+  advanced(): void {
+    this.host.acknowledged(this.peer.nodeId)
+  }
+
   /** Asks the peer to acknowledge this node's changes up to `seq` promptly, because a write awaits replication. */
   ask(seq: number): void {
     this.#outgoing?.ask(seq)
@@ -297,6 +308,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   #beginRepairs(): void {
     if (!this.open) return
     this.#handshake.opened()
+    this.advanced()
     const factor = this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1
     if (this.#handshake.dialed) this.repairs.drive(this.host.repairIntervalMs * factor)
   }
@@ -347,7 +359,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#tails.acknowledged()
     this.#outgoing.acknowledge(upTo, seq)
     this.#hidden.note(aside, Math.max(upTo, this.#outgoing.reached))
-    this.host.acknowledged(this.peer.nodeId)
+    this.advanced()
   }
 
   merge(received: RepairEntries, key: string): Promise<void> {

@@ -68,6 +68,11 @@ export class KnownPeers {
 
   readonly load = untilDone(() => this.#peers.load())
 
+  /** Looks into the store itself, since another server may have written there. */
+  async isAnyStored(): Promise<boolean> {
+    return (await this.#store.notes(PREFIX)).length > 0
+  }
+
   get all(): readonly KnownPeer[] {
     return [...this.#peers.values()]
   }

@@ -179,6 +179,8 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   files: format('shared', { body: opaque }),
   'tail-wanted': format('shared', { id: count, ends: counts, checksums: counts }),
   tail: format('shared', { id: count, omitted: count, bytes }),
+  inquiry: format('none', { id: count, withinMs: count, audit: flag }),
+  'inquiry-answer': format('none', { id: count, inStep: flag, onlyHere: text }),
 }
 
 const KINDS = Object.keys(FORMATS) as Kind[]

@@ -18,6 +18,7 @@ export const OLDEST_PROTOCOL = 1
  * - `receipts`: nodes report which version of a setting they have applied
  * - `files`: nodes send each other the files that entries refer to
  * - `ledgers`: entries have the members of data format 5, and streams send only the tails of ledgers
+ * - `inquiries`: nodes answer at once how they are, and what only they have
  */
 export const FEATURES = [
   'withheld',
@@ -28,6 +29,7 @@ export const FEATURES = [
   'receipts',
   'ledgers',
   'files',
+  'inquiries',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
@@ -356,6 +358,25 @@ export interface FileMessage {
   readonly body: Packable
 }
 
+/** A request to hand in all changes, to send a fresh report, and then to answer. Requires `inquiries`. */
+export interface Inquiry {
+  readonly kind: 'inquiry'
+  readonly id: number
+  /** How long the sender waits for the answer. */
+  readonly withinMs: number
+  /** True to ask for everything that only the receiver has, shared or not. */
+  readonly audit: boolean
+}
+
+export interface InquiryAnswer {
+  readonly kind: 'inquiry-answer'
+  readonly id: number
+  /** True if the asking node has acknowledged all changes of the sender, and the sender's followers are in step. */
+  readonly inStep: boolean
+  /** The result of an audit as a JSON list; `null` without one. */
+  readonly onlyHere: string
+}
+
 /** A message that a feature handles. */
 export type FeatureMessage = ReceiptList | FileMessage
 
@@ -372,13 +393,16 @@ export interface Bye {
 }
 
 /** A message handled by the node itself, rather than by the replication session of one connection. */
-export type NodeMessage = Forget | Reports | Relocation | RelocationAnswer | FeatureMessage
+export type NodeMessage =
+  Forget | Reports | Relocation | RelocationAnswer | Inquiry | InquiryAnswer | FeatureMessage
 
 const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
   'forget',
   'reports',
   'relocation',
   'relocation-answer',
+  'inquiry',
+  'inquiry-answer',
   'receipts',
   'files',
 ])

@@ -1,4 +1,4 @@
-import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
+import { covers, intersect, isSubtree, matches, sharedKeys } from '../../core/path.ts'
 
 /** The paths and globs that a node offers to replicate with a peer, listed separately for each direction. */
 export interface Offer {
@@ -83,6 +83,8 @@ export class Sharing {
   readonly taken: readonly string[]
   /** The paths and globs that this node offers to send, but the peer accepts only in part or not at all. */
   readonly unsent: readonly string[]
+  /** The keys that this node pulls, but of which the peer sends nothing. */
+  readonly unpulled: readonly string[]
   readonly #peerWinsKeys: readonly string[]
   readonly #ownWinsKeys: readonly string[]
 
@@ -104,6 +106,7 @@ export class Sharing {
     this.sent = this.keys.filter((key) => isIn(sent, key))
     this.taken = this.keys.filter((key) => isIn(taken, key))
     this.unsent = offered.filter((key) => !isIn(sent, key))
+    this.unpulled = own.follows.filter((key) => !taken.some((each) => intersect(each, key)))
     this.#peerWinsKeys = own.follows
     this.#ownWinsKeys = theirs.follows
   }

@@ -27,6 +27,8 @@ export interface RepairProgress {
 export interface RepairsLink extends RepairLink {
   /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
+  /** Called after each repair, once its key no longer counts as unrepaired. */
+  advanced(): void
   /** Called on the node that dialed, after each round of repairs. */
   allRepaired(): Promise<void> | undefined
   /** The connection to the peer, used to send reports on the progress of an anti-entropy repair. */
@@ -144,6 +146,7 @@ export class Repairs implements RepairDriver {
     if (this.progress?.key === key) this.progress = undefined
     await this.#link.repaired(key)
     this.open.delete(key)
+    this.#link.advanced()
   }
 
   #responseTo(request: Request): Promise<Message> {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { PeerReport } from '../../../src/core/fleet/report.ts'
-import type { FleetStatus } from '../../../src/features/status/overview.ts'
 import { verdictOf } from '../../../src/features/status/verdict.ts'
 import { containing } from '../../server/logbook.ts'
+import { diagnosed } from './diagnosed.ts'
 
 const [NOW, HOUR] = [1e12, 3_600_000]
 const report = (id: string, peers: PeerReport[] = [], more: object = {}) => ({
@@ -21,10 +21,14 @@ const away = (id: string, ms = HOUR, more: object = {}) => ({
 })
 const among = (...peers: PeerReport[]) => ({ fleet: [report('n', peers)] })
 
-function judged(more: object, sync: object = {}) {
+function judged(more: object, sync: object = {}, asItIs = false) {
   const empty = { withheld: 0, links: [], waiting: [], peers: [] }
-  const status = { id: 'n', version: '1', ...more, sync: { ...empty, ...sync } } as FleetStatus
-  return verdictOf(status, NOW, (ms) => `${NOW - ms} ms ago`)
+  const status = { id: 'n', version: '1', ...more, sync: { ...empty, ...sync } }
+  return verdictOf(
+    asItIs ? status : diagnosed(status),
+    NOW,
+    (ms) => `${NOW - ms} ms ago`,
+  )
 }
 
 const failing = { url: 'u', failures: 1, lastError: 'refused' }
@@ -107,7 +111,7 @@ test.each<[more: object, sync: object, items: object[]]>([
   [
     { pivot: { nodes: [], leaders: [pivotLeader(1), pivotLeader(2)] } },
     { links: [{ oversized: { count: 4 }, unsupportedPaths: { count: 8 } }] },
-    [{ says: containing('15 versions') }],
+    [{ says: containing('12 versions') }, { says: containing('3 versions') }],
   ],
   [{}, { links: [{ peer: 'a', unshared: ['b/*'] }] }, []],
   [
@@ -115,7 +119,7 @@ test.each<[more: object, sync: object, items: object[]]>([
     { withheld: 3, peers: [{ peer: 'a', withheld: 2, forgotten: true }] },
     [
       { node: 'a', says: containing('2 versions') },
-      { node: undefined, says: containing('1 version') },
+      { says: containing('There are 1 version') },
     ],
   ],
   [
@@ -188,7 +192,7 @@ test('a node is shown with what it reports of itself, and what its neighbour rep
   expect(a).toEqual({
     ...{ id: 'a', state: 'linked', via: 'n', version: '1', ...own, sinceMs: 7, endedMs: 6 },
     ...{ missing: 2, more: true, behindMs: 9, clockOffsetMs: 3 },
-    ...{ atLeast: false, isLeader: false, isStranger: false },
+    ...{ atLeast: false, isLeader: false, isStranger: false, findings: [] },
   })
   expect(b).toMatchObject({ missing: undefined, clockOffsetMs: undefined, version: undefined })
 })
@@ -246,7 +250,7 @@ test('an older release leads those who say so, and is no route to those who have
     report('a', [away('old', 1, { leads: true })]),
     report('b', [linked('old', { sinceMs: 4 })]),
   ]
-  expect(judged({ fleet }).overview.nodes).toMatchObject([
+  expect(judged({ fleet }, {}, true).overview.nodes).toMatchObject([
     { id: 'n' },
     { id: 'b', sinceMs: 4 },
     { id: 'old', isLeader: true },
@@ -273,6 +277,7 @@ test('peers of the pivot protocol and of older releases are shown with their lag
   const { nodes, links } = judged(
     { pivot },
     { peers: [{ peer: 'old', linked: true, lag }] },
+    true,
   ).overview
   const behind = { state: 'linked', missing: 3, more: true, behindMs: 5000 }
   expect(nodes).toMatchObject([

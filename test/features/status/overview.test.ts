@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type NodeReport, type PeerReport, readReport } from '../../../src/core/fleet/report.ts'
-import type { FleetStatus } from '../../../src/features/status/overview.ts'
 import { AWAY_MS, verdictOf } from '../../../src/features/status/verdict.ts'
+import { diagnosed, type Sketch } from './diagnosed.ts'
 
 const NOW = 1e12
 const report = (id: string, peers: PeerReport[] = [], more: Partial<NodeReport> = {}) => ({
@@ -14,14 +14,14 @@ const report = (id: string, peers: PeerReport[] = [], more: Partial<NodeReport> 
 const linked = (id: string, more: Partial<PeerReport> = {}) => ({ id, linked: true, ...more })
 const away = (id: string, ms = AWAY_MS) => ({ id, linked: false, sinceMs: NOW - ms })
 
-function judged(more: Partial<FleetStatus>, sync: Partial<FleetStatus['sync']> = {}) {
+function judged(more: Partial<Sketch>, sync: Partial<Sketch['sync']> = {}) {
   const status = {
     id: 'n',
     version: '1',
     ...more,
     sync: { withheld: 0, links: [], waiting: [], peers: [], ...sync },
   }
-  return verdictOf(status, NOW, String)
+  return verdictOf(diagnosed(status), NOW, String)
 }
 
 const redis = (state: 'full' | 'failed') => ({
@@ -36,7 +36,7 @@ const index = (state: string) => ({
 })
 const bounded = { peer: 'a', bounded: true as const, keys: ['a/1'] }
 
-test.each<[Partial<FleetStatus>, Partial<FleetStatus['sync']>, string[]]>([
+test.each<[Partial<Sketch>, Partial<Sketch['sync']>, string[]]>([
   [{ ready: false, disk: 'full', space: { freeBytes: 0, usedBytes: 9 } }, {}, []],
   [redis('full'), {}, ['disk-full: has a Redis that is out of memory']],
   [redis('failed'), {}, ['disk-failed: has a Redis that may lose data']],
@@ -131,4 +131,23 @@ test('of a report only what is of the right kind is taken', () => {
     ...{ id: 'n', madeMs: NOW, version: 'v'.repeat(64), disk: given.disk },
     peers: [{ id: 'a', linked: false, leads: false, durable: true, more: false }],
   })
+})
+
+test('a finding of a peer can neither control a terminal nor suggest a foreign command', () => {
+  const finding = { kind: 'files', urgency: 'now', says: 'a\u001b[2Jb', advice: 'x'.repeat(2000) }
+  const commands = ["skerry list 'sale/*'", 'skerry status; rm -r /', 'skerry get $(id)', 'curl x']
+  const findings = [...commands.map((command) => ({ ...finding, command })), { kind: 'new' }, null]
+  const read = readReport(JSON.stringify({ ...report('n'), findings }))!.findings!
+  expect(read[0]).toEqual({
+    ...finding,
+    says: 'a [2Jb',
+    advice: 'x'.repeat(1024),
+    command: commands[0],
+  })
+  expect(
+    read
+      .slice(1)
+      .map(({ kind, command }) => command ?? kind)
+      .join(),
+  ).toBe('files,files,files,other,other')
 })

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ran } from '../../cli/scripted.ts'
+import { diagnosed } from './diagnosed.ts'
 
 const at = (seconds: number) => `1970-01-01T00:00:0${seconds}.000Z`
 
@@ -157,7 +158,7 @@ describe('status', () => {
 
   test('names twenty things at most', async () => {
     const peers = Array.from({ length: 22 }, (_, n) => ({ ...known, peer: `p${n}`, withheld: 1 }))
-    const { lines } = await ran('status --check', statusWith({ peers }))
+    const { lines } = await ran('status --check', diagnosed(statusWith({ peers })))
     expect([lines.length, lines.at(-1)]).toEqual([42, 'and 2 more'])
   })
 })

@@ -1,16 +1,18 @@
 import { expect, test } from 'vitest'
 import type { NodeReport, PeerReport } from '../../../src/core/fleet/report.ts'
-import { type FleetStatus, overviewOf } from '../../../src/features/status/overview.ts'
-import { ITEM_KINDS } from '../../../src/features/status/item.ts'
-import { FLAPPING_LOSSES, SLOW_MS } from '../../../src/features/status/troubles.ts'
+import { overviewOf } from '../../../src/features/status/overview.ts'
+import { type Finding, FINDING_KINDS } from '../../../src/core/fleet/findings.ts'
+import { FLAPPING_LOSSES, SLOW_MS } from '../../../src/sync/findings.ts'
 import {
   clockWords,
   AWAY_MS,
   CLOCK_OFF_MS,
+  FIRST_REPORT_MS,
   LONG_AWAY_MS,
   verdictOf,
 } from '../../../src/features/status/verdict.ts'
 import { listed, spanOf } from '../../../src/features/status/words.ts'
+import { diagnosed, type Sketch } from './diagnosed.ts'
 
 const NOW = 1_767_225_600_000
 const MINUTE = 60_000
@@ -22,7 +24,7 @@ const report = (id: string, peers: readonly PeerReport[], more: Partial<NodeRepo
   return { id, madeMs: NOW, version: '0.2.0', startedMs: NOW - 48 * 60 * MINUTE, peers, ...more }
 }
 
-const status = (fleet: readonly NodeReport[], more: Partial<FleetStatus> = {}): FleetStatus => ({
+const status = (fleet: readonly NodeReport[], more: Partial<Sketch> = {}): Sketch => ({
   id: 'office',
   version: '0.2.0',
   fleet,
@@ -38,21 +40,25 @@ const office = (oban: Partial<PeerReport>, more: Partial<NodeReport> = {}) =>
     report('oban', [], more),
   ])
 
-const judge = (given: FleetStatus) => verdictOf(given, NOW, (ms) => `-${spanOf(NOW - ms)}`)
-const sentences = (given: FleetStatus) =>
+const judge = (given: Sketch) => verdictOf(diagnosed(given), NOW, (ms) => `-${spanOf(NOW - ms)}`)
+const sentences = (given: Sketch) =>
   judge(given).items.map(({ kind, urgency, node = '', says, action }) => {
     return `${urgency} ${kind}: ${node} ${says} [${action}]`
   })
 
 const away = (ms: number): Partial<PeerReport> => ({ linked: false, sinceMs: NOW - ms })
-const withSync = (more: Partial<FleetStatus['sync']>, rest: Partial<FleetStatus> = {}) =>
+const withSync = (more: Partial<Sketch['sync']>, rest: Partial<Sketch> = {}) =>
   status([report('office', [])], { sync: { ...status([]).sync, ...more }, ...rest })
 const line = (more: object) =>
   withSync({ peers: [{ peer: 'oban', linked: true, forgotten: false, sinceMs: 0, ...more }] })
 const lost = (ids: readonly string[], ms: number) => ids.map((id) => peer(id, away(ms)))
 
+const paper: Finding = { kind: 'other', urgency: 'now', says: 'Paper is out.', advice: 'Fill it.' }
+const flaps = (node: string): Finding => ({ ...paper, kind: 'flapping', node, says: 'flaps.' })
+const head = { peer: 'head', leads: true }
+
 /** Each kind with the figures at which it begins and ends to be said. */
-const table: readonly [what: string, given: FleetStatus, says: readonly string[]][] = [
+const table: readonly [what: string, given: Sketch, says: readonly string[]][] = [
   ['nothing', office({}), []],
   [
     'no store',
@@ -323,6 +329,58 @@ const table: readonly [what: string, given: FleetStatus, says: readonly string[]
     ],
   ],
   [
+    'entries that a token does not cover, beside some that it does',
+    withSync({ links: [{ ...head, bounded: true, stranded: { count: 2, path: 'a/2' } }] }),
+    ['now no-rights: office has 2 entries that head does not take, such as a/2. [What to check]'],
+  ],
+  [
+    'a pulled key that the leader does not share',
+    withSync({ links: [{ ...head, unpulled: ['a/*'] }] }),
+    ['now not-shared: office pulls a/*, but gets none of it from head. [What to check]'],
+  ],
+  [
+    'pulled entries that the leader lacks',
+    withSync({ links: [{ ...head, surplus: { count: 1, path: 'a/1' } }] }),
+    ['later leader-lacks: office keeps 1 pulled entry that head lacks, such as a/1. [What to do]'],
+  ],
+  [
+    'a count in doubt',
+    withSync({}, { inDoubt: [{ path: 'stock/nails', member: 'left' }] }),
+    ['later in-doubt:  1 count is in doubt, as in stock/nails. [What to do]'],
+  ],
+  [
+    'a cluster that can not be joined',
+    withSync({}, { cluster: { name: 'c', state: 'joining', lastError: 'refused' } }),
+    ["now cluster: office has not joined the cluster 'c', and gets no work. [What to do]"],
+  ],
+  [
+    'a broken app',
+    withSync({}, { appProblem: 'no index.html' }),
+    ['later app: office can’t update its app: no index.html [What to do]'],
+  ],
+  [
+    'what another node reports',
+    office({}, { findings: [paper, { ...paper, node: 'oban', says: 'has no ink.' }] }),
+    [
+      'now other: oban reports: Paper is out. [What to do]',
+      'now other: oban has no ink. [What to do]',
+    ],
+  ],
+  ['what a node reported before it left', office(away(1), { findings: [paper] }), []],
+  [
+    'what two nodes report of the same data or link',
+    status([
+      report('office', [peer('oban')], { findings: [paper, flaps('oban')] }),
+      report('oban', [], { findings: [paper, flaps('office')] }),
+    ]),
+    ['now flapping: oban flaps. [What to do]', 'now other:  Paper is out. [What to do]'],
+  ],
+  [
+    'a node that is too old to report findings',
+    office({}, { findings: undefined }),
+    ['later not-known:  It is not known how oban is. [What to do]'],
+  ],
+  [
     'events that lack copies',
     status([report('office', [])], { events: { underReplicated: 1 } }),
     ['later events:  1 event has fewer copies than it should. [Copy them now]'],
@@ -340,7 +398,8 @@ test.each(table)('to look into: %s', (_what, given, says) => {
 
 test('the table has each kind', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
-  expect(ITEM_KINDS.filter((kind) => !said.has(kind))).toEqual([])
+  // Real nodes show these, in findings.test.ts and in the tests of PostgreSQL.
+  expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual(['files', 'standby'])
 })
 
 test('the most urgent comes first, and the first line counts', () => {
@@ -369,6 +428,35 @@ test.each([
   expect(judge(given).tally).toMatch(tally)
 })
 
+test.each([
+  [FIRST_REPORT_MS - 1, 'ayr has not reported yet'],
+  [FIRST_REPORT_MS, '1 thing to look into, none urgent'],
+])('a node without a report %d ms after it linked is not well', (ms, headline) => {
+  const fleet = [report('office', [peer('ayr', { sinceMs: NOW - ms })], { findings: [] })]
+  const verdict = verdictOf(status(fleet) as never, NOW, String)
+  expect(verdict).toMatchObject({ headline, isWell: false })
+  expect(verdict.tally).toBe('1 of 2 nodes is in step, 1 catching up.')
+})
+
+test('a node is not in step while it has something alone, or has not confirmed', () => {
+  const given = [
+    office({}, { onlyHere: [{ what: '1 file' }] }),
+    { ...office({}), unconfirmed: ['ayr'] },
+  ]
+  for (const one of given) expect(judge(one).tally).toBe('3 of 4 nodes are in step, 1 catching up.')
+})
+
+test('advice to forget, drop, delete or restore names its condition', () => {
+  const items = table.flatMap(([, given]) => judge(given).items)
+  const risky = items.filter(({ advice, command }) =>
+    /forget|drop|restore/i.test(`${advice} ${command}`),
+  )
+  expect(risky.map(({ kind }) => kind)).toEqual(
+    expect.arrayContaining(['away', 'replaced', 'withheld']),
+  )
+  for (const { advice } of risky) expect(advice).toMatch(/\b(only (if|where)|if they were)\b/i)
+})
+
 test('a node of before that reports nothing is judged by what else it says', () => {
   const old = status([])
   const sync = {
@@ -379,7 +467,7 @@ test('a node of before that reports nothing is judged by what else it says', () 
       { peer: 'oban', linked: false, forgotten: false, sinceMs: 5, lag: [] },
     ],
   }
-  const { nodes } = overviewOf({ ...old, sync }, NOW)
+  const { nodes } = overviewOf({ ...old, sync } as never, NOW)
   expect(nodes.map(({ id, state, sinceMs }) => [id, state, sinceMs])).toEqual([
     ['office', 'linked', undefined],
     ['ayr', 'linked', 5],
@@ -389,7 +477,7 @@ test('a node of before that reports nothing is judged by what else it says', () 
 
 test('who is beyond a peer of a version that reports nothing is there all the same', () => {
   const fleet = [report('office', [peer('old')]), report('bute', [peer('old', { leads: true })])]
-  const { nodes, links } = overviewOf(status(fleet), NOW)
+  const { nodes, links } = overviewOf(status(fleet) as never, NOW)
   expect(nodes.map(({ id, state, via }) => [id, state, via])).toEqual([
     ['office', 'linked', undefined],
     ['bute', 'linked', 'old'],

@@ -1,6 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { unescape } from 'node:querystring'
+import { type Diagnosis, nothingToReport } from '../../../core/fleet/findings.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { PeriodicTask } from '../../../core/periodic-task.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
@@ -29,7 +30,7 @@ const operations: NonNullable<BuiltInFeature['operations']> = {
  * Serves the folder of the option `app` at `/`.
  * @throws SKERRY_OPTION_INVALID if the folder can't be served
  */
-export async function appFeature({ options, env }: NodeContext): Promise<BuiltInFeature> {
+export async function appFeature({ options, env, store }: NodeContext): Promise<BuiltInFeature> {
   const { app: directory, logger = silent } = options
   if (directory === undefined) return withoutApp
   // Load the table of media types only for a node with an app.
@@ -53,6 +54,7 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
     name: 'app',
     operations,
     status,
+    diagnose: () => diagnoseApp(store.nodeId, folder.problem),
     routes: (app) => appRoutes(app, folder),
     start: () => polling.wake(),
     stop: () => polling.stop(),
@@ -62,6 +64,13 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
       watch: (listener) => void (changed = listener),
     },
   }
+}
+
+export function diagnoseApp(node: string, problem: string | undefined): Diagnosis {
+  if (problem === undefined) return {}
+  const says = `can’t update its app: ${problem}`
+  const advice = 'Browsers keep their last version until the folder is mended.'
+  return { findings: [{ kind: 'app', urgency: 'later', node, says, advice }] }
 }
 
 /** Throws if the config file is in the web app's publicly served directory: the file may hold a Redis password. */
@@ -85,6 +94,7 @@ function secretsOf(options: NodeContext['options']): string[] {
 /** Used if the node hosts no web app: answers 410 for the service worker, so browsers drop any cached app. */
 const withoutApp: BuiltInFeature = {
   name: 'app',
+  diagnose: nothingToReport,
   operations,
   routes(app) {
     app.get(`/${WORKER_PATH}`, OPEN, (_request, reply) =>

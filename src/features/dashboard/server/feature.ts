@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
 import { Dashboard } from './bundle.ts'
@@ -22,6 +23,7 @@ export function dashboardFeature(
   let source: PagesSource | undefined
   return {
     name: 'dashboard',
+    diagnose: nothingToReport,
     operations,
     attach({ node, links }) {
       const state = node.state.text

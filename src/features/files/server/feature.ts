@@ -9,6 +9,7 @@ import type { Link } from '../../../sync/link/link.ts'
 import type { Sync, SyncExtension } from '../../../sync/sync.ts'
 import type { FileContext } from '../context.ts'
 import { Files } from '../files.ts'
+import { auditFiles } from '../findings.ts'
 import { Ledger } from '../ledger.ts'
 import { MemoryVolume } from '../memory-volume.ts'
 import { answerMessage } from '../messages.ts'
@@ -43,6 +44,8 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
     addresses.linked.some(
       ({ url }) => !options.peers.includes(url) && addresses.nodeAt(url) === peer!.nodeId,
     )
+  const isPulled = (path: string): boolean =>
+    options.allKeys.some((key) => key.direction === 'pull' && matches(key.path, path))
   return {
     name: 'files',
     operations,
@@ -74,6 +77,8 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
       },
     },
     routes: (app, node) => fileRoutes(app, node.state.text, needed),
+    diagnose: () => files?.diagnose() ?? {},
+    audit: async () => (files?.parts.ledger.isUsed ? auditFiles(files.parts, isPulled) : []),
     statusFields: () => (files?.parts.ledger.isUsed ? { fileTransfers: files.status() } : {}),
     // Earlier releases can restore a backup without this part. Another server may just have taken the first file.
     backup: () =>
@@ -99,6 +104,7 @@ async function openFiles(node: NodeContext, parts: () => NodeParts): Promise<Fil
     goesUp: (path) => sent.some((key) => matches(key.path, path)),
     isShown: (attachment) => isShown(parts().node.state.text, attachment),
     shownIn: (entry) => shownIn(parts().node.state.text, entry),
+    changed: () => parts().links.reportChanged(),
     failed(error) {
       if (env.monotonicMs() - loggedMs < LOG_INTERVAL_MS) return
       loggedMs = env.monotonicMs()

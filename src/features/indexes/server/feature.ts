@@ -1,6 +1,7 @@
 import { getHeapStatistics } from 'node:v8'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
+import { diagnoseIndexes } from '../findings.ts'
 import { Indexes } from '../indexes.ts'
 import { IndexFiles } from './files.ts'
 
@@ -16,5 +17,11 @@ export function indexesFeature({ store, env, options }: NodeContext): BuiltInFea
     maxBytes: getHeapStatistics().heap_size_limit * HEAP_SHARE,
     snapshots: data === undefined ? undefined : { store, files: new IndexFiles(data), failed },
   })
-  return { name: 'indexes', indexes, status: () => indexes.status(), stop: () => indexes.save() }
+  return {
+    name: 'indexes',
+    indexes,
+    status: () => indexes.status(),
+    diagnose: () => diagnoseIndexes(indexes.status()),
+    stop: () => indexes.save(),
+  }
 }

@@ -5,6 +5,7 @@ import type { BuiltInFeature, NodeContext, PeerProtocol } from '../../../server/
 import { hostAndPort, isWildcard } from '../../../server/http/address.ts'
 import type { Store } from '../../../store/store.ts'
 import type { Channel, Transport } from '../../../sync/protocol/transport.ts'
+import { diagnosePivot } from '../findings.ts'
 import { Remote } from '../following/remote.ts'
 import { Pivot } from '../pivot.ts'
 import type { HttpClient } from '../protocol/http.ts'
@@ -41,6 +42,7 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
     operations,
     protocol: protocolOf(side, store, nativeLink),
     status,
+    diagnose: () => diagnosePivot(store.nodeId, pivot.status),
     setup: ({ metrics }) => pivotMetrics(metrics, status),
     routes(app, node) {
       const { authenticator, secrets } = accessControl

@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 
 /** Matches the routes that read a store directly, such as exports. The data API catches up by itself. */
@@ -6,10 +7,11 @@ const READS_STORE = /^\/(readyz|_skerry\/(?!status|batch|cluster|events))/
 /** Names the risky settings of the database, and lets the routes for operators see the commits of other servers. */
 export function postgresFeature({ store, options }: NodeContext): BuiltInFeature {
   const { disk } = store
-  if (disk?.medium !== 'postgres') return { name: 'postgres' }
+  if (disk?.medium !== 'postgres') return { name: 'postgres', diagnose: nothingToReport }
   for (const risk of disk.risks!) options.logger?.warn({ risk }, 'check the settings of PostgreSQL')
   return {
     name: 'postgres',
+    diagnose: nothingToReport,
     status: () => ({ risks: disk.risks }),
     attach: ({ app }) =>
       void app.addHook('preHandler', async ({ routeOptions: { url = '' } }) => {

@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { Gauge, type Registry } from 'prom-client'
+import { nothingToReport } from '../../../core/fleet/findings.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { scanData } from '../../../core/json-scan.ts'
 import { pathFault } from '../../../core/path.ts'
@@ -58,6 +59,7 @@ export function rolloutFeature({ env, options, store }: NodeContext): BuiltInFea
   const appPolling = new PeriodicTask(env, APP_INTERVAL_MS, reportApp)
   return {
     name: 'rollouts',
+    diagnose: nothingToReport,
     operations,
     attach(parts) {
       links = parts.links

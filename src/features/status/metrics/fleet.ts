@@ -87,12 +87,18 @@ const GAUGES: readonly FleetGauge[] = [
           ],
   },
   {
+    name: 'skerry_links_running',
+    help: '1 on the server that runs the links of a node; 0 on the other servers of its store.',
+    labelNames: ['node'],
+    read: ({ id, leads }) => [[{ node: id }, Number(leads)]],
+  },
+  {
     name: 'skerry_findings',
     help: 'The findings of skerry status --check: 2 if urgent, else 1.',
-    labelNames: ['kind', 'peer'],
+    labelNames: ['kind', 'peer', 'from'],
     read: ({ id }, { items }) =>
-      items.map(({ kind, urgency, node = id }) => [
-        { kind, peer: node === id ? '' : node },
+      items.map(({ kind, urgency, node = id, from }) => [
+        { kind, peer: node === id ? '' : node, ...(from !== undefined && { from }) },
         urgency === 'now' ? 2 : 1,
       ]),
   },

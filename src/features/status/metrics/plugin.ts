@@ -1,3 +1,4 @@
+import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { Plugin } from '../../../server/feature.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -7,6 +8,7 @@ export const metrics: Plugin = {
     let metrics: Metrics | undefined
     return {
       name: 'metrics',
+      diagnose: nothingToReport,
       attach: (parts) => (metrics = new loaded.Metrics(parts)),
       routes: (app) => metrics?.serve(app),
       answered: (request, response, ms) => metrics?.requests.answered(request, response, ms),

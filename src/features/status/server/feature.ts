@@ -4,6 +4,7 @@ import { silent } from '../../../server/log.ts'
 import type { State } from '../../../state/state.ts'
 import { BelowZero } from './below-zero.ts'
 import { Doubts } from './doubts.ts'
+import { diagnoseData } from './findings.ts'
 import { Overruled } from './overruled.ts'
 import { Unshared } from './unshared.ts'
 
@@ -25,6 +26,7 @@ export function statusFeature({ store, options }: NodeContext): BuiltInFeature {
     name: 'status',
     setup: (node) => void (state = node.state.text),
     conflict: (conflict) => overruled.note(conflict),
+    diagnose: () => diagnoseData(doubts.named, unshared.status()),
     statusFields: (caller) => ({
       overruled: overruled.named,
       // Counters are data, so rights and read filters apply to them.

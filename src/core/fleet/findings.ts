@@ -1,0 +1,105 @@
+// A node is well only if each of its parts says so. This file has the port through which they answer, and the one
+// table from which `skerry status`, the dashboard, the metrics and the alerts take the kinds of findings.
+
+interface FindingRow {
+  /** The finding without details, for those who may not see them. It follows the id of a node. */
+  readonly summary: string
+  /** The rule of `deploy/alerts.yaml` that fires for it. */
+  readonly alert: string
+}
+
+const row = (summary: string, alert = 'SkerryNeedsAttention'): FindingRow => ({ summary, alert })
+
+/** The kinds of findings, most urgent first. Each is a label of `skerry_findings`, and has a remedy in the runbook. */
+export const FINDINGS = {
+  'disk-full': row('has no space left on its disk', 'SkerryDiskRefusesWrites'),
+  'disk-failed': row('has a disk that fails', 'SkerryDiskRefusesWrites'),
+  'not-ready': row('is not ready for requests', 'SkerryNotReady'),
+  'lost-writes': row('has lost acknowledged writes', 'SkerryWritesLost'),
+  'no-rights': row('lacks a right at a peer', 'SkerryNoRights'),
+  'not-shared': row('has a key that its leader does not share'),
+  cloned: row('knows of a node that runs twice'),
+  away: row('is away', 'SkerryPeerAway'),
+  'cut-off': row('is linked with no other node', 'SkerryPeerAway'),
+  keeper: row('misses a keeper of the registry', 'SkerryKeeperMissing'),
+  cluster: row('has not joined its cluster'),
+  'cannot-merge': row('can’t pass counts and patches through its pivot peers'),
+  'refused-writes': row('refuses writes that clients keep'),
+  files: row('has files that its leader does not get'),
+  'space-low': row('has little space left', 'SkerrySpaceLow'),
+  flapping: row('loses a link again and again', 'SkerryLinkFlapping'),
+  slow: row('has a peer that does not catch up', 'SkerryLinkSlow'),
+  'access-files': row('can’t read tokens, keys or certificates', 'SkerryAccessFilesBroken'),
+  clock: row('has met a wrong clock', 'SkerryClockOff'),
+  unshared: row('has entries that no shared key covers'),
+  'leader-lacks': row('keeps pulled entries that its leader lacks'),
+  'in-doubt': row('has counts that are in doubt'),
+  damaged: row('has damaged records', 'SkerryDataDamaged'),
+  withheld: row('knows of withheld versions'),
+  index: row('has an index with duplicates, or out of use'),
+  app: row('can’t update its app'),
+  relocation: row('moves, and not all nodes will follow'),
+  undeliverable: row('has versions that can’t be delivered'),
+  replaced: row('was replaced'),
+  events: row('has events that lack copies', 'SkerryEventsUnderReplicated'),
+  other: row('has a finding of another kind'),
+  standby: row('leaves its links to another server', 'SkerryLinksNotRunning'),
+  'not-known': row('can’t tell whether all is well'),
+} as const satisfies Record<string, FindingRow>
+
+export type FindingKind = keyof typeof FINDINGS
+
+export const FINDING_KINDS = Object.keys(FINDINGS) as readonly FindingKind[]
+
+/** Something that is wrong, and its remedy. */
+export interface Finding {
+  /** A feature of your own uses `other`, or `not-known` if it can't tell. */
+  readonly kind: FindingKind
+  /** `now` if it grows or blocks writes, `later` if it can wait. */
+  readonly urgency: 'now' | 'later'
+  /** The id of the node with the problem. Omit it if the problem is one of the data. */
+  readonly node?: string | undefined
+  /** The problem as a sentence. If `node` is set, the subject is left out, as in `has a disk that fails.` */
+  readonly says: string
+  /** The remedy. If it can lose data, it names the condition under which it is right. */
+  readonly advice: string
+  readonly command?: string | undefined
+  /** The label of the dashboard's button. It ends in `…` if the user will be asked to confirm. Default: `What to do`. */
+  readonly action?: string | undefined
+  /** The paths that the texts name. A caller who may not read them all gets only the summary of the kind. */
+  readonly paths?: readonly string[] | undefined
+}
+
+/** Data that would be lost with this node. */
+export interface OnlyHere {
+  /** How much of what, such as `2 files`. It names no path. */
+  readonly what: string
+  /** The path of an example. */
+  readonly path?: string | undefined
+  /** True if waiting does not help, since it is not on its way to another node. */
+  readonly stays?: boolean | undefined
+}
+
+/** The answers of one part of a node to two questions: what is wrong, and what should be elsewhere too but is not. */
+export interface Diagnosis {
+  readonly findings?: readonly Finding[] | undefined
+  readonly onlyHere?: readonly OnlyHere[] | undefined
+}
+
+/** The `diagnose` of a part that holds no data of its own, and whose failures all reach its caller. */
+export function nothingToReport(): Diagnosis {
+  return {}
+}
+
+/** Orders findings by urgency, and then as the table does. */
+export function byUrgency(a: Finding, b: Finding): number {
+  const rank = ({ urgency, kind }: Finding) =>
+    (urgency === 'now' ? 0 : FINDING_KINDS.length) + FINDING_KINDS.indexOf(kind)
+  return rank(a) - rank(b)
+}
+
+/** Replaces the details of a finding of the node `reporter` by the summary of its kind. */
+export function summarized({ kind, urgency }: Finding, reporter: string): Finding {
+  const advice = 'The status of that node has the details, for a token that may read everything.'
+  return { kind, urgency, node: reporter, says: `${FINDINGS[kind].summary}.`, advice }
+}

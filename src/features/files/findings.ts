@@ -1,0 +1,69 @@
+import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
+import { counted, sizeWords } from '../../core/fleet/words.ts'
+import type { FileContext } from './context.ts'
+import type { Fact } from './ledger.ts'
+
+const REMEDIES: Readonly<Record<string, string>> = {
+  SKERRY_FILE_TOO_LARGE: 'Raise --max-file-bytes at the leader.',
+  SKERRY_FILES_FULL: 'Make room on the disk of the leader.',
+  SKERRY_FILES_UNAVAILABLE: 'The leader keeps no files: it is too old, or on Redis.',
+  SKERRY_FORBIDDEN: 'Give this node the rights write and delete on the path, at the leader.',
+  SKERRY_FILE_DAMAGED: 'Its bytes are damaged on this node: put the file again.',
+  SKERRY_FILE_FAILED: 'Its bytes are gone from this node, or a disk fails: put the file again.',
+}
+
+/** What the links to leaders say of the files that this node owes them. */
+export interface Deliveries {
+  /** Returns the code of the error for which an owed file waits, if any. */
+  obstacle(owed: Fact): string | undefined
+  /** True while it is not known yet which files a new or restored leader lacks. */
+  readonly isOffering: boolean
+}
+
+/** Reports the files that the leader lacks, and why some of them don't get there. */
+export function diagnoseFiles(context: FileContext, deliveries: Deliveries): Diagnosis {
+  const { ledger, store, goesUp } = context
+  const unsent = new Map<string, number>()
+  const stuck = new Map<string, { readonly path: string; readonly code: string }>()
+  for (const fact of ledger.open.values()) {
+    const { kind, file, path = '', size = 0 } = fact
+    if (!goesUp(path)) continue
+    // A new reference is a claim for a moment, before its file is owed.
+    if (kind === 'claim' && !fact.isPassedOn && !unsent.has(file)) unsent.set(file, 0)
+    if (kind !== 'owed' || fact.owner !== undefined) continue
+    unsent.set(file, size)
+    const code = deliveries.obstacle(fact)
+    if (code !== undefined) stuck.set(file, { path, code })
+  }
+  const bytes = [...unsent.values()].reduce((sum, size) => sum + size, 0)
+  const onlyHere: OnlyHere[] = []
+  if (unsent.size > 0)
+    onlyHere.push({ what: `${counted(unsent.size, 'file')} of ${sizeWords(bytes)}` })
+  else if (deliveries.isOffering) onlyHere.push({ what: 'files that were not compared yet' })
+  const [first] = stuck.values()
+  if (first === undefined) return { onlyHere }
+  const finding: Finding = {
+    ...{ kind: 'files', urgency: 'now', node: store.nodeId, paths: [first.path] },
+    says: `has ${counted(stuck.size, 'file')} that its leader does not get: ${first.code} at ${first.path}.`,
+    advice: `${REMEDIES[first.code] ?? 'The log has the reason.'} The node tries again at each new link, and at least once an hour.`,
+  }
+  return { findings: [finding], onlyHere }
+}
+
+/** Counts the files of entries that go to no leader. Other peers have such a file only if they have fetched it. */
+export async function auditFiles(
+  context: FileContext,
+  isPulled: (path: string) => boolean,
+): Promise<OnlyHere[]> {
+  const { ledger, store, goesUp } = context
+  const paths = new Map<string, string>()
+  await ledger.walk('attachment', async (facts) => {
+    for (const { file, path = '' } of facts) {
+      if (goesUp(path) || isPulled(path)) continue
+      if ((await store.read(path))?.data?.includes(file)) paths.set(file, path)
+    }
+  })
+  const [path] = paths.values()
+  if (path === undefined) return []
+  return [{ what: `${counted(paths.size, 'file')} that no leader gets`, path, stays: true }]
+}

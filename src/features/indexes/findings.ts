@@ -1,0 +1,29 @@
+import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
+import { counted, listed } from '../../core/fleet/words.ts'
+import type { IndexStatus } from './index.ts'
+
+/** Reports violations of unique indexes, and indexes that are unusable because they failed or don't fit in memory. */
+export function diagnoseIndexes(indexes: readonly IndexStatus[]): Diagnosis {
+  return { findings: indexes.flatMap((index) => findingOf(index) ?? []) }
+}
+
+function findingOf(index: IndexStatus): Finding | undefined {
+  const { pattern, state, error, duplicateCount, duplicates } = index
+  const [first] = duplicates
+  if (first !== undefined) {
+    return {
+      ...{ kind: 'index', urgency: 'later', action: 'See which', paths: first.paths },
+      says: `${pattern} has ${counted(duplicateCount, 'duplicate value')}: ${listed(first.paths)} have the same ${first.member}.`,
+      advice: 'Change all of these entries but one. Delete one only if it is a copy of another.',
+    }
+  }
+  if (state !== 'too-large' && state !== 'failed') return undefined
+  return {
+    ...{ kind: 'index', urgency: 'later', action: 'See why' },
+    says: `The index of ${pattern} is out of use: ${error ?? 'it does not fit into memory'}.`,
+    advice:
+      state === 'failed'
+        ? 'The next query builds it again.'
+        : 'Index fewer members, or raise --max-old-space-size of Node, and restart.',
+  }
+}

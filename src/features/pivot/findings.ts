@@ -1,0 +1,32 @@
+import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
+import { counted, listed } from '../../core/fleet/words.ts'
+import { undeliverableFindings } from '../../sync/findings.ts'
+import type { PivotStatus } from './pivot.ts'
+
+/** Reports what the protocol of Go peers can't carry or tell, and the changes that a Go leader lacks. */
+export function diagnosePivot(node: string, status: PivotStatus): Diagnosis {
+  const { withheld, cannotMerge, leaders } = status
+  const keys = leaders.flatMap((leader) => leader.keys)
+  const findings: Finding[] = undeliverableFindings(
+    keys.reduce((sum, key) => sum + key.undeliverable.count, 0),
+  )
+  if (cannotMerge.length > 0) {
+    findings.push({
+      ...{ kind: 'cannot-merge', urgency: 'now', node },
+      says: `can’t pass counts and patches of ${listed(cannotMerge.map(({ key }) => key))} through its pivot peers: ${cannotMerge[0]!.code}.`,
+      advice:
+        'Those of two nodes overwrite each other. Replace the Go leader first, or change each entry on one node only.',
+    })
+  }
+  if (withheld > 0) {
+    findings.push({
+      ...{ kind: 'withheld', urgency: 'later', node },
+      says: `withholds ${counted(withheld, 'entry', 'entries')} that its Go leader lacks since a restart.`,
+      advice:
+        'GET /_skerry/pivot/removed lists them. If they were deleted, POST /_skerry/pivot/drop. If the leader lost them, POST /_skerry/pivot/release.',
+    })
+  }
+  const followed = leaders.filter(({ active }) => active).flatMap((leader) => leader.keys)
+  const unsent = followed.reduce((sum, { lag }) => sum + lag.entries, 0)
+  return { findings, onlyHere: unsent > 0 ? [{ what: counted(unsent, 'change') }] : [] }
+}

@@ -1,0 +1,141 @@
+import { messageOf } from '../../core/errors.ts'
+import { byUrgency, type Diagnosis, type Finding } from '../../core/fleet/findings.ts'
+import type { DiskReport } from '../../core/fleet/report.ts'
+import { counted, countOf, fillingWords, listed } from '../../core/fleet/words.ts'
+import type { NodeStatus } from './health.ts'
+
+/** Free disk space is reported as low if it is below both this fraction of the disk and {@link LOW_BYTES}. */
+const LOW_SHARE = 0.1
+const LOW_BYTES = 1e9
+
+/** A part of a node that can say how it is. */
+export interface DiagnosedPart {
+  readonly name: string
+  diagnose?(): Diagnosis
+}
+
+/** Asks all parts of the node `node`, and joins their answers. A part that fails to answer counts as not known. */
+export function diagnoseAll(node: string, parts: readonly DiagnosedPart[]): Diagnosis {
+  const answers = parts.map((part): Diagnosis => {
+    try {
+      return part.diagnose?.() ?? {}
+    } catch (error) {
+      const says = `can’t tell how its part '${part.name}' is.`
+      const advice = `Asking it failed: ${messageOf(error)}`
+      return {
+        findings: [{ kind: 'not-known', urgency: 'later', node, says, advice }],
+        onlyHere: [{ what: `whatever its part '${part.name}' holds` }],
+      }
+    }
+  })
+  return {
+    findings: answers.flatMap(({ findings = [] }) => findings).sort(byUrgency),
+    onlyHere: answers.flatMap(({ onlyHere = [] }) => onlyHere),
+  }
+}
+
+/** The members of a node's status that describe the server itself. */
+export type ServerFacts = Pick<
+  NodeStatus,
+  | 'id'
+  | 'ready'
+  | 'disk'
+  | 'space'
+  | 'lostWrites'
+  | 'damagedCount'
+  | 'accessErrors'
+  | 'deferred'
+  | 'refusedWrites'
+>
+
+/**
+ * Says what is wrong with the server, its store and its clients. A disk that refuses writes is not among that: the
+ * node closes its links then, so others judge it by `report`, which they keep up to date themselves.
+ */
+export function diagnoseServer(facts: ServerFacts, report: DiskReport | undefined): Diagnosis {
+  const finders = [
+    unready,
+    lostWrites,
+    damagedParts,
+    lowSpace,
+    unreadFiles,
+    deferred,
+    refusedWrites,
+  ]
+  return { findings: finders.flatMap((find) => find(facts, report) ?? []) }
+}
+
+function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {
+  if (ready || disk !== 'ok') return undefined
+  return {
+    ...{ kind: 'not-ready', urgency: 'now', node, action: 'What to check' },
+    says: 'runs, but is not ready for requests.',
+    advice: 'It is about to stop, or its Redis is out of reach or takes no writes.',
+  }
+}
+
+function lostWrites({ id: node, lostWrites: loss }: ServerFacts): Finding | undefined {
+  if (loss === undefined) return undefined
+  return {
+    ...{ kind: 'lost-writes', urgency: 'now', node },
+    says: `has lost acknowledged writes: ${loss}.`,
+    advice:
+      'Linked nodes send back what they have. Take the rest from a backup, then restart the node to clear this.',
+  }
+}
+
+/** Reports damage in the registry and the events. The report on the disk counts only entries. */
+function damagedParts(facts: ServerFacts, report?: DiskReport): Finding | undefined {
+  if (facts.damagedCount === 0 || report?.damaged) return undefined
+  return {
+    ...{ kind: 'damaged', urgency: 'later', node: facts.id, command: 'skerry status --json' },
+    says: `has ${counted(facts.damagedCount, 'damaged record')} on its disk.`,
+    advice:
+      'The status names them. Only if no other node brings them back, restore a backup: that loses what no peer has since.',
+  }
+}
+
+function lowSpace({ id, space, disk }: ServerFacts, report?: DiskReport): Finding | undefined {
+  if (space === undefined || disk !== 'ok') return undefined
+  const { freeBytes, usedBytes } = space
+  if (freeBytes >= Math.min(LOW_BYTES, LOW_SHARE * (freeBytes + usedBytes))) return undefined
+  return {
+    ...{ kind: 'space-low', urgency: 'later', node: id },
+    says: `has only ${countOf(Math.floor(freeBytes / 1e6))} MB left for its data.`,
+    advice: `${fillingWords(report?.filledBy)}Make room before it has to refuse writes.`,
+  }
+}
+
+function unreadFiles({ id: node, accessErrors }: ServerFacts): Finding | undefined {
+  if (accessErrors.length === 0) return undefined
+  return {
+    ...{ kind: 'access-files', urgency: 'later', node, action: 'What to check' },
+    says: `can’t read ${counted(accessErrors.length, 'file')} of tokens, keys or certificates.`,
+    advice: `It goes on with what it read before. ${accessErrors[0]}`,
+  }
+}
+
+/** Reports versions that stay hidden because their timestamps are in the future. */
+function deferred({ id: node, deferred: count }: ServerFacts): Finding | undefined {
+  if (count === 0) return undefined
+  return {
+    ...{ kind: 'clock', urgency: 'now', node },
+    says: `hides ${counted(count, 'version')} until ${count === 1 ? 'its' : 'their'} time has come: the clock of a node that wrote was ahead.`,
+    advice:
+      'Set the clock of that node right. To have the data at once, write it again on a node whose clock is right.',
+  }
+}
+
+/** Reports offline writes that clients can't deliver, because this node rejects them. */
+function refusedWrites({ refusedWrites: { count, named } }: ServerFacts): Finding | undefined {
+  const [first] = named
+  if (first === undefined) return undefined
+  const names = [...new Set(named.map(({ client }) => client || 'a client without a name'))]
+  return {
+    ...{ kind: 'refused-writes', urgency: 'now', action: 'See which', paths: [first.path] },
+    says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${first.code} at ${first.path}.`,
+    advice:
+      'They are on these clients only. Mend the right, filter or schema that refuses them, and they arrive by themselves.',
+    command: 'skerry status --json',
+  }
+}

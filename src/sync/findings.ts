@@ -1,0 +1,200 @@
+import type { Diagnosis, Finding, OnlyHere } from '../core/fleet/findings.ts'
+import { LOSS_WINDOW_MS } from '../core/fleet/report.ts'
+import { counted, countOf, listed, spanOf } from '../core/fleet/words.ts'
+import { intersect } from '../core/path.ts'
+import { MIN_REPORTED_LAG_MS } from './fleet/gossip.ts'
+import type { LinkStatus, PeerStatus, SyncStatus } from './status.ts'
+
+// deploy/alerts.yaml has the same thresholds.
+
+/** A link is reported as flapping after this many disconnects within `LOSS_WINDOW_MS` (15 minutes). */
+export const FLAPPING_LOSSES = 5
+
+/** A connected peer is reported as slow once it has lagged behind for this long. */
+export const SLOW_MS = 300_000
+
+/** Matches the connection errors by which a peer rejects this node's credentials. */
+const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
+
+/** Says what is wrong with a node's links, and which entries its leaders lack. */
+export function diagnoseSync(status: SyncStatus): Diagnosis {
+  const { nodeId, links, peers } = status
+  return {
+    findings: [
+      ...peers.flatMap(poorLink),
+      ...refusals(status),
+      ...links.flatMap((link) => [...unsharedKeys(nodeId, link), ...leaderLacks(nodeId, link)]),
+      ...clones(status),
+      ...withheld(status),
+      ...relocation(status),
+      ...undeliverable(links),
+    ],
+    onlyHere: links.filter(({ leads }) => leads).flatMap((link) => notAtLeader(link, peers)),
+  }
+}
+
+function notAtLeader(link: LinkStatus, peers: readonly PeerStatus[]): OnlyHere[] {
+  const lag = peers.find(({ peer }) => peer === link.peer)?.lag ?? []
+  const late = lag.filter(({ seconds }) => seconds * 1000 >= MIN_REPORTED_LAG_MS)
+  const changes = late.reduce((sum, { entries }) => sum + entries, 0)
+  const staying = (link.stranded?.count ?? 0) + (link.surplus?.count ?? 0) + unfitting(link)
+  return [
+    ...(changes > 0 ? [{ what: counted(changes, 'change') }] : []),
+    ...(staying > 0 ? [{ what: counted(staying, 'entry', 'entries'), stays: true }] : []),
+  ]
+}
+
+function poorLink({ peer: node, forgotten, recentLosses, lateMs }: PeerStatus): Finding[] {
+  const about = { urgency: 'later', node, action: 'What to check' } as const
+  if (recentLosses >= FLAPPING_LOSSES && !forgotten) {
+    const says = `has lost its link ${countOf(recentLosses)} times in ${spanOf(LOSS_WINDOW_MS)}.`
+    const advice =
+      'Check its line, the timeouts of proxies, and whether it restarts. The log has each reason.'
+    return [{ ...about, kind: 'flapping', says, advice }]
+  }
+  const says = `is linked, but has not caught up for ${spanOf(lateMs, 1)}.`
+  const advice =
+    'After a long absence this passes. Otherwise more is written than its line carries.'
+  return lateMs >= SLOW_MS ? [{ ...about, kind: 'slow', says, advice }] : []
+}
+
+function refusals({ nodeId: node, waiting }: SyncStatus): Finding[] {
+  return waiting
+    .filter(({ lastError = '' }) => AUTH_FAILURE.test(lastError))
+    .map(({ url, peer = url, lastError }) => ({
+      ...{ kind: 'no-rights', urgency: 'now', node, action: 'What to check' },
+      says: `is not let in by ${peer}.`,
+      advice: `Check the token or the cluster secret on both sides. The last attempt failed: ${lastError}`,
+    }))
+}
+
+/** Reports what this node is set up to send or pull, but the link does not carry. */
+function unsharedKeys(node: string, link: LinkStatus): Finding[] {
+  const { peer, bounded, keys, unshared, unpulled = [], stranded } = link
+  const kind = bounded ? 'no-rights' : 'not-shared'
+  const about = { kind, urgency: 'now', node, action: 'What to check' } as const
+  const remedy = (rights: string) =>
+    `${bounded ? `Give its token ${rights} at ${peer} and share` : 'Share'} the key there, or stop sharing it here.`
+  const advice = remedy('the rights write and delete')
+  const found: Finding[] = []
+  const left = unshared.filter((key) => !keys.some((shared) => intersect(key, shared)))
+  if (bounded && left.length > 0) {
+    const says = `may not send ${listed(left)} to ${peer}: these entries stay here.`
+    found.push({ ...about, says, advice })
+  } else if (stranded !== undefined) {
+    const { count, path } = stranded
+    const says = `has ${counted(count, 'entry', 'entries')} that ${peer} does not take, such as ${path}.`
+    found.push({ ...about, says, advice, paths: [path] })
+  }
+  if (unpulled.length > 0) {
+    const says = `pulls ${listed(unpulled)}, but gets none of it from ${peer}.`
+    found.push({ ...about, says, advice: remedy('the right read') })
+  }
+  return found
+}
+
+function leaderLacks(node: string, { peer, surplus }: LinkStatus): Finding[] {
+  if (surplus === undefined) return []
+  const { count, path } = surplus
+  return [
+    {
+      ...{ kind: 'leader-lacks', urgency: 'later', node, paths: [path] },
+      says: `keeps ${counted(count, 'pulled entry', 'pulled entries')} that ${peer} lacks, such as ${path}.`,
+      advice: `The leader may have lost its data. Export these entries at ${node}, and import them at ${peer}. Then delete there what should go.`,
+    },
+  ]
+}
+
+const CLONE_ADVICE =
+  'A data directory was copied. Start each but one with an id of its own, and keep its data: what was written there arrives then.'
+
+/** Reports node ids used by several processes, including this node's own id. */
+function clones({ nodeId, clones, waiting }: SyncStatus): Finding[] {
+  const about = { kind: 'cloned', urgency: 'now', advice: CLONE_ADVICE } as const
+  const found = clones.map(({ peer: node, holders }) => {
+    const places = holders.flatMap(({ address }) => address ?? [])
+    const says = `runs ${countOf(holders.length)} times${places.length > 0 ? `, at ${listed(places)}` : ''}: only one of them is linked.`
+    return { ...about, node, says }
+  })
+  const refusing = waiting.filter(({ lastError }) => lastError?.includes('SKERRY_NODE_CLONED'))
+  if (refusing.length === 0) return found
+  const by = listed(refusing.map(({ peer, url }) => peer ?? url))
+  const says = `is not let in by ${by}, as another process with this id is linked there.`
+  return [...found, { ...about, node: nodeId, says }]
+}
+
+/** Reports, for each peer, the versions that are held back for an operator because they may undo deletes. */
+function withheld({ peers, links, withheld: total }: SyncStatus): Finding[] {
+  const about = { kind: 'withheld', urgency: 'later' } as const
+  const toDecide = {
+    ...{ ...about, action: 'Decide…', command: 'skerry withheld' },
+    advice:
+      'A node was away for longer than deletes are kept, and still has what others deleted. Drop a version only if it was deleted on purpose, and release the rest.',
+  }
+  const versions = (count: number): string =>
+    `${counted(count, 'version')} that may undo deletes: ${count === 1 ? 'it is' : 'they are'} withheld.`
+  const bringers = peers.filter(({ withheld }) => withheld > 0)
+  const found: Finding[] = bringers.map(({ peer, withheld }) => {
+    return { ...toDecide, node: peer, says: `brought ${versions(withheld)}` }
+  })
+  const rest = bringers.reduce((sum, { withheld }) => sum - withheld, total)
+  if (rest > 0) found.push({ ...toDecide, says: `There are ${versions(rest)}` })
+  for (const { peer, unaccepted } of links) {
+    if (peer === undefined || unaccepted.count === 0) continue
+    const they = unaccepted.count === 1 ? 'it' : 'they'
+    const says = `withholds ${counted(unaccepted.count, 'version')} of this node, as ${they} may undo deletes.`
+    const advice = `Decide what stays on the page of ${peer}, or with skerry withheld there.`
+    found.push({ ...about, node: peer, says, advice })
+  }
+  return found
+}
+
+/** Reports followers that don't know this node's new address yet. */
+function relocation({ relocation }: SyncStatus): Finding[] {
+  const { url, nodes = [] } = relocation ?? {}
+  const named = (...states: readonly string[]): string[] =>
+    nodes.filter(({ state }) => states.includes(state)).map(({ node }) => node)
+  const [unaware, stuck] = [named('unaware'), named('refuses', 'outdated')]
+  const about = {
+    kind: 'relocation',
+    urgency: 'later',
+    action: 'See which',
+    command: 'skerry leader',
+  } as const
+  const found: Finding[] = []
+  if (unaware.length > 0) {
+    const says = `${listed(unaware)} can’t know yet that this node moves to ${url}.`
+    const advice = 'They learn it at their next link. Keep the old address in use until then.'
+    found.push({ ...about, says, advice })
+  }
+  if (stuck.length > 0) {
+    const says = `${listed(stuck)} won’t follow this node to ${url}.`
+    const advice = 'The list has the reason. Name the new address at these nodes, before the move.'
+    found.push({ ...about, says, advice })
+  }
+  return found
+}
+
+/** Reports versions that an older peer can't take, and invalid ones that this node has refused. */
+function undeliverable(links: readonly LinkStatus[]): Finding[] {
+  return undeliverableFindings(
+    links.reduce((sum, link) => sum + unfitting(link) + link.refused.count, 0),
+  )
+}
+
+/** Words the finding that so many versions can't be delivered to a peer; none for 0. */
+export function undeliverableFindings(count: number): Finding[] {
+  if (count === 0) return []
+  return [
+    {
+      ...{ kind: 'undeliverable', urgency: 'later', action: 'See which' },
+      says: `${counted(count, 'version')} can’t be delivered.`,
+      advice: 'The status names them, with the reason.',
+      command: 'skerry status --json',
+    },
+  ]
+}
+
+function unfitting({ oversized, unsupportedPaths }: LinkStatus): number {
+  return oversized.count + unsupportedPaths.count
+}

@@ -1,0 +1,193 @@
+import type { OnlyHere } from '../../core/fleet/findings.ts'
+import { readOnlyHere } from '../../core/fleet/report.ts'
+import { counted } from '../../core/fleet/words.ts'
+import type { SyncContext } from '../link/context.ts'
+import type { Link } from '../link/link.ts'
+import { Stranded } from '../peers/stranded.ts'
+import { FOLLOWS, type Inquiry, type InquiryAnswer, supports } from '../protocol/messages.ts'
+
+/** The time that a peer has to take this node's changes, and to answer. */
+const INQUIRY_MS = 4000
+
+/** The time for an audit, which reads all entries of the peer. */
+const AUDIT_MS = 600_000
+
+/** The share of its time that a node passes on to its followers. It also ends a circle of leaders. */
+const PASSED_ON = 0.75
+const LEAST_MS = 200
+
+/** A link that is billed by the byte is asked at most this often, except for an audit. */
+const METERED_PAUSE_MS = 600_000
+
+/** Limit on the inquiries of one peer that are answered at a time. Further ones get no answer. */
+const MAX_ANSWERING = 8
+
+/** A peer's answer to an audit. */
+export interface Audit {
+  /** True if both nodes have all changes that the other one had when the audit began. */
+  readonly inStep: boolean
+  readonly onlyHere: readonly OnlyHere[]
+}
+
+interface Asked {
+  readonly link: Link
+  answer?: InquiryAnswer
+}
+
+export interface InquiryHost {
+  /** Brings this node's report up to date, and sends it over the link. */
+  report(link: Link): Promise<void>
+  /** Lists what the other parts of this node hold that no other node has. */
+  audit(): Promise<readonly OnlyHere[]>
+}
+
+/**
+ * Asks peers how they are at this moment. Reports alone can't show that a fleet is in step: the last one is from before
+ * a shop's latest sale, and a line may have died since.
+ */
+export class Inquiries {
+  readonly #context: SyncContext
+  readonly #host: InquiryHost
+  /** The checks of those who wait for an acknowledgement, an answer, or the end of a link. */
+  readonly #waiting = new Map<Link, Set<() => void>>()
+  readonly #asked = new Map<number, Asked>()
+  readonly #answering = new WeakMap<Link, number>()
+  readonly #askedMs = new WeakMap<Link, number>()
+  #lastId = 0
+
+  constructor(context: SyncContext, host: InquiryHost) {
+    this.#context = context
+    this.#host = host
+  }
+
+  /** Asks all peers, which ask their followers. Resolves to the ids of the peers that are not known to be in step. */
+  askAll(): Promise<string[]> {
+    return this.#askEach(() => true, INQUIRY_MS)
+  }
+
+  /** Asks a peer for everything that only it has. Resolves to undefined if it does not answer. */
+  async audit(link: Link): Promise<Audit | undefined> {
+    const answer = await this.#ask(link, AUDIT_MS, true)
+    const onlyHere = answer && readOnlyHere(JSON.parse(answer.onlyHere))
+    return onlyHere && { inStep: answer.inStep, onlyHere }
+  }
+
+  receive(link: Link, message: Inquiry | InquiryAnswer): void {
+    if (message.kind === 'inquiry') return void this.#answer(link, message).catch(link.close)
+    const asked = this.#asked.get(message.id)
+    if (asked?.link === link) asked.answer = message
+    this.progressed(link)
+  }
+
+  /** Call this after each acknowledgement and repair of a link, and at its end. */
+  progressed(link: Link): void {
+    for (const check of this.#waiting.get(link) ?? []) check()
+  }
+
+  async #askEach(isAsked: (link: Link) => boolean, withinMs: number): Promise<string[]> {
+    const { store, admitted } = this.#context
+    const links = [...admitted.values()].filter((link) => isAsked(link) && this.#mayAsk(link))
+    const round = async (): Promise<string[]> => {
+      const answers = await Promise.all(links.map((link) => this.#ask(link, withinMs, false)))
+      return links.filter((_, i) => !answers[i]?.inStep).map(({ peer }) => peer!.nodeId)
+    }
+    const { seq } = store
+    const unconfirmed = await round()
+    // What one peer has just handed in must reach the others too.
+    return unconfirmed.length === 0 && store.seq > seq ? round() : unconfirmed
+  }
+
+  #mayAsk(link: Link): boolean {
+    if (!supports(link.peer!, 'inquiries')) return false
+    if (!link.wire.terms.metered) return true
+    const nowMs = this.#context.env.monotonicMs()
+    if (nowMs - (this.#askedMs.get(link) ?? -Infinity) < METERED_PAUSE_MS) return false
+    this.#askedMs.set(link, nowMs)
+    return true
+  }
+
+  async #ask(link: Link, withinMs: number, audit: boolean): Promise<InquiryAnswer | undefined> {
+    const { env } = this.#context
+    const endMs = env.monotonicMs() + withinMs
+    const isDelivered = await this.#deliver(link, Math.min(withinMs, INQUIRY_MS) / 2)
+    if (!link.open) return undefined
+    const leftMs = Math.max(0, Math.floor(endMs - env.monotonicMs()))
+    const id = ++this.#lastId
+    const asked: Asked = { link }
+    this.#asked.set(id, asked)
+    link.wire.send({ kind: 'inquiry', id, withinMs: leftMs, audit })
+    await this.#until(link, leftMs, () => asked.answer !== undefined)
+    this.#asked.delete(id)
+    return asked.answer && { ...asked.answer, inStep: asked.answer.inStep && isDelivered }
+  }
+
+  async #answer(link: Link, inquiry: Inquiry): Promise<void> {
+    const answering = this.#answering.get(link) ?? 0
+    if (answering >= MAX_ANSWERING) return
+    this.#answering.set(link, answering + 1)
+    const withinMs = Math.min(inquiry.withinMs, INQUIRY_MS) * PASSED_ON
+    const endMs = this.#context.env.monotonicMs() + withinMs
+    const areFollowersInStep = !link.leads || (await this.#askFollowers(link, withinMs))
+    const isDelivered = await this.#deliver(link, endMs - this.#context.env.monotonicMs())
+    await this.#host.report(link)
+    // A peer with limited rights must not learn of other data, nor make this node read it all.
+    const onlyHere = inquiry.audit && !link.restricted ? await this.#auditFor(link) : null
+    this.#answering.set(link, this.#answering.get(link)! - 1)
+    link.wire.send({
+      ...{ kind: 'inquiry-answer', id: inquiry.id, onlyHere: JSON.stringify(onlyHere) },
+      inStep: areFollowersInStep && isDelivered,
+    })
+  }
+
+  async #askFollowers(leader: Link, withinMs: number): Promise<boolean> {
+    if (withinMs < LEAST_MS) return false
+    const follows = (link: Link) =>
+      link !== leader && link.peer!.features?.includes(FOLLOWS) === true
+    return (await this.#askEach(follows, withinMs)).length === 0
+  }
+
+  /** Lists what would be lost with this node, if only the peer of this link were left. */
+  async #auditFor({ session }: Link): Promise<OnlyHere[]> {
+    const { sharing, peer } = session!
+    const unshared = new Stranded(
+      this.#context.store,
+      ({ entry: { path }, from }) =>
+        from !== peer.nodeId && !sharing.sends(path) && !sharing.followsAt(path),
+    )
+    await unshared.count()
+    const others = await this.#host.audit()
+    if (unshared.found === undefined) return [...others]
+    const { count, path } = unshared.found
+    const what = `${counted(count, 'entry', 'entries')} that no key shares with ${peer.nodeId}`
+    return [{ what, path, stays: true }, ...others]
+  }
+
+  /** Resolves to whether the peer has, in time, all changes that this node has now. */
+  #deliver(link: Link, withinMs: number): Promise<boolean> {
+    const { seq } = this.#context.store
+    return this.#until(link, withinMs, () => {
+      link.session?.ask(seq)
+      return link.session?.isInStepAt(seq) === true
+    })
+  }
+
+  #until(link: Link, withinMs: number, holds: () => boolean): Promise<boolean> {
+    const { env, admitted } = this.#context
+    return new Promise((resolve) => {
+      const checks = this.#waiting.get(link) ?? new Set()
+      const end = (hasHeld: boolean): void => {
+        cancel()
+        checks.delete(check)
+        if (checks.size === 0) this.#waiting.delete(link)
+        resolve(hasHeld)
+      }
+      const check = (): void => {
+        if (admitted.get(link.peer!.nodeId) !== link) end(false)
+        else if (holds()) end(true)
+      }
+      const cancel = env.setTimer(Math.max(0, withinMs), () => end(false))
+      this.#waiting.set(link, checks.add(check))
+      check()
+    })
+  }
+}
