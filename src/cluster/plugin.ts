@@ -15,7 +15,8 @@ export const cluster: Plugin = {
   adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),
   async open(context) {
     const given = context.options.cluster
-    if (given === undefined) return { name: 'cluster', diagnose: nothingToReport, members: withoutCluster }
+    if (given === undefined)
+      return { name: 'cluster', diagnose: nothingToReport, members: withoutCluster }
     return (await import('./server/node.ts')).clusterFeature(context, given)
   },
   async restored(engines) {

@@ -18,7 +18,8 @@ export const events: Plugin = {
   },
   async open(context) {
     const given = context.options.events
-    if (given === undefined) return { name: 'events', diagnose: nothingToReport, members: withoutEvents }
+    if (given === undefined)
+      return { name: 'events', diagnose: nothingToReport, members: withoutEvents }
     return (await import('./server/feature.ts')).eventsFeature(context, given)
   },
   async restored(engines) {

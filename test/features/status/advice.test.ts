@@ -24,11 +24,7 @@ const among = (...peers: PeerReport[]) => ({ fleet: [report('n', peers)] })
 function judged(more: object, sync: object = {}, asItIs = false) {
   const empty = { withheld: 0, links: [], waiting: [], peers: [] }
   const status = { id: 'n', version: '1', ...more, sync: { ...empty, ...sync } }
-  return verdictOf(
-    asItIs ? status : diagnosed(status),
-    NOW,
-    (ms) => `${NOW - ms} ms ago`,
-  )
+  return verdictOf(asItIs ? status : diagnosed(status), NOW, (ms) => `${NOW - ms} ms ago`)
 }
 
 const failing = { url: 'u', failures: 1, lastError: 'refused' }
@@ -117,10 +113,7 @@ test.each<[more: object, sync: object, items: object[]]>([
   [
     {},
     { withheld: 3, peers: [{ peer: 'a', withheld: 2, forgotten: true }] },
-    [
-      { node: 'a', says: containing('2 versions') },
-      { says: containing('There are 1 version') },
-    ],
+    [{ node: 'a', says: containing('2 versions') }, { says: containing('There are 1 version') }],
   ],
   [
     {},
