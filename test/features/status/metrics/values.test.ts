@@ -7,6 +7,7 @@ import { worstOf } from '../../../../src/features/status/metrics/fleet.ts'
 import { RequestFigures } from '../../../../src/features/status/metrics/requests.ts'
 import { Caller, tokenFileOf } from '../../../rules/caller.ts'
 import { runningNode } from '../../../server/running.ts'
+import { diagnosed } from '../diagnosed.ts'
 
 /** The series of a registry, without their prefix `skerry_`. */
 async function scraped(registry: Registry): Promise<Record<string, number>> {
@@ -23,6 +24,10 @@ async function scripted() {
     return scraped(node.metrics)
   }
 }
+
+/** The reports of a fleet whose first node hides a version. */
+const deferring = (fleet: object[]) =>
+  diagnosed({ id: 'n', version: '', fleet: fleet as never, sync: {}, deferred: 1 }).fleet
 
 const seriesOf = (all: Record<string, number>, name: string) =>
   Object.entries(all).flatMap(([key, value]) =>
@@ -84,7 +89,7 @@ test('the metrics of the fleet name the peers that alerts are about', async () =
     { peer: 'b', linked: false, recentLosses: 3, lateMs: 7000, lag: [] },
     { peer: 'forgotten', forgotten: true, recentLosses: 4, lag: [] },
   ]
-  const all = await (await scripted())({ fleet, deferred: 1 }, { peers: known })
+  const all = await (await scripted())({ fleet: deferring(fleet) }, { peers: known })
   const names = [
     'peer_away_seconds',
     'peer_clock_offset_seconds',
@@ -105,7 +110,7 @@ test('of two findings with the same labels the urgent one shows, and a figure is
   const fleet = [
     { id: 'n', madeMs: 1, peers: [{ id: 'a', linked: true, leads: true, clockOffsetMs: 1e6 }] },
   ]
-  const all = await (await scripted())({ fleet, deferred: 1 })
+  const all = await (await scripted())({ fleet: deferring(fleet) })
   expect(seriesOf(all, 'findings')).toEqual(['{kind="clock",peer=""} 2'])
   const worst = worstOf(Array.from({ length: 101 }, (_, n) => [{ peer: `${n}` }, -n]))
   expect([worst.length, worst[0]![1], worst.at(-1)![1]]).toEqual([100, -100, -1])
