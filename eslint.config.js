@@ -45,7 +45,7 @@ const everywhere = {
 
 const library = {
   files: ['src/**/*.{ts,tsx}'],
-  ignores: ['src/cli/**', 'src/sim/main.ts'],
+  ignores: ['src/cli/**', 'src/sim/main.ts', 'src/features/app/browser/**'],
   rules: {
     'no-console': 'error',
     'no-restricted-syntax': [

@@ -5,7 +5,11 @@ import { builtSources } from './test/built.ts'
 import LongestFirst from './test/sequencer.ts'
 
 const LONG = 'test/**/*.long.test.ts'
-const GLOBAL_SETUP = ['./test/outside-calls.ts', './test/released/builds.ts']
+const GLOBAL_SETUP = [
+  './scripts/programs.js',
+  './test/outside-calls.ts',
+  './test/released/builds.ts',
+]
 
 /** Keeps the flags that this version of Node knows. An unknown one would end each worker at its start. */
 function knownFlags(...flags: string[]): string[] {

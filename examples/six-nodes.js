@@ -1,7 +1,7 @@
 import { fork, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,9 +9,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { generateKey } from 'skerry/events'
 
-// node examples/six-nodes.js [FLIGHTS] [NODE…]
+// node examples/six-nodes.js [READINGS] [NODE…]
 //
-// Six nodes in three regions take 10,000 flights (from the package vega-datasets), or as many as
+// Six nodes in three regions take 10,000 made-up readings of thermometers, or as many as
 // are asked for. Half way, region c is killed and loses its disks; then a loses its own, then b.
 // Each time, the next NODE repairs what is missing: any of a1, a2, b1, b2, c1 and c2, or - for none.
 // The example fails if an event has no copy in one of the regions after that.
@@ -31,17 +31,20 @@ const processes = new Map()
 process.on('exit', () => processes.forEach((child) => child.kill('SIGKILL')))
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 
-const data = new URL('../node_modules/vega-datasets/data/flights-10k.json', import.meta.url)
-const flights = JSON.parse(await readFile(data, 'utf8')).slice(0, Number(count))
+const readings = Array.from({ length: Number(count) }, (_, at) => ({
+  fridge: at % 40,
+  minute: Math.floor(at / 40),
+  celsius: randomInt(20, 80) / 10,
+}))
 /** The events that were accepted, by key. */
 const accepted = new Map()
 let retries = 0
 
 await Promise.all(REGIONS.map(start))
-console.log(`${members.length} nodes in ${REGIONS.length} regions, ${flights.length} flights`)
+console.log(`${members.length} nodes in ${REGIONS.length} regions, ${readings.length} readings`)
 let killed
 await putAll(() => {
-  if (accepted.size >= flights.length / 2) killed ??= lose('c')
+  if (accepted.size >= readings.length / 2) killed ??= lose('c')
 })
 await killed
 console.log(`${accepted.size} accepted at QUORUM; region c was killed on the way`)
@@ -99,12 +102,12 @@ async function skerry(...args) {
   if (code !== 0) process.exitCode = 1
 }
 
-/** Puts all flights by many clients, each going on to the next node when one does not answer. */
+/** Puts all readings by many clients, each going on to the next node when one does not answer. */
 async function putAll(afterEach) {
   let next = 0
   const client = async (turn) => {
-    while (next < flights.length) {
-      const event = JSON.stringify(flights[next++])
+    while (next < readings.length) {
+      const event = JSON.stringify(readings[next++])
       const key = generateKey()
       while (!(await put(members[turn++ % members.length], key, event))) retries++
       accepted.set(key, event)

@@ -10,12 +10,18 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 
 const INPUTS = ['src', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json']
 const STAMP = 'node_modules/.cache/build'
-/** Parts of fastify for routes with schemas, and for tests: the command line's nodes have no such route. */
-const UNUSED = /^(@fastify\/(ajv-compiler|fast-json-stringify-compiler)|light-my-request)$/
+
+const FOR_NODE = {
+  format: 'esm',
+  platform: 'node',
+  target: 'node20.19',
+  sourcemap: true,
+  logLevel: 'warning',
+}
 
 const state = stateOf(INPUTS.filter(existsSync))
 if (!existsSync('node_modules/typescript-7')) {
@@ -34,16 +40,16 @@ if (!existsSync('node_modules/typescript-7')) {
     { stdio: 'inherit' },
   )
   if (status !== 0) process.exit(status ?? 1)
-  await describeOptions()
   await bundle()
+  await describeOptions()
   mkdirSync('node_modules/.cache', { recursive: true })
   writeFileSync(STAMP, state)
 }
 
 /** Puts the text of each option above its declaration, where editors find it. */
 async function describeOptions() {
-  const { nodeOptions } = await import('../dist/src/assembly/options.js')
-  const { defaultText } = await import('../dist/src/server/options/option.js')
+  const { nodeOptions } = await import('../dist/modules/assembly/options.js')
+  const { defaultText } = await import('../dist/modules/server/options/option.js')
   const describe = (line, name) =>
     `    /** ${nodeOptions[name].text.replaceAll('*/', '*\\/')} Default: ${defaultText(nodeOptions[name])}. */\n${line}`
   for (const file of readdirSync('dist/src', { recursive: true })) {
@@ -53,33 +59,47 @@ async function describeOptions() {
   }
 }
 
-/**
- * Bundles the page of a node, and the command line with all its packages: half of the time that a node takes to
- * start would otherwise go into finding and reading 800 small files.
- */
 async function bundle() {
   const { build } = await import('esbuild')
-  await bundlePage(build)
-  const { metafile } = await build({
-    entryPoints: ['src/cli/main.ts'],
-    outdir: 'dist/src/cli',
-    // As deep as the folders of the sources, which name files beside them by relative paths.
-    chunkNames: 'parts/[name]-[hash]',
+  await (await import('./programs.js')).default()
+  await Promise.all([bundlePackage(build), bundlePage(build), compileModules(build)])
+}
+
+/**
+ * Bundles Skerry's own code, since finding and reading hundreds of small files is much of a start. Dependencies stay
+ * outside, where a user's `npm update` reaches them. What is imported on demand becomes a file of its own.
+ */
+function bundlePackage(build) {
+  const { dependencies, peerDependencies } = JSON.parse(read('package.json'))
+  const doors = readdirSync('src').filter((name) => /^\w+\.ts$/.test(name))
+  return build({
+    ...FOR_NODE,
+    entryPoints: [...doors, 'cli/main.ts'].map((name) => `src/${name}`),
+    outdir: 'dist/src',
+    // As deep as `features/dashboard`, which finds the page by a relative path.
+    chunkNames: 'bundle/parts/[name]-[hash]',
     bundle: true,
     splitting: true,
-    format: 'esm',
-    target: 'node20.19',
-    platform: 'node',
-    // Machine code is found beside the files of its package.
-    external: ['skerry', 'classic-level/binding.js', 'msgpackr-extract'],
-    plugins: [{ name: 'parts of packages', setup: partsOfPackages }],
-    banner: {
-      js: "import { createRequire as requireOf } from 'node:module'; const require = requireOf(import.meta.url)",
-    },
-    metafile: true,
-    logLevel: 'warning',
+    external: ['skerry', ...Object.keys({ ...dependencies, ...peerDependencies })],
   })
-  writeFileSync('dist/src/cli/LICENSES', licenses(Object.keys(metafile.inputs)))
+}
+
+/** Compiles each source by itself, for tests that import it; see `test/built.ts`. These files are not shipped. */
+async function compileModules(build) {
+  const sources = readdirSync('src', { recursive: true }).filter((name) =>
+    /^(?!page\b).*(?<!\.d)\.ts$/.test(name),
+  )
+  const { outputFiles } = await build({
+    ...FOR_NODE,
+    entryPoints: sources.map((name) => `src/${name}`),
+    outdir: 'dist/modules',
+    sourcesContent: false,
+    write: false,
+  })
+  for (const { path, text } of outputFiles) {
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, text.replace(/((?:from |import |import\()"\.[^"]+)\.ts"/g, '$1.js"'))
+  }
 }
 
 function bundlePage(build) {
@@ -97,35 +117,6 @@ function bundlePage(build) {
     legalComments: 'inline',
     logLevel: 'warning',
   })
-}
-
-/** Leaves out what is never called, a sixth of all code, and finds the machine code of LevelDB by its package. */
-function partsOfPackages({ onLoad, onResolve }) {
-  onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
-    importer.includes('classic-level')
-      ? { path: 'classic-level/binding.js', external: true }
-      : undefined,
-  )
-  onResolve({ filter: UNUSED }, ({ path, importer }) =>
-    importer.includes('node_modules') ? { path, namespace: 'unused' } : undefined,
-  )
-  onLoad({ filter: UNUSED, namespace: 'unused' }, ({ path }) => ({
-    contents: `module.exports = () => () => { throw new Error('${path} is not bundled') }`,
-  }))
-}
-
-/** What the packages among the bundled files ask to be passed on with them. */
-function licenses(inputs) {
-  const folders = inputs.map((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0])
-  const texts = [...new Set(folders)]
-    .filter((folder) => folder !== undefined)
-    .sort()
-    .map((folder) => {
-      const { name, version, license } = JSON.parse(read(join(folder, 'package.json')))
-      const file = readdirSync(folder).find((entry) => /^(licen[cs]e|copying)/i.test(entry))
-      return `${name} ${version}, ${license}\n\n${file ? read(join(folder, file)).trim() : ''}`
-    })
-  return `${texts.join('\n\n----\n\n')}\n`
 }
 
 /** Changes with every change of a file below the paths. */

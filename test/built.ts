@@ -6,7 +6,7 @@ import type { Plugin } from 'vitest/config'
 const root = fileURLToPath(new URL('..', import.meta.url))
 
 /**
- * Resolves imports of sources to their compiled files in `dist/`, which Node then loads by itself. Vitest would compile
+ * Resolves imports of sources to their compiled files in `dist/modules`, which Node then loads by itself. Vitest would compile
  * each module again, and turn each use of an import into the call of a getter. Needs a current build.
  */
 export const builtSources = {
@@ -15,8 +15,8 @@ export const builtSources = {
   resolveId(source: string, importer: string | undefined) {
     if (importer === undefined || !/^\..*\.ts$/.test(source)) return undefined
     const path = relative(root, join(dirname(importer), source))
-    const built = join(root, 'dist', path.replace(/\.ts$/, '.js'))
-    // Bundles have no source map, and export nothing.
-    return existsSync(`${built}.map`) ? built : undefined
+    if (!path.startsWith('src')) return undefined
+    const built = join(root, path.replace(/^src/, 'dist/modules').replace(/\.ts$/, '.js'))
+    return existsSync(built) ? built : undefined
   },
 } satisfies Plugin

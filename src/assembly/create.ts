@@ -12,7 +12,7 @@ import { warnIfReadable } from '../server/access/secret-file.ts'
 import type { BuiltInFeature } from '../server/feature.ts'
 import { guarded, machineEnv } from '../server/machine/env.ts'
 import { SteadyClock } from '../server/machine/steady.ts'
-import { logConversion, warnIfOnNetwork } from '../server/disk-log.ts'
+import { logConversion, logNewFormat, warnIfOnNetwork } from '../server/disk-log.ts'
 import { faultsTo, silent } from '../server/log.ts'
 import type { ResolvedOptions, ServerConfig } from '../server/options/resolve.ts'
 import { plugins } from './plugins.ts'
@@ -58,7 +58,9 @@ export async function createServer(
     await tokens?.keepKeysIn(store)
     const { secrets } = accessControl
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
-    const context = { store, options: resolved, env, accessControl, headers }
+    // Loaded here, so that a program that starts no node does not pay for it.
+    const metrics = new (await import('prom-client')).Registry()
+    const context = { store, options: resolved, env, accessControl, headers, metrics }
     for (const plugin of plugins) if (plugin.open) features.push(await plugin.open(context))
     return new Server(context, clock, features)
   } catch (error) {
@@ -83,7 +85,9 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
   const onDisk = { reserve: true, converting }
   const engine = data === undefined ? new MemoryEngine(env) : await openEngine(data, onDisk)
   try {
-    return await LocalStore.open(engine, env, node)
+    const opened = await LocalStore.open(engine, env, node)
+    logNewFormat(options.logger, opened.earlierFormat)
+    return opened
   } catch (error) {
     await engine.close()
     throw error

@@ -55,13 +55,18 @@ interface Operation {
   readonly value: unknown
 }
 
-/** Parses one JSON Patch operation. Entry timestamps in its value are read exactly, without rounding. */
-function readOperation(pattern: string, json: string): Operation {
-  const members = membersIn(json)
-  const names = text(members.get('path'))
+/** Splits a JSON Pointer into the names of its segments. */
+export function namesIn(pointer: string): string[] {
+  return pointer
     .split('/')
     .slice(1)
     .map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'))
+}
+
+/** Parses one JSON Patch operation. Entry timestamps in its value are read exactly, without rounding. */
+function readOperation(pattern: string, json: string): Operation {
+  const members = membersIn(json)
+  const names = namesIn(text(members.get('path')))
   const value = members.get('value')
   return {
     op: text(members.get('op')),
@@ -82,7 +87,11 @@ function readAt([, member, inner]: readonly string[], json: string): unknown {
  * Applies one JSON Patch operation to a copy of `value`. Untouched parts are shared with the original.
  * @throws if the pointer does not fit the value
  */
-function patched(value: unknown, { op, names, value: given }: Operation, depth = 0): unknown {
+export function patched(
+  value: unknown,
+  { op, names, value: given }: Operation,
+  depth = 0,
+): unknown {
   const name = names[depth]
   if (name === undefined) return given
   const isLast = depth === names.length - 1

@@ -1,5 +1,6 @@
 import type { ConversionListener } from '../store/sqlite/building.ts'
 import type { DamageHealth } from '../store/disk-health.ts'
+import { FORMAT } from '../store/layout.ts'
 import type { Store } from '../store/store.ts'
 import type { Logger } from './log.ts'
 import type { TroubleListener } from '../store/engine.ts'
@@ -69,4 +70,12 @@ export function logConversion(logger: Logger | undefined, part: string): Convers
     const about = isDone ? 'was converted' : 'is being converted'
     logger?.info({ part, records }, `the data of an earlier version ${about}`)
   }
+}
+
+/** Logs that this start has raised the format of the data, which rules out a plain way back. */
+export function logNewFormat(logger: Logger | undefined, from: number | undefined): void {
+  if (from === undefined) return
+  const message =
+    'the data was converted to a newer format: going back to an earlier version takes a backup'
+  logger?.info({ from, to: FORMAT }, message)
 }

@@ -142,6 +142,7 @@ export interface NodeContext {
   readonly accessControl: AccessControl
   /** Makes the credentials of requests to other nodes. */
   readonly headers: PeerHeaders
+  readonly metrics: Registry
 }
 
 /** A built-in feature's options and the function that opens it. `assembly/plugins.ts` lists all plugins. */

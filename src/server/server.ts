@@ -5,7 +5,7 @@ import {
   type FastifyServerFactory,
 } from 'fastify'
 import type { AddressInfo } from 'node:net'
-import { Registry } from 'prom-client'
+import type { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
 import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
@@ -68,7 +68,7 @@ export class Server {
   /** The HTTP application; add routes and hooks of your own before {@link listen}. */
   readonly app: FastifyInstance
   /** The prom-client registry served at `GET /metrics`. Add your own metrics, without the prefix `skerry_`. */
-  readonly metrics = new Registry()
+  readonly metrics: Registry
   readonly #text: State
   readonly #options: ResolvedOptions
   readonly #site: BuiltInFeature['site']
@@ -96,6 +96,7 @@ export class Server {
   constructor(context: NodeContext, clock: SteadyClock, features: readonly BuiltInFeature[]) {
     const { store, options, env } = context
     this.store = store
+    this.metrics = context.metrics
     this.#options = options
     this.#env = env
     this.#logger = options.logger ?? silent

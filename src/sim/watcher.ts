@@ -1,4 +1,4 @@
-import jsonPatch, { type Operation } from 'fast-json-patch'
+import { namesIn, patched } from '../core/copy.ts'
 import type { EndReason, Frame, Subscriber } from '../state/live/subscription.ts'
 
 /** A subscription message, as a client parses it. */
@@ -9,10 +9,9 @@ interface Message {
   readonly data: unknown
 }
 
-/**
- * A simulated subscriber. It keeps a copy of the data, and applies each JSON patch with an
- * independent library.
- */
+type Patch = readonly { readonly op: string; readonly path: string; readonly value: unknown }[]
+
+/** A simulated subscriber. It keeps a copy of the data, and applies each JSON Patch as the client does. */
 export class Watcher implements Subscriber {
   bufferedBytes = 0
   /** The client's copy; undefined before the first snapshot. */
@@ -41,7 +40,10 @@ export class Watcher implements Subscriber {
     this.versions.push(message.version)
     this.copy = message.snapshot
       ? message.data
-      : jsonPatch.applyPatch(this.copy, message.data as Operation[], true).newDocument
+      : (message.data as Patch).reduce(
+          (copy, { op, path, value }) => patched(copy, { op, names: namesIn(path), value }),
+          this.copy,
+        )
     for (const resolve of this.#frameWaiters.splice(0)) resolve()
   }
 

@@ -109,17 +109,15 @@ test('merging is entered by one door, and its rule knows no bytes', () => {
 })
 
 test('what is published imports only packages it depends on', () => {
-  const { dependencies, devDependencies, peerDependencies } = packageFile()
+  const { dependencies, peerDependencies } = packageFile()
   const missing: string[] = []
   for (const [path, { packages }] of graph) {
     if (!path.startsWith('src/') || path.startsWith('src/page/')) continue
     for (const name of packages) {
       const [scope, second] = name.split('/')
       const dependency = name.startsWith('@') ? `${scope}/${second}` : (scope ?? '')
-      if (name.startsWith('node:') || dependency in dependencies) continue
+      if (/^(node:|#)/.test(name) || dependency in dependencies) continue
       if (dependency in peerDependencies) continue
-      // The command line is bundled with its packages.
-      if (/^src\/(cli\/|sim\/main\.ts$)/.test(path) && dependency in devDependencies) continue
       missing.push(`${path} imports ${name}, which is not in "dependencies"`)
     }
   }

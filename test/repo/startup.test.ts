@@ -21,7 +21,7 @@ function reached(start: string, importsOf: (path: string) => ReturnType<typeof l
     const imports = importsOf(path)
     imports.files.forEach((file) => files.add(file))
     imports.packages
-      .filter((name) => !name.startsWith('node:'))
+      .filter((name) => !/^(node:|#)/.test(name))
       .forEach((name) => packages.add(name))
   }
   return { files: [...files], packages: [...packages] }
@@ -72,6 +72,15 @@ test('a node loads what only some nodes need when it turns out to be one of them
   ])
   expect(packages).toContain('fastify')
 })
+
+test.each(['index', 'cluster', 'events', 'client'])(
+  'importing %s loads no package that only some programs need',
+  (door) => {
+    const { packages } = reached(`src/${door}.ts`, loadedWith)
+    const rare = /^(ajv|ioredis|jose|undici|pg|prom-client|classic-level)/
+    expect(packages.filter((name) => rare.test(name))).toEqual([])
+  },
+)
 
 test('each command is found by its name', async () => {
   for (const { names, load } of commandFiles) {

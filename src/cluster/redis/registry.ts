@@ -22,10 +22,10 @@ import { formatTable, readStoredTable } from '../ring/table.ts'
 import { messageOf, skerryError, skerryErrorFrom, SkerryError } from '../../core/errors.ts'
 import {
   channelOf,
+  clientSettings,
   connect,
   isRefusal,
   mastersOf,
-  newClient,
   subscribe,
 } from '../../features/redis/connection.ts'
 import type { ChainableCommander, Client, RedisOptions } from '../../features/redis/connection.ts'
@@ -41,8 +41,8 @@ const SCAN_BATCH = 1_000
 export class RedisRegistry implements Registry {
   readonly #options: RedisOptions
   readonly #base: string
-  readonly #client: Client
-  readonly #subscriber: Client
+  /** Made by `open`, which loads the driver. */
+  #clients: readonly [commands: Client, subscriber: Client] | undefined
   readonly #listeners = new NoticeListeners()
   readonly #closing = new AbortController()
   #slots = 0
@@ -55,26 +55,33 @@ export class RedisRegistry implements Registry {
 
   constructor(options: RedisOptions, prefix: string, name: string) {
     this.#options = options
-    this.#client = newClient(options)
     // The braces are a hash tag: Redis Cluster keeps all these keys on one shard.
-    this.#base = this.#client.isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
-    this.#subscriber = newClient(options)
+    this.#base = clientSettings(options).isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
+  }
+
+  get #client(): Client {
+    if (this.#clients === undefined) throw skerryError('REGISTRY_UNAVAILABLE', 'it is not open')
+    return this.#clients[0]
+  }
+
+  #prepared(client: Client, subscriber: Client) {
     for (const [script, lua] of scripts) {
-      this.#client.defineCommand(script, { numberOfKeys: SCRIPT_KEYS.length, lua })
+      client.defineCommand(script, { numberOfKeys: SCRIPT_KEYS.length, lua })
     }
-    this.#subscriber.on('message', (_channel: string, text: string) =>
-      this.#listeners.receive(text),
-    )
+    subscriber.on('message', (_channel: string, text: string) => this.#listeners.receive(text))
+    return [client, subscriber] as const
   }
 
   async open(slots: number): Promise<void> {
     const { timeoutMs } = this.#options
+    const { newClient } = await import('../../features/redis/driver.ts')
+    const clients = (this.#clients ??= this.#prepared(
+      newClient(this.#options),
+      newClient(this.#options),
+    ))
     try {
-      await Promise.all(
-        [this.#client, this.#subscriber].map((client) =>
-          connect(client, timeoutMs, this.#closing.signal),
-        ),
-      )
+      this.#closing.signal.throwIfAborted()
+      await Promise.all(clients.map((client) => connect(client, timeoutMs, this.#closing.signal)))
     } catch (error) {
       await this.close()
       throw skerryErrorFrom(error, 'REGISTRY_UNAVAILABLE', messageOf(error))
@@ -85,13 +92,12 @@ export class RedisRegistry implements Registry {
     }
     this.#slots = slots
     this.#settingFaults = await this.#orUnavailable(() => evictionFaults(this.#client))
-    await this.#orUnavailable(() => subscribe(this.#subscriber, this.#channel))
+    await this.#orUnavailable(() => subscribe(clients[1], this.#channel))
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
-    this.#client.disconnect()
-    this.#subscriber.disconnect()
+    for (const client of this.#clients ?? []) client.disconnect()
   }
 
   async head(): Promise<Head> {

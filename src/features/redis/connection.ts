@@ -1,10 +1,9 @@
-import { Cluster, Redis } from 'ioredis'
-import type { ChainableCommander, RedisOptions as ClientOptions } from 'ioredis'
+import type { ChainableCommander, Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis'
 import type { ConnectionOptions } from 'node:tls'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { decodeCredential, severalNodesIn, withoutPassword } from './address.ts'
-import { guarded, named, NamingSentinelConnector } from './tls.ts'
+import { guarded } from './tls.ts'
 
 /** The address of a Redis or Valkey server, and the settings for connecting to it. */
 export interface RedisOptions {
@@ -33,6 +32,14 @@ export interface RedisOptions {
   timeoutMs?: number
 }
 
+interface ClientSettings {
+  readonly common: ClientOptions
+  /** The seeds of a cluster, or the sentinels. */
+  readonly nodes: { host: string; port: number }[]
+  readonly isCluster: boolean
+  readonly sentinel: RedisOptions['sentinel']
+}
+
 export type Client = Redis | Cluster
 export type { ChainableCommander }
 
@@ -51,60 +58,22 @@ const OPTIONS = [
 ]
 
 /**
- * Makes an unconnected client. Commands fail while it is offline instead of queuing, so none is executed late.
+ * Checks the options, and turns them into those of ioredis. Commands fail while a client is offline instead of queuing,
+ * so none is executed late.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
-export function newClient(given: RedisOptions): Client {
+export function clientSettings(given: RedisOptions): ClientSettings {
   const options: RedisOptions = { ...given, ...severalNodesIn(given.url ?? '') }
   for (const name of Object.keys(options)) {
     if (!OPTIONS.includes(name)) throw skerryError('OPTION_UNKNOWN', name)
   }
+  const { cluster, sentinel } = options
   const common = { ...fromUrl(options.url), ...credentials(options), ...behaviour(options) }
-  if (options.cluster) return clusterClient(options.cluster, common)
-  const client = options.sentinel
-    ? sentinelClient(options.sentinel, common)
-    : new Redis({ ...common, tls: common.tls && named(common.tls, common.host) })
-  // End a handshake at its first error. After a refused `SELECT`, ioredis would go on in database 0.
-  return client.on('error', () => {
-    if (client.status === 'connect') client.disconnect(true)
-  })
-}
-
-function clusterClient(seeds: readonly string[], common: ClientOptions): Cluster {
-  const { db, tls } = common
-  if (db) throw skerryError('OPTION_INVALID', 'database', db, 'Redis Cluster has only number 0')
-  const cluster = new Cluster(seeds.map(endpoint), {
-    redisOptions: common,
-    lazyConnect: true,
-    enableOfflineQueue: false,
-    clusterRetryStrategy: backoff,
-    // Disables ioredis's resend after a lost reply, since the command may have been executed.
-    retryDelayOnFailover: 0,
-    // Keeps host names unresolved, since TLS checks certificates against names.
-    ...(tls ? { dnsLookup: (host, callback) => callback(null, host) } : {}),
-  })
-  if (tls) cluster.on('+node', ({ options }: Redis) => (options.tls = named(tls, options.host)))
-  return cluster
-}
-
-function sentinelClient(
-  sentinel: Required<RedisOptions>['sentinel'],
-  common: ClientOptions,
-): Redis {
-  const { name, nodes, password, tls = common.tls } = sentinel
-  return new Redis({
-    ...common,
-    ...(password === undefined ? {} : { sentinelPassword: password }),
-    // ioredis needs these to use TLS for the sentinels and for their master.
-    ...(tls ? { sentinelTLS: guarded(tls) } : {}),
-    enableTLSForSentinelMode: true,
-    Connector: NamingSentinelConnector,
-    name,
-    sentinels: nodes.map(endpoint),
-    sentinelRetryStrategy: backoff,
-    // A silent sentinel must leave time to ask the next one.
-    sentinelCommandTimeout: common.commandTimeout! / Math.min(nodes.length, 3),
-  })
+  if (cluster && common.db) {
+    throw skerryError('OPTION_INVALID', 'database', common.db, 'Redis Cluster has only number 0')
+  }
+  const nodes = (cluster ?? sentinel?.nodes ?? []).map(endpoint)
+  return { common, nodes, isCluster: Boolean(cluster), sentinel }
 }
 
 /**
@@ -153,8 +122,7 @@ export async function subscribe(
   channel: string,
   resubscribed: () => void = () => undefined,
 ): Promise<void> {
-  const { socketTimeout } =
-    client instanceof Cluster ? client.options.redisOptions! : client.options
+  const { socketTimeout } = isCluster(client) ? client.options.redisOptions! : client.options
   // The connection on which Redis Cluster subscribes has no timeout of its own.
   const ask = () =>
     new Promise((resolve, reject) => {
@@ -181,11 +149,15 @@ export async function subscribe(
 
 /** Names a channel for the client's database. Unlike keys, channels are shared by all databases of a Redis. */
 export function channelOf(client: Client, name: string): string {
-  return client instanceof Cluster || !client.options.db ? name : `${name}@${client.options.db}`
+  return isCluster(client) || !client.options.db ? name : `${name}@${client.options.db}`
+}
+
+function isCluster(client: Client): client is Cluster {
+  return client.isCluster
 }
 
 export function mastersOf(client: Client): Redis[] {
-  return client instanceof Cluster ? client.nodes('master') : [client]
+  return isCluster(client) ? client.nodes('master') : [client]
 }
 
 /** True if Redis replied with an error, so the command changed nothing. */
@@ -241,7 +213,7 @@ function behaviour({ timeoutMs = TIMEOUT_MS }: RedisOptions): ClientOptions {
   }
 }
 
-function backoff(attempt: number): number {
+export function backoff(attempt: number): number {
   return backoffSpanMs(attempt, 50, RECONNECT_MAX_MS)
 }
 

@@ -35,6 +35,8 @@ export async function openStore(
   const found = format === undefined ? FORMAT : readCount(unpack(format), 'format')
   if (found > FORMAT) throw skerryError('DATA_DIR_NEWER', found, FORMAT)
 
+  const earlierFormat = found < FORMAT ? found : undefined
+
   const clock = readClock(time)
   const { seq, mark, origin } = mayLackAny ? await rebuiltClock(engine, clock) : clock
   const known = stored && unpackIdentity(stored)
@@ -56,7 +58,18 @@ export async function openStore(
   const withheld = await WithheldVersions.load(engine)
   const archived = (await recordsAt(engine, KIND.history, 1)).length > 0
   const moments = await recordsAt(engine, KIND.clockSample)
-  return { identity, seq, mark, ledger, horizons, withheld, archived, moments, isForgetful }
+  return {
+    identity,
+    seq,
+    mark,
+    ledger,
+    horizons,
+    withheld,
+    archived,
+    moments,
+    isForgetful,
+    earlierFormat,
+  }
 }
 
 interface Clock {

@@ -5,7 +5,7 @@ import { isHeldStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
 import type { Connection, Row, Value } from './driver.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
 import { LIST_NEW } from './schema.ts'
-import type { Command } from './writer.ts'
+import type { Command } from './calls.ts'
 
 /** Rows per SQL statement. Batching pays because a driver call costs as much as writing a row. */
 const STATEMENT_ROWS = 32

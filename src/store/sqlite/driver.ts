@@ -7,7 +7,7 @@ export type Value = string | bigint | number | Uint8Array | null
 
 export type Row = readonly Value[]
 
-interface Statement {
+export interface Statement {
   get(...values: Row): Row | undefined
   iterate(...values: Row): IterableIterator<Row>
   run(...values: Row): { readonly changes: number | bigint }
@@ -18,6 +18,7 @@ interface Statement {
 
 /** The part of Node's `DatabaseSync` that is used here. */
 export interface Database {
+  readonly isTransaction: boolean
   exec(sql: string): void
   prepare(sql: string): Statement
   function(name: string, options: object, body: (...values: Row) => Value): void
@@ -25,7 +26,7 @@ export interface Database {
 }
 
 /** The module `node:sqlite`, or an npm package with the same API. */
-interface Driver {
+export interface Driver {
   readonly DatabaseSync: new (path: string, options?: { readonly readOnly: boolean }) => Database
   readonly StatementSync: { readonly prototype: object }
 }
@@ -44,7 +45,15 @@ export function driverName(): string {
   } finally {
     process.emitWarning = warn
   }
-  return load.resolve('@photostructure/sqlite')
+  try {
+    return load.resolve('@photostructure/sqlite')
+  } catch (cause) {
+    const remedy = 'run `npm install @photostructure/sqlite`, or use Node 22.16 or newer'
+    throw new Error(
+      `Node ${process.versions.node} has no SQLite, and its driver is not installed; ${remedy}`,
+      { cause },
+    )
+  }
 }
 
 let driver: Driver | undefined

@@ -14,7 +14,8 @@ import { HashIndex } from './hashes.ts'
 import { finishSalvage, salvage } from './salvage.ts'
 import { APPLICATION, DATABASE, LOG_BYTES, LOSE } from './schema.ts'
 import { Snapshots } from './snapshots.ts'
-import { type Command, WriterThread } from './writer.ts'
+import type { Command } from './calls.ts'
+import { WriterThread } from './writer.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
 
 /** Operations per message to the writer thread, which executes one message while the next is encoded. */

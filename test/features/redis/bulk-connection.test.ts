@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { type Client, newClient } from '../../../src/features/redis/connection.ts'
+import type { Client } from '../../../src/features/redis/connection.ts'
+import { newClient } from '../../../src/features/redis/driver.ts'
 import { BulkConnection } from '../../../src/features/redis/store/bulk-connection.ts'
 import { sharedRedis, soon } from './scene.ts'
 

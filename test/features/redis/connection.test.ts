@@ -11,12 +11,8 @@ import { createServer as createTlsServer } from 'node:tls'
 import { Redis } from 'ioredis'
 import { generate } from 'selfsigned'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import {
-  type Client,
-  connect,
-  newClient,
-  subscribe,
-} from '../../../src/features/redis/connection.ts'
+import { type Client, connect, subscribe } from '../../../src/features/redis/connection.ts'
+import { newClient } from '../../../src/features/redis/driver.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { RedisStore } from '../../../src/features/redis/store/store.ts'
 import { resolveRedisOptions } from '../../../src/features/redis/store/options.ts'

@@ -1,4 +1,5 @@
-import { type Client, connect, newClient, subscribe } from '../connection.ts'
+import { type Client, connect, subscribe } from '../connection.ts'
+import { newClient } from '../driver.ts'
 import type { Env } from '../../../core/env.ts'
 import type { CommitListener, Delay } from '../../../store/entry-store.ts'
 import { Feed } from '../../../store/feed/feed.ts'

@@ -3,7 +3,8 @@
  * page, or the checkpoints.
  */
 
-import { type Client, newClient, type RedisOptions } from '../connection.ts'
+import type { Client, RedisOptions } from '../connection.ts'
+import { newClient } from '../driver.ts'
 import { COMMIT, EVEN_IF_FULL, INDEX_DELETES } from './commit-script.ts'
 
 /** The Redis keys that every script receives, in this order. */
