@@ -2,9 +2,25 @@ import { execFileSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { defineConfig, type TestUserConfig } from 'vitest/config'
 import { builtSources } from './test/built.ts'
-import LongestFirst from './test/sequencer.ts'
+import SeedsFirst from './test/sequencer.ts'
 
+/** Only `npm run test:long` runs these. */
 const LONG = 'test/**/*.long.test.ts'
+/** `npm test` plays a few seeds of these, and `npm run test:long` many others. */
+const SEEDS = 'test/**/*.seeds.test.ts'
+const MANY_SEEDS = {
+  SKERRY_SEED: '20778000',
+  SKERRY_RUNS: '20',
+  STORY_RUNS: '1',
+  EVENTS_FIRST_SEED: '7',
+  EVENTS_SEEDS: '60',
+  SIM_SEED: '1000',
+  SIM_RUNS: '80',
+  CROWD_STEPS: '10000',
+  MERGE_RUNS: '60',
+  KEEPER_RUNS: '60',
+}
+
 const GLOBAL_SETUP = [
   './scripts/programs.js',
   './test/outside-calls.ts',
@@ -20,11 +36,11 @@ function knownFlags(...flags: string[]): string[] {
 /** What a plain `npx vitest` runs with: any file, on the sources. */
 const everyRun: TestUserConfig = {
   include: ['test/**/*.test.ts'],
-  reporters: ['default', './test/reporter.ts'],
+  reporters: ['minimal', './test/reporter.ts'],
   globalSetup: GLOBAL_SETUP,
   setupFiles: ['./test/properties.ts'],
   allowOnly: false,
-  sequence: { sequencer: LongestFirst },
+  sequence: { sequencer: SeedsFirst },
   // Half of the work would be to start processes and load the same modules again: files share them.
   isolate: false,
   // Keep compiled modules between runs: compiling is a third of a run of a few files.
@@ -55,7 +71,8 @@ const modes: Record<string, TestUserConfig> = {
     globalSetup: ['./test/install.ts', ...GLOBAL_SETUP, './test/memory-disk.ts'],
   },
   long: {
-    include: [LONG],
+    include: [LONG, SEEDS],
+    env: Object.fromEntries(Object.entries(MANY_SEEDS).filter(([name]) => !(name in process.env))),
     globalSetup: ['./test/install.ts', ...GLOBAL_SETUP],
     // Long simulations repay V8's optimising, and tests of budgets measure a process as users run it.
     execArgv: [],

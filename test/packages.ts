@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -28,6 +29,7 @@ export function pathOf(command: string): string {
 function install(command: string, find: typeof pathOf): string | undefined {
   if (find(command) !== '') return undefined
   if (process.getuid?.() !== 0) return `${command} is not on PATH, and only root may install it`
+  writeSync(process.stderr.fd, `Installing the Debian package ${command}, which tests need.\n`)
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
   const script = `apt-get update; apt-get install -y --no-install-recommends ${command}`
   // Test files run side by side, and apt fails while another apt is running.

@@ -1,15 +1,33 @@
 import { writeSync } from 'node:fs'
-import type { Reporter, SerializedError, TestModule } from 'vitest/node'
+import type { Reporter, SerializedError, TestModule, TestSpecification } from 'vitest/node'
 import { outsideCalls } from './outside-calls.ts'
 
+/** The number of lines of progress, and the fewest files of a run that shows any. */
+const PROGRESS_LINES = 10
+const SLOWEST_FILES = 5
+
 /**
- * Names every skipped test with its reason, says how long it took, and ends the run with the
+ * Shows the progress, names the slowest files and every skipped test with its reason, and ends the run with the
  * closing line `N passed, N failed, N skipped`, alone on the last line.
  *
  * A file that could not be loaded, a hook that broke and an error that no test caught count as
  * failed: the closing line never looks better than the exit code. So does a connection to another machine.
  */
 export default class ClosingLine implements Reporter {
+  #files = 0
+  #done = 0
+
+  onTestRunStart(files: readonly TestSpecification[]): void {
+    this.#files = files.length
+    this.#done = 0
+  }
+
+  onTestModuleEnd(): void {
+    const share = (done: number) => Math.floor((PROGRESS_LINES * done) / this.#files)
+    if (share(this.#done) === share(++this.#done) || this.#files < PROGRESS_LINES) return
+    console.log(`${this.#done} of ${this.#files} files after ${Math.round(process.uptime())} s`)
+  }
+
   onTestRunEnd(
     modules: readonly TestModule[],
     unhandledErrors: readonly SerializedError[],
@@ -20,10 +38,19 @@ export default class ClosingLine implements Reporter {
     const lines = closingLines(modules, unhandledErrors.length + outside.length)
     for (const address of outside) lines.unshift(`CALLED ${address}, which no test has set up`)
     if (reason === 'interrupted') lines.unshift('INTERRUPTED: not every test ran')
+    if (modules.length > SLOWEST_FILES) lines.unshift('The slowest files:', ...slowest(modules))
     lines.unshift(`The tests took ${Math.round(process.uptime())} s`)
     // The other reporters write at the end of the run too; at exit, nothing comes after this.
     process.once('exit', () => writeSync(process.stdout.fd, `\n${lines.join('\n')}\n`))
   }
+}
+
+function slowest(modules: readonly TestModule[]): string[] {
+  return modules
+    .map((module) => ({ name: module.relativeModuleId, ms: module.diagnostic().duration }))
+    .sort((one, other) => other.ms - one.ms)
+    .slice(0, SLOWEST_FILES)
+    .map(({ name, ms }) => `${String(Math.round(ms / 1000)).padStart(5)} s  ${name}`)
 }
 
 function closingLines(modules: readonly TestModule[], unhandled: number): string[] {

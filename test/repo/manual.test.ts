@@ -96,7 +96,9 @@ test('the README leads to the first questions, and each of them straight to its 
 test('each guarantee has a limit, and names a test', () => {
   const guarantees = read('docs/guarantees.md').match(/^\d+\. .*/gm) ?? []
   expect(guarantees.length).toBeGreaterThan(9)
-  for (const text of guarantees) expect(text).toMatch(/\.\*\* .+\. Tests?: .*\.test\.ts`/)
+  // At least one of them is in `npm test`.
+  for (const text of guarantees)
+    expect(text).toMatch(/\.\*\* .+\. Tests?: .*(?<!\.long)\.test\.ts`/)
 })
 
 test('each page that code, deployment or a starter names is there', () => {

@@ -3,7 +3,7 @@ import { type Scenario, simulate } from '../../src/sim/scenario.ts'
 import { played, type Scene } from '../../src/sim/scene.ts'
 
 /** The same code must be judged alike on each day; `npm run sim` and SKERRY_SEED try fresh seeds. */
-export const FIRST_SEED = Number(process.env['SKERRY_SEED'] ?? 20_778_001)
+export const FIRST_SEED = Number(process.env['SKERRY_SEED'] ?? 20_778_021)
 /** One beside the two of `verdicts.test.ts`, to notice what is broken soon; `npm run test:long` plays many. */
 export const RUNS = Number(process.env['SKERRY_RUNS'] ?? 1)
 /** The number of seeds for scenarios that take seconds each. `npm run test:long` keeps it low. */

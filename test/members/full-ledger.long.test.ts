@@ -10,7 +10,7 @@ import { expectFoldsKept } from './fleet.ts'
 import { meet, PATH, rush, type Shop, shop, Till, twoShops } from './shop.ts'
 
 const SALE = '{"left":-1}'
-const RUNS = Number(process.env['MERGE_RUNS'] ?? 2)
+const RUNS = Number(process.env['FULL_LEDGER_RUNS'] ?? 2)
 
 async function sell(at: Shop, times: number): Promise<void> {
   for (let n = 0; n < times; n++) await at.add(SALE)

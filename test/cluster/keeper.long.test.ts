@@ -57,7 +57,7 @@ test('a leader whose disk takes no write hands over to another keeper', async ()
   expect(next).not.toContain(leader)
 })
 
-const runs = Number(process.env['KEEPER_RUNS'] ?? 4)
+const runs = Number(process.env['AMNESIA_RUNS'] ?? 4)
 const firstSeed = Number(process.env['KEEPER_SEED'] ?? 1)
 
 test(
@@ -65,7 +65,7 @@ test(
   { timeout: 180_000 + runs * 5_000 },
   async () => {
     for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
-      expect(await runAmnesiaScenario(seed), `KEEPER_SEED=${seed} KEEPER_RUNS=1`).toEqual([])
+      expect(await runAmnesiaScenario(seed), `KEEPER_SEED=${seed} AMNESIA_RUNS=1`).toEqual([])
     }
   },
 )
