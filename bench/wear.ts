@@ -1,4 +1,4 @@
-/** Measures the bytes written to disk for an entry of 200 characters. Checkpoints count too (Linux). */
+/** Measures the bytes written to disk for an entry of 200 characters, and for a sale. Checkpoints count too (Linux). */
 import { randomBytes, randomInt } from 'node:crypto'
 import { startNode } from './lib/node.ts'
 import { writtenBytes } from './lib/process.ts'
@@ -10,16 +10,18 @@ let made = 0
 const created = () => `rows/${String(made++).padStart(8, '0')}`
 const overwritten = () => `rows/${String(randomInt(ENTRIES)).padStart(8, '0')}`
 
+async function post(writes: readonly object[]): Promise<void> {
+  const body = JSON.stringify(writes)
+  const answer = await fetch(`${node.url}/_skerry/batch`, { method: 'POST', body })
+  const text = await answer.text()
+  if (!answer.ok) throw new Error(text)
+}
+
 /** @returns bytes for each entry */
 async function write(path: () => string, atOnce: number, count: number): Promise<number> {
   const before = writtenBytes(node.pid)
   const one = () => ({ op: 'set', path: path(), data: randomBytes(99).toString('hex') })
-  for (let done = 0; done < count; done += atOnce) {
-    const body = JSON.stringify(Array.from({ length: atOnce }, one))
-    const answer = await fetch(`${node.url}/_skerry/batch`, { method: 'POST', body })
-    const text = await answer.text()
-    if (!answer.ok) throw new Error(text)
-  }
+  for (let done = 0; done < count; done += atOnce) await post(Array.from({ length: atOnce }, one))
   return Math.round((writtenBytes(node.pid) - before) / count)
 }
 
@@ -36,4 +38,15 @@ for (const [atOnce, count] of [
   ]
   console.log(`${atOnce} at once: ${fresh} bytes for a new entry, ${again} for an overwritten one`)
 }
+
+async function sell(atOnce: number, count: number): Promise<number> {
+  const before = writtenBytes(node.pid)
+  const sales = Array<object>(atOnce).fill({ op: 'add', path: 'stock/lamp', data: { left: -1 } })
+  for (let done = 0; done < count; done += atOnce) await post(sales)
+  return Math.round((writtenBytes(node.pid) - before) / count)
+}
+
+await post([{ op: 'set', path: 'stock/lamp', data: { left: 0 } }])
+await sell(100, 6000)
+console.log(`${await sell(1, 3000)} bytes for a sale after 6,000 others, with its share of folds`)
 await node.stop()

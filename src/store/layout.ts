@@ -46,7 +46,7 @@ export const KIND = {
 /** The key prefixes of secondary indexes, for engines that don't build their own. `index-keys.ts` has their layout. */
 export const INDEX_KIND = { hash: 'h', creation: 'i', deferred: 'a', tombstone: 't' } as const
 
-/** The version of the storage format. Stores with a higher version are refused. Versions 1 to 3 used LevelDB, and 4 had no ledgers. */
+/** The format of a store's records. Stores with a higher one are refused. Formats 1 to 3 used LevelDB, and 4 had no ledgers. */
 export const FORMAT = 5
 
 export const FORMAT_KEY = 'mformat'

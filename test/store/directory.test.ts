@@ -6,7 +6,7 @@ import { BUILDING } from '../../src/store/sqlite/building.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
-import { DATABASE, SETTINGS } from '../../src/store/sqlite/schema.ts'
+import { DATABASE, DATABASE_FORMAT, SETTINGS } from '../../src/store/sqlite/schema.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { laterDirectory } from '../released/directory.ts'
@@ -60,7 +60,7 @@ describe('a data directory', () => {
   test('with tables of a newer version is refused, and not taken for damaged', async () => {
     await (await open()).close()
     const newer = openDatabase(join(dir, DATABASE))
-    newer.exec(`PRAGMA user_version = ${FORMAT + 1}; DROP TABLE progress`)
+    newer.exec(`PRAGMA user_version = ${DATABASE_FORMAT + 1}; DROP TABLE progress`)
     newer.close()
     const before = await readFile(join(dir, DATABASE))
     await expect(open()).rejects.toThrow(code('DATA_DIR_NEWER'))

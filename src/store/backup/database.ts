@@ -7,6 +7,7 @@ import { assertPresent, isCutShort, missingWrites } from '../sqlite/check.ts'
 import { connect, type Connection } from '../sqlite/driver.ts'
 import { isDamage } from '../sqlite/failure.ts'
 import { MARK, readMark, sizeOfFile } from '../sqlite/files.ts'
+import { CHUNK_PREFIX } from '../sqlite/ledgers.ts'
 import { HELD, heldOf, valueOf } from '../sqlite/rows.ts'
 import { DATABASE } from '../sqlite/schema.ts'
 import { lockDirectory } from '../sqlite/lock.ts'
@@ -30,7 +31,9 @@ export async function checkSqlite(dir: string): Promise<{ files: string[]; keys:
     files.push(...faultsOf(connection, await readMark(join(dir, MARK))))
     let count = 0
     for (const row of connection.rows('SELECT key, value, sum FROM records')) {
-      if (valueOf(row) === undefined) keys.push(String(row[0]))
+      // A damaged chunk of a ledger shows below, as damage of its entry.
+      const key = String(row[0])
+      if (!key.startsWith(CHUNK_PREFIX) && valueOf(row) === undefined) keys.push(key)
       if (++count % SCAN_CHUNK === 0) await nextTurn()
     }
     for (const row of connection.rows(`SELECT ${HELD} FROM versions`)) {

@@ -3,6 +3,7 @@ import { RANGE_DELETE_KEY } from '../layout.ts'
 import { unpackRangeDelete } from '../range-delete.ts'
 import { isHeldStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
 import type { Connection, Row, Value } from './driver.ts'
+import { changedChunks, chunkKeys } from './ledgers.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
 import { LIST_NEW } from './schema.ts'
 import type { Command } from './calls.ts'
@@ -24,6 +25,8 @@ const CREATE = upserts('versions', VERSION, 'depth, path', `created, ${COLUMNS}`
 // Node may bind an empty blob as NULL.
 const PUT = upserts('records', "NULL, ?, coalesce(?, x''), ?", 'key', 'value, sum')
 
+const DELETE_RECORDS = 'DELETE FROM records WHERE key >= ? AND key < ?'
+
 const AT_PATH = 'FROM versions WHERE depth = ? AND path = ?'
 
 /** Translates storage operations into SQL statements. */
@@ -39,7 +42,8 @@ export class Commands {
     this.#lastId = connection.number('SELECT max(id) FROM versions')
   }
 
-  of(steps: readonly StoreStep[]): Command[] {
+  /** @param connection shows the database before the steps */
+  of(steps: readonly StoreStep[], connection: Connection): Command[] {
     const before = this.#lastId
     const [created, overwritten, put]: [Row[], Row[], Row[]] = [[], [], []]
     const records = new Map<string, Uint8Array | undefined>()
@@ -51,6 +55,10 @@ export class Commands {
       }
       const { path, held, old } = step
       if (old !== undefined) this.#outdated++
+      const chunks = changedChunks(path, step, connection)
+      for (const { key, value } of chunks?.puts ?? []) records.set(key, value)
+      const count = 'isDamaged' in step ? (chunks?.puts.length ?? 0) : chunks?.count
+      if (count !== undefined) rest.push([DELETE_RECORDS, chunkKeys(path, count)])
       if (held === undefined) {
         rest.push([`DELETE ${AT_PATH}`, [depthOf(path), path]])
         this.removed++

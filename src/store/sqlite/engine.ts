@@ -31,6 +31,8 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   readonly maxLoadedCharacters = Math.floor(getHeapStatistics().heap_size_limit / 8)
   /** The lengths of long entries by path. The scan for damage after each start finds them. */
   readonly #lengths = new Map<string, number>()
+  /** The paths that were found damaged, and not written since. */
+  readonly #damaged = new Set<string>()
   #onDamage: DamageListener = () => undefined
 
   watchDamage(listener: DamageListener): void {
@@ -67,7 +69,20 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
       this.#lengths.delete(step.path)
       this.#measure(step.held)
     }
-    return super.write(steps, shown)
+    if (this.#damaged.size === 0) return super.write(steps, shown)
+    // The store may have cached the record, but the chunks of its ledger can't be trusted. So all are written anew.
+    const paths = new Set(
+      steps.flatMap((step) => (isHeldStep(step) && this.#damaged.has(step.path) ? step.path : [])),
+    )
+    const distrusted = steps.map((step) =>
+      isHeldStep(step) && paths.has(step.path)
+        ? { ...step, old: undefined, isDamaged: true }
+        : step,
+    )
+    return super.write(distrusted, () => {
+      for (const path of paths) this.#damaged.delete(path)
+      shown?.()
+    })
   }
 
   held(path: string): StoredVersion | undefined {
@@ -111,6 +126,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   #held(row: Row, connection: Connection, damaged?: DamageListener): StoredVersion | undefined {
     const held = heldOf(row, connection)
     this.#measure(held)
+    if (held === undefined) this.#damaged.add(String(row[0]))
     return held ?? this.#reportDamage(heldKey(String(row[0])), damaged)
   }
 

@@ -15,6 +15,7 @@ import { bytesOf, textOf, TRANSCODED_BYTES } from '../../runtime/utf8.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { readReplaced, replacedTuple } from '../layout.ts'
 import type { Connection, Row, Value } from './driver.ts'
+import { withChunks, withoutChunks } from './ledgers.ts'
 
 // Encodes records and versions as rows of the tables in `schema.ts`. The column `sum` is the CRC-32 of the others.
 
@@ -78,7 +79,7 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
   const overrules = (visibleEntry ?? entry).overrules === true
   const author = authorTuple(entry)
   // A version with members is never deferred.
-  const { members = null } = visibleEntry ?? entry
+  const [members, chunks] = withoutChunks(visibleEntry ?? entry)
   if (state === NEWEST && !overrules && (replaced ?? author ?? members) === null) return null
   const tuple: Packable[] = [
     state,
@@ -87,6 +88,7 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
     author,
     visibleEntry ? authorTuple(visibleEntry) : null,
     members,
+    chunks,
   ]
   while (tuple.at(-1) === null) tuple.pop()
   return pack(tuple)
@@ -106,14 +108,16 @@ export function heldOf(row: Row, connection: Connection): StoredVersion | undefi
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
   const held = { entry, seq: Number(seq), from: source }
   if (more === null) return held
-  const [state, overrules, replaced = null, author, olderAuthor, members] = readTuple(
+  const [state, overrules, replaced = null, author, olderAuthor, members, chunks] = readTuple(
     unpack(more),
     'more',
   )
-  const shown: Entry = withAuthor(
+  const inRow: Entry = withAuthor(
     withMembers(overrules === true ? { ...entry, overrules } : entry, members),
     readAuthor(state === NEWEST ? author : olderAuthor),
   )
+  const shown = chunks ? withChunks(inRow, readTuple(chunks, 'chunks'), connection) : inRow
+  if (shown === undefined) return undefined
   Object.assign(held, { entry: shown }, replaced !== null && { replaced: readReplaced(replaced) })
   if (state === NEWEST) return held
   const deferred = connection.get(`SELECT ${DEFERRED} FROM deferred WHERE id = ?`, id!)

@@ -1,6 +1,10 @@
-import { FORMAT } from '../layout.ts'
-
 export const DATABASE = 'data.sqlite'
+
+/**
+ * The format of a database, as its `user_version`. Since 6, long ledgers lie in chunks (`ledgers.ts`). The records that
+ * a backup or PostgreSQL gets have a number of their own, `FORMAT` of `../layout.ts`.
+ */
+export const DATABASE_FORMAT = 6
 
 /** SQLite's page size. It is small to limit write amplification: each changed entry rewrites a whole page. */
 export const PAGE_BYTES = 2048
@@ -17,7 +21,7 @@ PRAGMA page_size = ${PAGE_BYTES};
 PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
 PRAGMA application_id = ${APPLICATION};
-PRAGMA user_version = ${FORMAT};
+PRAGMA user_version = ${DATABASE_FORMAT};
 `
 
 export const SETTINGS = `

@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Loss } from '../engine.ts'
 import { nextSlice } from '../../runtime/event-loop.ts'
-import { FORMAT } from '../layout.ts'
 import { isHeldStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
@@ -12,7 +11,7 @@ import { isDamage, MUST_REOPEN, sqliteError } from './failure.ts'
 import { makePrivateFile, MARK, markText, readMark } from './files.ts'
 import { HashIndex } from './hashes.ts'
 import { finishSalvage, salvage } from './salvage.ts'
-import { APPLICATION, DATABASE, LOG_BYTES, LOSE } from './schema.ts'
+import { APPLICATION, DATABASE, DATABASE_FORMAT, LOG_BYTES, LOSE } from './schema.ts'
 import { Snapshots } from './snapshots.ts'
 import type { Command } from './calls.ts'
 import { WriterThread } from './writer.ts'
@@ -58,6 +57,7 @@ export class Session {
   logBytes = 0
   isClosed = false
   readonly #commands: Commands
+  #format: number
   #isSuperseded = false
   #isEvicting = false
   #hashes = new HashIndex()
@@ -89,6 +89,7 @@ export class Session {
     this.loss = found.loss
     this.writes = found.writes
     this.#commands = found.commands
+    this.#format = found.format
     this.snapshots = new Snapshots(join(dir, DATABASE))
     this.writer = new WriterThread(dir)
   }
@@ -108,13 +109,16 @@ export class Session {
       [COUNT, [this.writes, id]],
       ...this.#commands.sweep(this.snapshots.current, steps.length),
     ]
+    // Keep earlier releases out from the first write on. They would take the end of a ledger for the whole.
+    if (this.#format < DATABASE_FORMAT)
+      commands.push([`PRAGMA user_version = ${DATABASE_FORMAT}`, []])
     for (let from = 0, to = 0, turnCost = 0; to < steps.length; from = to) {
       let bytes = 0
       const end = Math.min(from + MESSAGE_STEPS, steps.length)
       while (to < end && bytes < MESSAGE_BYTES) bytes += sizeOfStep(steps[to++]!)
       turnCost += bytes / MESSAGE_BYTES + (to - from) / TURN_STEPS
       if (turnCost >= 1) turnCost = await nextSlice(true).then(() => 0)
-      commands.push(...this.#commands.of(steps.slice(from, to)))
+      commands.push(...this.#commands.of(steps.slice(from, to), this.snapshots.current))
       const buffers = this.#commands.buffers.splice(0)
       if (to < steps.length || buffers.length > 0) this.writer.add(commands.splice(0), buffers)
     }
@@ -125,6 +129,7 @@ export class Session {
       throw this.#isSuperseded ? new Error(SUPERSEDED) : error
     }
     this.writes++
+    this.#format = DATABASE_FORMAT
   }
 
   /**
@@ -203,7 +208,7 @@ async function prepare(dir: string) {
       throw new Error(`'${DATABASE}' is of another program`)
     }
     const format = connection.number('PRAGMA data.user_version')
-    if (format > FORMAT) throw skerryError('DATA_DIR_NEWER', format, FORMAT)
+    if (format > DATABASE_FORMAT) throw skerryError('DATA_DIR_NEWER', format, DATABASE_FORMAT)
     // A copy by `VACUUM INTO` has another journal mode, and so may a file that a database tool has opened.
     const [mode] = connection.get('PRAGMA data.journal_mode = WAL')!
     if (mode !== 'wal') throw new Error(`its journal mode stays '${String(mode)}', and must be WAL`)
@@ -213,7 +218,7 @@ async function prepare(dir: string) {
     await writeFile(join(dir, MARK), markText(writes), { flag: 'r+' })
     const [why, age] = connection.get("SELECT group_concat(why, '; '), max(any_age) FROM losses")!
     const loss = why === null ? undefined : { why: String(why), isOfAnyAge: age === 1n }
-    return { loss, writes, commands: new Commands(connection) }
+    return { loss, writes, format, commands: new Commands(connection) }
   } finally {
     connection.close()
   }
