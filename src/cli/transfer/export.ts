@@ -56,7 +56,7 @@ function piecesFor(file: string, source: Export): AsyncIterable<Uint8Array> {
   const name = file.replace(/\.gz$/, '').toLowerCase()
   if (name.endsWith('.csv')) return tablePieces(source.pieces(), file, ',')
   if (name.endsWith('.tsv')) return tablePieces(source.pieces(), file, '\t')
-  if (!/\.(xls[xmb]?|ods)$/.test(name)) return source.pieces()
+  if (!/\.(xls[xmb]?|ods)$/.test(name)) return source.pieces(true)
   throw skerryError('OPTION_INVALID', 'file', file, 'export writes no workbook; name it .csv')
 }
 
@@ -104,9 +104,10 @@ class Export {
     this.#tail = bytes.subarray(-FILE_MEMBER.length)
   }
 
-  async *pieces(): AsyncGenerator<Uint8Array> {
+  /** @param hasMembers true asks for the record of patches and additions, by which an import merges */
+  async *pieces(hasMembers = false): AsyncGenerator<Uint8Array> {
     for (const key of this.#keys) {
-      const target = withQuery('/_skerry/export', { key })
+      const target = withQuery('/_skerry/export', { key, members: hasMembers ? 'true' : undefined })
       const headers = { [END_HEADER]: randomUUID() }
       const answer = await this.#remote.ask('GET', target, { unhurried: true, headers })
       const total = Number(answer.headers[TOTAL_HEADER])

@@ -106,11 +106,14 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
   const requests = new ImportRequests(remote, withQuery('/_skerry/import', { key: flags.key }))
   const progress = new Progress('lines', undefined)
-  let [entries, changed] = [0, 0]
+  let [entries, changed, skipped] = [0, 0, 0]
+  let firstSkipped: string | undefined
   try {
     for await (const merged of requests.merge(batchesOf(file, bookmark?.lines ?? 0), file)) {
       entries += merged.entries
       changed += merged.changed
+      skipped += merged.skipped?.length ?? 0
+      firstSkipped ??= merged.skipped?.[0]
       await bookmark?.move(merged.upTo)
       progress.reach(merged.upTo)
     }
@@ -121,7 +124,10 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
     progress.end()
   }
   await bookmark?.remove()
-  process.stderr.write(`${count(entries, 'entry', 'entries')} imported, ${changed} of them new\n`)
+  process.stderr.write(
+    `${count(entries - skipped, 'entry', 'entries')} imported, ${changed} of them new\n`,
+  )
+  if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)
 }
 
 async function bookmarkOf(file: string, remote: Remote, { key }: ImportFlags): Promise<Bookmark> {

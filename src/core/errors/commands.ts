@@ -28,6 +28,11 @@ export const commandErrors = {
     message: (line: number, why: string) =>
       `line ${line} of the request can't be imported: ${excerpt(why)}; nothing of it was`,
   },
+  IMPORT_WOULD_ERASE: {
+    status: 409,
+    message: (count: number, first: string) =>
+      `${count} left out, such as '${excerpt(first)}': the file lacks the record of patches and additions, and would erase those of this node; export again from an upgraded node, and don't edit the lines`,
+  },
   IMPORT_UNORDERED: {
     status: 409,
     message: () =>

@@ -10,7 +10,7 @@ export const operations: Record<string, Operation> = {
   'GET /_skerry/export': {
     summary: 'Streams the entries that readers see, one a line.',
     answers: { 200: NDJSON },
-    query: ['key'],
+    query: ['key', 'members'],
   },
   'POST /_skerry/import': {
     summary: 'Merges exported lines, all or none.',

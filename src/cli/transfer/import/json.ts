@@ -6,7 +6,14 @@ import { lineFault, type Row } from './row.ts'
 
 /** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
 const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
-const ALLOWED_ENTRY_MEMBERS = new Set([...REQUIRED_ENTRY_MEMBERS, 'index', 'origin', 'by', 'via'])
+const ALLOWED_ENTRY_MEMBERS = new Set([
+  ...REQUIRED_ENTRY_MEMBERS,
+  'index',
+  'origin',
+  'by',
+  'via',
+  'members',
+])
 
 /**
  * Reads the records of a JSON array, an object of records, or NDJSON.

@@ -8,6 +8,8 @@ import type { Batch } from './batches.ts'
 interface Merged {
   readonly entries: number
   readonly changed: number
+  /** The paths whose line would have erased patches or additions. */
+  readonly skipped?: readonly string[]
 }
 
 interface Sent {
@@ -112,6 +114,7 @@ export class ImportRequests {
     return {
       entries: first.entries + second.entries,
       changed: first.changed + second.changed,
+      skipped: [...(first.skipped ?? []), ...(second.skipped ?? [])],
     }
   }
 

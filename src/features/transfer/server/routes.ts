@@ -13,6 +13,8 @@ import type { Store } from '../../../store/store.ts'
 import { assertMay, type Verb } from '../../../server/access/access.ts'
 import { type Access, type Demand, writerIn } from '../../../server/access/policy.ts'
 import { ImportOrder } from './import-order.ts'
+import { erasingCopies, membersJson, withExportedMembers } from './members.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
 import { targetQuery } from '../../../server/http/address.ts'
 import { single } from '../../../server/rest/query.ts'
 import { sendAll } from '../../../server/http/ending.ts'
@@ -36,7 +38,8 @@ interface ImportRoute {
 /**
  * Registers the export and import routes. Entries travel as NDJSON, with their timestamps and writer ids:
  *
- * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them
+ * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them. With `members=true`
+ *   each has the record of its patches and additions.
  * - `POST /_skerry/import?key=users/*` merges the body, all or none; the newer version of each entry wins
  *
  * An export is not a snapshot. It has one version of each entry that existed throughout the export.
@@ -52,12 +55,18 @@ export function transferRoutes(
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
   const exporting = { config: { access: onKeys('admin', 'read') } }
   app.get('/_skerry/export', exporting, async (request, reply) => {
-    const key = single(targetQuery(request.raw.url!), 'key') ?? EVERYTHING
+    const query = targetQuery(request.raw.url!)
+    const key = single(query, 'key') ?? EVERYTHING
+    const hasMembers = single(query, 'members') === 'true'
     assertKey(key)
     return app.capacity.scan(reply, async () => {
       void reply.header(TOTAL_HEADER, await countOf(store, key))
       void reply.header(DAMAGED_HEADER, damagedCount(store, key))
-      return sendAll(request, reply.type('application/x-ndjson'), exportLines(store, key))
+      return sendAll(
+        request,
+        reply.type('application/x-ndjson'),
+        exportLines(store, key, hasMembers),
+      )
     })
   })
   const importing = { config: { access: onKeys('admin') } }
@@ -66,8 +75,11 @@ export function transferRoutes(
     const merge = async (turn?: () => Promise<void>) => {
       const entries = importedBy(request, readOnly)
       await turn?.()
-      const changed = await imports.merge(entries, writerIn(request))
-      return { entries: entries.length, changed }
+      const erasing = await erasingCopies(entries, store, machineEnv.hash)
+      const harmless = erasing.size > 0 ? entries.filter((each) => !erasing.has(each)) : entries
+      const changed = await imports.merge(harmless, writerIn(request))
+      const skipped = Array.from(erasing, ({ path }) => path)
+      return { entries: entries.length, changed, ...(skipped.length > 0 && { skipped }) }
     }
     const place = request.headers[PLACE_HEADER]
     if (typeof place !== 'string') return merge()
@@ -115,9 +127,13 @@ function damagedCount({ disk }: Store, key: string): number {
   return disk?.damage.paths().filter((path) => matches(key, path)).length ?? 0
 }
 
-async function* exportLines(store: Store, key: string): AsyncGenerator<string> {
+async function* exportLines(
+  store: Store,
+  key: string,
+  hasMembers: boolean,
+): AsyncGenerator<string> {
   for await (const entries of store.pages?.stream(key) ?? entriesByHash(store, key)) {
-    if (entries.length > 0) yield entries.map(exportLine).join('')
+    if (entries.length > 0) yield entries.map((entry) => exportLine(entry, hasMembers)).join('')
   }
 }
 
@@ -132,9 +148,11 @@ async function* entriesByHash(store: Store, key: string): AsyncGenerator<readonl
   }
 }
 
-function exportLine(entry: Entry): string {
-  const { path, created, updated, origin, data } = entry
-  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)},"data":${oneLine(data!)}}\n`
+function exportLine(entry: Entry, hasMembers: boolean): string {
+  const { path, created, updated, origin } = entry
+  const data = oneLine(entry.data!)
+  const members = hasMembers && entry.members ? membersJson({ ...entry, data }) : ''
+  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)}${members},"data":${data}}\n`
 }
 
 const [LF, CR, SPACE] = [0x0a, 0x0d, 0x20]
@@ -207,10 +225,10 @@ function exportedEntry(line: string): Entry | undefined {
 }
 
 function entryIn(members: ReadonlyMap<string, string>): Entry {
-  const [origin = '', by, via] = ['origin', 'by', 'via'].map((name) => {
+  const [origin = '', by, via, merged] = ['origin', 'by', 'via', 'members'].map((name) => {
     const value: unknown = members.has(name) ? JSON.parse(members.get(name)!) : undefined
     if (value === undefined || typeof value === 'string') return value
     throw skerryError('JSON_INVALID', `'${name}' should be text`)
   })
-  return withAuthor(entryOf(members, undefined, origin), { by, via })
+  return withExportedMembers(withAuthor(entryOf(members, undefined, origin), { by, via }), merged)
 }
