@@ -49,6 +49,8 @@ export interface Write {
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /** Makes an addition count once, however often its writer repeats it under this key. */
   readonly idempotencyKey?: string | undefined
+  /** True if a write filter may change the amounts, so that the first use of the key may show others. */
+  readonly isFiltered?: boolean | undefined
   /** Makes such a repeat fail, and with it the other writes of its request. */
   readonly refusesRetry?: boolean | undefined
   /**

@@ -152,6 +152,39 @@ test('a retry that one node took back, and the other has folded, puts the count 
   expect(await settled(a, b)).toBe('doubt')
 })
 
+describe('a sale under a key at a shop that is cut off while another folds its own', () => {
+  async function apart(order: readonly ('a' | 'b')[], keys: { a: string; b: string }) {
+    const shops = await twoShops('{"left":10}')
+    for (const name of order) {
+      await shops[name].addOnce(keys[name], SALE)
+      shops.env.advance(1000)
+    }
+    await rush(shops.a)
+    return shops
+  }
+
+  test.each(['a', 'b'] as const)('is exact with a fresh key, if %s hears first', async (first) => {
+    const { a, b } = await apart(['b', 'a'], { a: 'one', b: 'two' })
+    await (first === 'a' ? a.take(await b.entry()) : b.take(await a.entry()))
+    expect(await settled(a, b)).toBe(8)
+  })
+
+  test.each([
+    ['retry', ['a', 'b'], 9],
+    ['first use', ['b', 'a'], 'doubt'],
+  ] as const)('does not count twice in silence if it is the %s', async (_, order, shows) => {
+    const { a, b } = await apart(order, { a: 'k', b: 'k' })
+    await b.take(await a.entry())
+    expect(await settled(a, b)).toBe(shows)
+  })
+
+  test('is in doubt if it has folded too, since nobody can compare the keys', async () => {
+    const { a, b } = await apart(['a', 'b'], { a: 'k', b: 'k' })
+    await rush(b)
+    expect(await settled(a, b)).toBe('doubt')
+  })
+})
+
 const step = fc.record({
   kind: fc.constantFrom(
     ...'sell sell till key again again send send send rush stocktake'.split(' '),
@@ -170,16 +203,22 @@ test.each([
     const shops = [a, b, await shop('c', env)]
     await shops[2]!.take(await a.entry())
     const sales: ((at: Shop) => Promise<unknown>)[] = []
-    let left = 0
+    const keyed = new Set<number>()
+    let [left, hasRetry] = [0, false]
     for (const { kind, at: place, n } of steps) {
       env.advance(1000)
       const [at, name] = [shops[place]!, `${sales.length}`.padStart(32, '0')]
       const sale = { kind: 'add', path: PATH, data: SALE, stamp: env.now() } as const
-      if (kind === 'send') await at.take(await shops[(place + 1 + (n % 2)) % 3]!.entry())
+      // A retry must reach the node that saw its key before it folds elsewhere.
+      if (kind === 'send' && hasRetry) await settled(...shops)
+      else if (kind === 'send') await at.take(await shops[(place + 1 + (n % 2)) % 3]!.entry())
       else if (kind === 'rush') await rush(at)
       else if (kind === 'stocktake') await at[n % 2 ? 'set' : 'patch'](`{"left":${(left = n)}}`)
-      else if (kind === 'again' && mayRepeat) await sales[n % sales.length]?.(at)
-      else if (kind === 'till' || (kind === 'key' && mayRepeat)) {
+      else if (kind === 'again' && mayRepeat) {
+        hasRetry ||= keyed.has(n % sales.length)
+        await sales[n % sales.length]?.(at)
+      } else if (kind === 'till' || (kind === 'key' && mayRepeat)) {
+        if (kind === 'key') keyed.add(sales.length)
         sales.push((to) =>
           kind === 'key' ? to.addOnce(name, SALE) : to.state.deliver(name, [sale]),
         )

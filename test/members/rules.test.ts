@@ -143,6 +143,33 @@ test.each([
 })
 
 test.each([
+  ['{"left":null}', '{"left":5}', '{"left":10}'],
+  ['{"sizes":null}', '{"sizes":{"m":5}}', '{"sizes":{"m":10}}'],
+])(
+  'null in %s counts as missing, also at a shop that has not added yet',
+  async (data, amounts, sum) => {
+    const { a, b, env } = await twoShops(data)
+    await a.add(amounts)
+    env.advance(1000)
+    await b.patch('{"price":1}')
+    await meet(a, b)
+    await b.add(amounts)
+    await b.patch('{"price":null}')
+    expect(await meet(a, b)).toBe(sum)
+  },
+)
+
+test('a count that an earlier release has left at null gets its sum back', async () => {
+  const { a, b, env } = await twoShops('{"left":null}')
+  const left = { ...(await a.add('{"left":5}')), data: '{"left":null}' }
+  const fresh = await shop('fresh', env)
+  await b.patch('{"price":1}')
+  await Promise.all([b.take(left), fresh.take(left)])
+  await fresh.add(SALE)
+  expect([b.left(), fresh.left()]).toEqual([5, 4])
+})
+
+test.each([
   '5',
   '[1]',
   '{"left":"1"}',

@@ -3,7 +3,7 @@ import { crc32 } from '../crc32.ts'
 import { compareVersions, type Entry, type Hash, stampOf } from '../entry.ts'
 import { messageOf } from '../errors.ts'
 import { isFormat4, packHead, pagesIn, unpackMembers } from './encoding/head.ts'
-import { joinPaged, type Version } from './encoding/paged.ts'
+import { joinPaged, type Version, withNullsCounted } from './encoding/paged.ts'
 import { assertPages, checksumOf, concatenated, NO_PAGES } from './encoding/pages.ts'
 import { packFormat4, unpackFormat4 } from './format-4/codec.ts'
 import { withoutFormat4Duplicates } from './format-4/copies.ts'
@@ -92,7 +92,10 @@ export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
   }
   if (older.members === undefined && !isWholeWrite(older, newer)) return newer
   const [own, other] = [versionIn(newer), versionIn(older)]
-  const version = joinPaged(sideOf(own, older, other), sideOf(other, newer, own))
+  const version = joinPaged(
+    sideOf(withNullsCounted(own), older, other),
+    sideOf(withNullsCounted(other), newer, own),
+  )
   if (version === own) return newer
   // Keep the version if it lacked only the originals of its copies. Another one would go back and forth for ever.
   if (

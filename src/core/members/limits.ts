@@ -5,6 +5,7 @@ import { tallyBytes } from './encoding/pages.ts'
 import { versionIn } from './entries.ts'
 import { amountsIn, type Edit } from './rule/addition.ts'
 import { leavesOf } from './rule/changes.ts'
+import { removedKeys } from './rule/removals.ts'
 import { wayTo } from './rule/tree.ts'
 import { countedKeys } from './rule/writes.ts'
 
@@ -27,9 +28,13 @@ const TOO_MANY_BYTES: Excess = [
 /** The room that an entry has for further changes of its members. */
 export class Room {
   readonly #version: Version
+  /** The changed members that the entry has. Removed ones have a bound of their own. */
+  readonly #keys: Set<string>
 
   constructor(entry: Entry) {
     this.#version = versionIn(entry)
+    this.#keys = new Set(this.#version.members.keys())
+    for (const key of removedKeys(this.#version)) this.#keys.delete(key)
   }
 
   get hasCounts(): boolean {
@@ -44,7 +49,7 @@ export class Room {
   excessOf(edit: Edit): Excess | undefined {
     // Measure first, since each key repeats the names around it.
     if (keyCharacters(edit) > MAX_MEMBERS_BYTES) return TOO_MANY_BYTES
-    const [keys, fresh] = [[...this.#version.members.keys()], this.#newKeys(edit)]
+    const [keys, fresh] = [[...this.#keys], this.#newKeys(edit)]
     if (fresh.length > 0 && keys.length + fresh.length > MAX_CHANGED_MEMBERS)
       return TOO_MANY_CHANGES
     // Setting a recorded member is always allowed, since that removes its additions.
@@ -58,11 +63,12 @@ export class Room {
 
   /** Weighs the members that are recorded after an edit, for the limit of a batch. */
   costOf(edit: Edit): number {
-    return CHANGED_MEMBER_COST * (this.#version.members.size + this.#newKeys(edit).length)
+    const removed = this.#version.members.size - this.#keys.size
+    return removed + CHANGED_MEMBER_COST * (this.#keys.size + this.#newKeys(edit).length)
   }
 
   #newKeys(edit: Edit): string[] {
-    return leavesOf(edit).flatMap(([key]) => (this.#version.members.has(key) ? [] : key))
+    return leavesOf(edit).flatMap(([key]) => (this.#keys.has(key) ? [] : key))
   }
 }
 

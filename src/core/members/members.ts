@@ -16,11 +16,8 @@ export {
 export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
 
 // Keep counts exact: recount after a late stocktake, and find retries.
-export { withVoidedRows } from './duplicates.ts'
+export { additionWithId, type KeyedAddition, keyedRowsIn, withoutRetries } from './duplicates.ts'
 export { type EntryChange, foldIn, recountedMembers } from './recount.ts'
-export { commonLength, ledgerIn, rowWith } from './encoding/pages.ts'
-export { amountText } from './rule/amount.ts'
-export { type AdditionRow, amountsOf, authorOf, isKeyed, isVoid } from './rule/ledger.ts'
 
 // Ask about an entry.
 export {
@@ -31,8 +28,8 @@ export {
   wholeOrigin,
   wholeStamp,
 } from './entries.ts'
-export { doubtfulCounts, lastWriteIn } from './reading.ts'
-export { countedKeys, lastChange } from './rule/writes.ts'
+export { additionsIn, doubtfulCounts, lastWriteIn, memberChangesIn, newEditIn } from './reading.ts'
+export { countedKeys, type Stamped } from './rule/writes.ts'
 
 // Read JSON member by member.
 export { isSame, leavesOf } from './rule/changes.ts'

@@ -1,8 +1,10 @@
 import type { Entry } from '../entry.ts'
-import { talliesIn } from './encoding/pages.ts'
+import { ledgerIn, startsOf, talliesIn } from './encoding/pages.ts'
 import { versionIn } from './entries.ts'
-import { dotted, namesOf } from './rule/tree.ts'
-import { lastWrite, newestOf, type Stamped } from './rule/writes.ts'
+import { amountText } from './rule/amount.ts'
+import { amountsOf, authorOf } from './rule/ledger.ts'
+import { dotted, MemberTree, namesOf } from './rule/tree.ts'
+import { isWrite, lastWrite, newestOf, type Stamped } from './rule/writes.ts'
 
 // Answers questions about the members of an entry, for history and status.
 
@@ -21,4 +23,53 @@ export function doubtfulCounts(entry: Entry): string[] {
   return [...members].flatMap(([key, { doubted }]) =>
     doubted || inexact.has(key) ? dotted(key) : [],
   )
+}
+
+/** Returns the newest whole write or assignment of an entry that `before` lacks; undefined if only additions are new. */
+export function newEditIn(entry: Entry, before: Entry): Stamped | undefined {
+  const [{ whole, members }, old] = [versionIn(entry), versionIn(before)]
+  const assignments = [...members].map(([key, { assignment }]) =>
+    assignment && isWrite(old.members.get(key)?.assignment, assignment) ? undefined : assignment,
+  )
+  return newestOf<Stamped>([...assignments, isWrite(old.whole, whole) ? undefined : whole])
+}
+
+/** A change of one member, as history lists it. */
+interface Listed extends Stamped {
+  readonly name: string
+}
+
+/**
+ * Lists the last assignment of each changed member, and its last addition since.
+ * @param shown the data that a read filter shows, if there is one. Members that it hides are left out.
+ */
+export function memberChangesIn(entry: Entry, shown?: string) {
+  const values = new MemberTree(shown ?? entry.data)
+  const changes: (Listed & { change: 'set' | 'added' | 'removed' })[] = []
+  for (const [key, { assignment, added }] of versionIn(entry).members) {
+    const [name, isThere] = [dotted(key), values.has(key)]
+    if (shown !== undefined && !isThere) continue
+    if (assignment) changes.push({ name, change: isThere ? 'set' : 'removed', ...assignment })
+    if (added) changes.push({ name, change: 'added', ...added })
+  }
+  return changes
+}
+
+/**
+ * Lists the additions that nodes accepted last.
+ * @param shown the data that a read filter shows, if there is one. Members that it hides or changes are left out.
+ */
+export function additionsIn(entry: Entry, limit: number, shown?: string) {
+  const { pages, object } = versionIn(entry)
+  const additions: (Listed & { amount: string })[] = []
+  if (pages.length === 0) return additions
+  const [stored, values] = [new MemberTree(object), new MemberTree(shown ?? object)]
+  for (const row of ledgerIn(pages, startsOf(pages).at(-limit)).rows.toReversed()) {
+    const write = { stamp: row.stamp, author: authorOf(row) }
+    for (const [key, amount] of amountsOf(row))
+      if (amount !== 0n && values.get(key) === stored.get(key))
+        additions.push({ name: dotted(key), amount: amountText(amount), ...write })
+    if (additions.length >= limit) break
+  }
+  return additions.slice(0, limit)
 }

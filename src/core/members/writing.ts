@@ -3,7 +3,7 @@ import { type Entry, type Hash, stampOf } from '../entry.ts'
 import { NS_PER_MS } from '../env.ts'
 import type { HybridClock } from '../hlc.ts'
 import { applyPaged, paged, plain, type Version } from './encoding/paged.ts'
-import { idRangesIn, rowWith, talliesIn } from './encoding/pages.ts'
+import { idRangesIn, ledgerIn, rowWith, talliesIn } from './encoding/pages.ts'
 import { joinEntries, mergedEntry, versionIn } from './entries.ts'
 import { MAX_CHANGED_MEMBERS } from './limits.ts'
 import { inexactAfter } from './loss.ts'
@@ -17,7 +17,7 @@ import {
   leavesOf,
 } from './rule/changes.ts'
 import { idRangesAround } from './rule/id-ranges.ts'
-import { FIRST_ROW_SLOT } from './rule/ledger.ts'
+import { FIRST_ROW_SLOT, NO_LEDGER, union } from './rule/ledger.ts'
 import { restampedVersion } from './rule/restamp.ts'
 import { isObject, MemberTree } from './rule/tree.ts'
 import { type Editor, withoutAdditions } from './rule/version.ts'
@@ -64,8 +64,8 @@ export interface ClientWrite extends Stamped {
   readonly isMissing: boolean
   /** True if a write filter or a schema must see an addition, which therefore can't wait here for its entry. */
   readonly isFiltered: boolean
-  /** Applies the write and the filters to the entry. Returns null for a delete, and undefined for a refusal. */
-  decide(): string | null | undefined
+  /** Applies the write and the filters to the entry, or to other data. Null is a delete, and undefined a refusal. */
+  decide(data?: string): string | null | undefined
   /** Makes the entry that the write leaves if it replaces the whole one. */
   wholeEntry(data: string | null): Entry
 }
@@ -89,7 +89,7 @@ export class EntryWriter {
   /** Applies a local write. It is stamped later than all that it changes. */
   edit({ data, edit, next, by, id }: LocalWrite): Entry {
     const version = versionIn(this.#entry)
-    const changes = changesOf(version.object, data, edit)
+    const changes = changesOf(version, data, edit)
     const floor = floorFor(version, changes)
     const stamp = next > floor ? next : floor + 1n
     const editor = this.#editor({ stamp, author: { origin: this.#node.nodeId, by } }, id, next)
@@ -126,7 +126,8 @@ export class EntryWriter {
     const data = write.decide()
     if (data === undefined) return ['left']
     if (edit === undefined || !isObject(data)) return this.#replace(version, write.wholeEntry(data))
-    const changes = changesOf(version.object, data, edit)
+    const changes = this.#asOfItsTime(version, changesOf(version, data, edit), write)
+    if (changes === undefined) return ['left']
     const next = this.#apply(version, changes, editor)
     const standing = countStanding(next, changes, editor)
     const isWhole = standing === changes.set.length + changes.added.length
@@ -147,7 +148,7 @@ export class EntryWriter {
     const version = versionIn(joined)
     const assigned = latestWithin(version, ({ assignment }) => assignment?.stamp ?? 0n)
     // Spare a count that differs only by additions: setting it in the future would erase those of other nodes.
-    const set = changesOf(version.object, data, new Map()).set.filter(
+    const set = changesOf(version, data, new Map()).set.filter(
       (key) =>
         clock.isAhead(assigned.get(key) ?? 0n) || clock.isAhead(lastAssignment(version, key).stamp),
     )
@@ -158,6 +159,35 @@ export class EntryWriter {
     const next = this.#apply(version, { set, added: [], object: tree.text }, editor)
     const ceiling = stampOf(joined) > this.#ceiling ? stampOf(joined) : this.#ceiling
     return this.#successor(next, 0n, ceiling)
+  }
+
+  /**
+   * A filter sees the counts of now, but what it assigns has the stamp of a late write, and later additions go on top.
+   * So that none counts twice, ask the filter again what it makes of such counts as they were then.
+   * @returns undefined if it refuses that
+   */
+  #asOfItsTime(version: Version, changes: Changes, write: ClientWrite): Changes | undefined {
+    if (changes.set.length === 0) return changes
+    const named = new Map(leavesOf(write.edit!))
+    const added = latestWithin(version, (member) => member.added?.stamp ?? 0n)
+    const counts = changes.set.filter((key) => {
+      const isSetByWrite = named.has(key) && named.get(key) === undefined
+      return !isSetByWrite && (added.get(key) ?? 0n) > write.stamp
+    })
+    if (counts.length === 0) return changes
+    const ledger = union(ledgerIn(version.pages), NO_LEDGER, () => write.stamp)
+    const then = withoutAdditions({ object: version.object, ledger })
+    const data = write.decide(then.text)
+    if (!isObject(data)) return undefined
+    const [tree, made] = [new MemberTree(changes.object), new MemberTree(data)]
+    for (const key of counts) tree.set(key, made.get(key))
+    const spared = counts.filter((key) => isSame(then.get(key), made.get(key)))
+    for (const key of spared) tree.set(key, new MemberTree(version.object).get(key))
+    return {
+      ...changes,
+      set: changes.set.filter((key) => !spared.includes(key)),
+      object: tree.text,
+    }
   }
 
   /** Keeps an addition in a tombstone, since the entry may be on its way here. */

@@ -2,15 +2,11 @@ import { compare, type Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { type Author, withAuthor } from '../../core/author.ts'
 import {
-  amountsOf,
-  amountText,
-  authorOf,
-  dotted,
-  lastChange,
-  ledgerIn,
-  MemberTree,
-  startsOf,
-  versionIn,
+  additionsIn,
+  lastWriteIn,
+  memberChangesIn,
+  newEditIn,
+  type Stamped,
 } from '../../core/members/members.ts'
 import { assertPattern, isGlob } from '../../core/path.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
@@ -54,7 +50,7 @@ export interface PathVersion {
   readonly members?: readonly MemberChange[]
 }
 
-/** The newest change of one member of an entry's data. */
+/** The newest assignment of one member of an entry's data, or the newest addition since. */
 export interface MemberChange extends Author {
   readonly name: string
   readonly change: 'set' | 'added' | 'removed'
@@ -163,7 +159,7 @@ export class HistoryReader {
    */
   async #shown(
     path: string,
-    { current, versions }: HistoryPage,
+    { current, versions, next }: HistoryPage,
     first: boolean,
   ): Promise<PathVersion[] | undefined> {
     const reader = this.#rules.reader(path)
@@ -175,60 +171,72 @@ export class HistoryReader {
     const present = current && (await show(current))
     if (current !== undefined && present === undefined) return undefined
     const shown: PathVersion[] = []
-    for (const { entry, kind, keptAt } of versions) {
-      const visible = await show(entry)
-      if (visible !== undefined) shown.push(this.#version(visible, kind, keptAt))
+    const hasMore = next !== undefined && (versions.at(-1)?.entry ?? current)?.members !== undefined
+    const more = hasMore ? await this.#store.history!(path, { limit: 1, before: next }) : undefined
+    const all = [...versions, ...(more?.versions ?? [])]
+    const replacedAt = (from: number) =>
+      all.find(({ kind }, at) => at >= from && kind === 'superseded')?.entry
+    for (const [at, kept] of versions.entries()) {
+      const visible = await show(kept.entry)
+      const before =
+        kept.entry.members && kept.kind === 'superseded' ? replacedAt(at + 1) : undefined
+      if (visible !== undefined) shown.push(this.#version(visible, kept, before))
     }
-    if (first && present !== undefined) shown.unshift(this.#version(present, 'current', undefined))
+    if (first && present !== undefined)
+      shown.unshift(this.#version(present, { kind: 'current', keptAt: undefined }, replacedAt(0)))
     const isVisible = reader === undefined || shown.some(({ entry }) => entry.data !== null)
     return isVisible ? shown : []
   }
 
-  #version(entry: Entry, kind: PathVersion['kind'], keptAt: bigint | undefined): PathVersion {
+  /** @param before the version that it has replaced, if that is known */
+  #version(
+    entry: Entry,
+    { kind, keptAt }: Pick<PathVersion, 'kind' | 'keptAt'>,
+    before?: Entry,
+  ): PathVersion {
     const stored = this.#stored.get(entry) ?? entry
-    const writer = this.#versions.writerOf(stored)
-    const members = stored.members === undefined ? [] : this.#members(stored, entry)
-    const version = { version: this.#versions.of(stored), kind, entry, writer, keptAt }
-    return members.length === 0 ? version : { ...version, members }
+    const version = this.#versions.of(stored)
+    if (stored.members === undefined)
+      return { version, kind, entry, writer: this.#versions.writerOf(stored), keptAt }
+    // An edit that arrives late is not the last write of its version, but it is what has made that version.
+    const edit = before && entry.data !== null ? newEditIn(stored, before) : undefined
+    const writer = edit
+      ? this.#versions.shownOrigin(edit.author.origin)
+      : this.#versions.writerOf(stored)
+    const members = entry.data === null ? [] : this.#members(stored, entry)
+    const signed =
+      edit && edit.stamp !== lastWriteIn(stored).stamp ? this.#signed(entry, edit.author) : entry
+    return { version, kind, entry: signed, writer, keptAt, ...(members.length > 0 && { members }) }
+  }
+
+  #signed(entry: Entry, author: Stamped['author']): Entry {
+    const { path, created, updated, origin, data } = entry
+    const signed = withAuthor({ path, created, updated, origin, data }, author)
+    this.#stored.set(signed, this.#stored.get(entry) ?? entry)
+    return signed
   }
 
   /** Lists the latest additions of a version. Omits those to members that a read filter hides or changes. */
   #additions(shown: Entry, limit: number): Addition[] {
-    const { pages, object } = versionIn(this.#stored.get(shown) ?? shown)
-    if (pages.length === 0) return []
-    const isFiltered = this.#rules.reader(shown.path) !== undefined
-    const [stored, values] = [
-      new MemberTree(object),
-      new MemberTree(isFiltered ? shown.data : object),
-    ]
-    const additions: Addition[] = []
-    for (const row of ledgerIn(pages, startsOf(pages).at(-limit)).rows.toReversed()) {
-      const author = authorOf(row)
-      const written = withAuthor(
-        { updated: row.stamp, origin: this.#versions.shownOrigin(author.origin) },
-        author,
-      )
-      for (const [key, amount] of amountsOf(row)) {
-        if (amount !== 0n && values.get(key) === stored.get(key))
-          additions.push({ name: dotted(key), amount: amountText(amount), ...written })
-      }
-      if (additions.length >= limit) break
-    }
-    return additions.slice(0, limit).sort((a, b) => compare(b.updated, a.updated))
+    return additionsIn(this.#stored.get(shown) ?? shown, limit, this.#filtered(shown))
+      .map(({ name, amount, ...write }) => ({ name, amount, ...this.#written(write) }))
+      .sort((a, b) => compare(b.updated, a.updated))
   }
 
-  /** Lists the latest change to each JSON field of a version. Omits the fields that a read filter hides. */
+  /** Lists the latest changes to each JSON field of a version. Omits the fields that a read filter hides. */
   #members(stored: Entry, shown: Entry): MemberChange[] {
-    const values = new MemberTree(shown.data)
-    const isFiltered = this.#rules.reader(stored.path) !== undefined
-    return [...versionIn(stored).members].flatMap(([key, member]) => {
-      const [name, isThere] = [dotted(key), values.get(key) !== undefined]
-      if (shown.data === null || (isFiltered && !isThere)) return []
-      const { stamp: updated, author } = lastChange(member)
-      const change = member.added ? 'added' : isThere ? 'set' : 'removed'
-      const origin = this.#versions.shownOrigin(author.origin)
-      return withAuthor({ name, change, updated, origin } as const, author)
+    return memberChangesIn(stored, this.#filtered(shown)).map(({ name, change, ...write }) => {
+      return { name, change, ...this.#written(write) }
     })
+  }
+
+  /** Returns the data that readers see, if a read filter applies. */
+  #filtered({ path, data }: Entry): string | undefined {
+    return this.#rules.reader(path) && (data ?? '{}')
+  }
+
+  #written({ stamp, author }: Stamped) {
+    return withAuthor({ updated: stamp, origin: this.#versions.shownOrigin(author.origin) }, author)
   }
 }
 

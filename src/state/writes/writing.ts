@@ -140,14 +140,16 @@ export class Planner {
     assertHonoured(namesIn(request), HONOURED[request.op])
     this.#assertWrites(request)
     scanData(request.data)
-    const { path, decide, edit, idempotencyKey, refusesRetry } =
+    const { path, decide, edit, idempotencyKey, refusesRetry, isFiltered } =
       request.op === 'patch'
         ? this.#patch(request, batch)
         : request.op === 'set'
           ? this.#set(request)
           : this.#push(request)
     return {
-      writes: [{ path, decide, edit, idempotencyKey, refusesRetry, by: request.by, caller }],
+      writes: [
+        { path, decide, edit, idempotencyKey, refusesRetry, isFiltered, by: request.by, caller },
+      ],
       result: writtenEntry,
     }
   }
@@ -221,7 +223,15 @@ export class Planner {
       return this.#admitted(path, patched, request.by, held)
     }
     const idempotencyKey = request.form === 'add' ? request.idempotencyKey : undefined
-    return { path, edit: edit.of, decide, idempotencyKey, refusesRetry: request.refusesRetry }
+    const isFiltered = idempotencyKey !== undefined && this.#options.rules.judgesWrites(path)
+    return {
+      path,
+      edit: edit.of,
+      decide,
+      idempotencyKey,
+      isFiltered,
+      refusesRetry: request.refusesRetry,
+    }
   }
 
   /** Applies a patch to `base`, and holds the result to the limits of an entry. */

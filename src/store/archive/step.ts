@@ -1,4 +1,5 @@
-import { stampOf } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
+import { newEditIn } from '../../core/members/members.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import type { KeptVersion } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
@@ -65,11 +66,25 @@ export class Step {
 
   #keep({ path, entry, kind, by, offered }: HistoryChange & { does: 'keep' }): void {
     const index = this.#index(path)
+    if (kind === 'superseded' && this.#isAmidAdditions(index, entry, by)) return
     const before = offered ? withSeen(index.seen, by) : index.seen
     if (offered && wasSeen(before, entry)) return
     const seen = withSeen(withSeen(before, entry), by)
     const added = this.#added(path, { ...index, seen }, { entry, kind })
     this.#set(path, this.#trimmed(path, added))
+  }
+
+  /**
+   * True if additions have made a version, and additions replace it. Sales would push all edits out of a history, so only
+   * the last version of such a run is kept. The ledger lists the single ones.
+   */
+  #isAmidAdditions({ first, next }: HistoryIndex, entry: Entry, by: Entry): boolean {
+    const onlyAdds = (later: Entry, earlier: Entry) =>
+      later.members !== undefined && later.data !== null && !newEditIn(later, earlier)
+    if (first === next || !onlyAdds(by, entry)) return false
+    const key = keptKey(entry.path, next - 1)
+    const last = this.#ops.get(key) ?? this.#parts.engine.get(key)
+    return last !== undefined && onlyAdds(entry, unpackKept(0, last).entry)
   }
 
   #outlive({ path, tombstone }: HistoryChange & { does: 'outlive' }): void {

@@ -66,7 +66,7 @@ export function deliveredEntry(
     outbox,
     isMissing: seen === undefined,
     isFiltered: delivery.isFiltered === true,
-    decide: () => decide(seen),
+    decide: (data) => decide(data === undefined ? seen : { ...seen!, data }),
     wholeEntry: (data) => versionOf(path, seen, data, hand),
   })
 }

@@ -3,16 +3,11 @@ import { crc32OfAscii } from '../../core/crc32.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import {
-  type AdditionRow,
-  amountsOf,
-  commonLength,
-  isKeyed,
-  isVoid,
+  additionWithId,
+  type KeyedAddition,
+  keyedRowsIn,
   leavesOf,
-  ledgerIn,
-  pagesIn,
-  rowWith,
-  withVoidedRows,
+  withoutRetries,
 } from '../../core/members/members.ts'
 import type { Write } from '../entry-store.ts'
 import { noteKey } from '../layout.ts'
@@ -28,7 +23,7 @@ const BUCKETS = 16_384n
 const MAX_USES = 256
 
 /** The first use of a key. */
-interface Use extends Pick<AdditionRow, 'id' | 'serial'> {
+interface Use extends KeyedAddition {
   /** The checksum of the amounts. Other nodes than the accepting one lack it, since a stocktake may have cut the row. */
   readonly checksum?: number
 }
@@ -55,11 +50,11 @@ export class IdempotencyKeys {
    */
   isRetry(write: Write, seen: Entry): boolean {
     const id = keyId(write, this.#context)
-    const [use, row] = [this.#useOf(id), rowWith(pagesIn(seen), id)]
+    const [use, row] = [this.#useOf(id), additionWithId(seen, id)]
     const asked = new Map(leavesOf(write.edit!(seen)!))
     const differs = use?.checksum
       ? use.checksum !== this.#checksumOf(write, seen)
-      : row && !isVoid(row) && amountsOf(row).some(([key, amount]) => asked.get(key) !== amount)
+      : !write.isFiltered && row?.amounts.some(([key, amount]) => asked.get(key) !== amount)
     if (differs) throw skerryError('IDEMPOTENCY_KEY_REUSED', seen.path)
     return (use ?? row) !== undefined
   }
@@ -74,25 +69,23 @@ export class IdempotencyKeys {
   /** Notes the key of the local write that made `entry`. */
   note(write: Write, entry: Entry): void {
     const id = keyId(write, this.#context)
-    // There is no row if a filter has changed the sum.
-    const serial = rowWith(pagesIn(entry), id)?.serial ?? stampOf(entry)
+    // There is no row if a filter has taken the amounts out.
+    const serial = additionWithId(entry, id)?.serial ?? stampOf(entry)
     this.#keep({ id, serial, checksum: this.#checksumOf(write, entry) })
   }
 
-  /** Notes the keys in a peer's version. Returns it with the additions voided whose key had an earlier use. */
+  /** Notes the keys in a peer's version. Returns it without the effect of those that had another use. */
   async screen(offered: Entry, held: Entry | undefined): Promise<Entry> {
-    const [pages, horizon] = [pagesIn(offered), this.#horizon]
-    const news = ledgerIn(pages, held && commonLength(pages, pagesIn(held))).rows
-    const rows = news.filter((row) => isKeyed(row) && row.serial >= horizon)
+    const horizon = this.#horizon
+    const rows = keyedRowsIn(offered, held).filter(({ serial }) => serial >= horizon)
     await this.#load(rows.map(({ id }) => id))
-    const repeats: AdditionRow[] = []
+    const repeats: [(typeof rows)[number], Use][] = []
     await this.#context.slice.each(rows, (row) => {
-      const first = this.#useOf(row.id)
-      if (first === undefined || row.serial < first.serial) this.#keep(row)
-      else if (row.serial > first.serial && !isVoid(row)) repeats.push(row)
+      const known = this.#useOf(row.id)
+      if (known !== undefined && known.serial !== row.serial) repeats.push([row, known])
+      if (known === undefined || row.serial < known.serial) this.#keep(row)
     })
-    if (repeats.length === 0) return offered
-    return withVoidedRows(offered, repeats)
+    return withoutRetries(offered, held, repeats)
   }
 
   get #horizon(): bigint {

@@ -1,5 +1,7 @@
 import type { Changes } from '../rule/changes.ts'
-import { wayTo } from '../rule/tree.ts'
+import { awaitsKeyCheck } from '../rule/id-ranges.ts'
+import { sumsOf } from '../rule/ledger.ts'
+import { MemberTree, wayTo } from '../rule/tree.ts'
 import { apply, type Editor, fold, join, type PlainVersion } from '../rule/version.ts'
 import { compareWholes, countedKeys, type Writes } from '../rule/writes.ts'
 import {
@@ -46,15 +48,28 @@ export function paged(
   return { whole, members, pages: pagesOf(ledger, before), object }
 }
 
+/** Adds the sums to counts that show null. A node of format 5 leaves null so, though it keeps the rows. */
+export function withNullsCounted(version: Version): Version {
+  if (version.pages.length === 0 || !version.object.includes('null')) return version
+  const tree = new MemberTree(version.object)
+  const keys = countedKeys(version).filter((key) => wayTo(key).some((way) => tree.isNull(way)))
+  if (keys.length === 0) return version
+  const sums = sumsOf(ledgerIn(version.pages))
+  for (const key of keys) tree.add(key, sums.get(key) ?? 0n)
+  return { ...version, object: tree.text }
+}
+
 /** Joins two versions, and folds a full ledger. Returns `a` itself if `b` adds nothing. */
 export function joinPaged(a: Version, b: Version): Version {
   if (b.members.size === 0 && compareWholes(a.whole, b.whole) >= 0) return a
   // The pages that both have are in both objects, and later than the assignments of both.
   const common = commonLength(a.pages, b.pages)
-  const mine = plain(a, common)
-  const joined = join(mine, plain(b, common))
+  const [mine, theirs] = [plain(a, common), plain(b, common)]
+  const joined = join(mine, theirs)
   if (joined === mine) return a
   const version = paged(joined, a.pages.subarray(0, common))
+  // Leave the folding to a later write while rows have to reach the other side with their keys.
+  if (awaitsKeyCheck(mine.ledger, theirs.ledger)) return version
   return { ...version, pages: foldIfFull(version.pages) }
 }
 
@@ -64,12 +79,16 @@ export function joinPaged(a: Version, b: Version): Version {
  */
 export function applyPaged(held: Version, changes: Changes, editor: Editor, horizon = 0n): Version {
   const start = setsCount(held, changes) ? 0 : (startsOf(held.pages).at(-1) ?? 0)
-  let open = plain(held, start)
+  const counted = withNullsCounted(held)
+  let open = plain(counted, start)
   const { rows } = open.ledger
   // A new row needs a serial number above the tallies of its source. Any row of that source has one.
   if (start > 0 && changes.added.length > 0 && !rows.some(({ source }) => source === editor.source))
     open = { ...open, ledger: { tallies: talliesIn(held.pages), rows } }
-  const version = paged(apply(open, changes, editor), held.pages.subarray(0, start))
+  const version = paged(
+    apply(open, changes, editor, counted === held),
+    held.pages.subarray(0, start),
+  )
   const mayBeFull = rows.length % PAGE_ROWS === 0 || version.pages.length > KEPT_BYTES
   if (changes.added.length === 0 || !mayBeFull) return version
   return { ...version, pages: foldIfFull(version.pages, horizon) }

@@ -1,6 +1,6 @@
 import { skerryError } from '../../errors.ts'
 import { joinMembers, jsonKind, membersIn } from '../../json.ts'
-import { AMOUNT_DIGITS, boundedAmountOf, plus } from './amount.ts'
+import { AMOUNT_DIGITS, boundedAmountOf, isEmpty, plus } from './amount.ts'
 
 /** The numbers to add to members, nested as the data is: `{ left: -1, sizes: { m: -1 } }`. */
 export interface Amounts {
@@ -40,7 +40,7 @@ export function amountsIn(amounts: string): Edit {
 }
 
 /**
- * Adds amounts to members of the data. A missing member counts as 0.
+ * Adds amounts to members of the data. A member that is missing or null counts as 0.
  * @param amounts valid JSON, as is `data`
  * @throws SKERRY_PATCH_INVALID
  */
@@ -52,8 +52,8 @@ export function applyAddition(data: string, amounts: string): string {
 function added(object: string, amounts: Edit): string {
   const values = membersIn(object)
   for (const [name, amount] of amounts) {
-    const value = values.get(name)
-    if (value === undefined) assertNotDotted(name, values)
+    if (!values.has(name)) assertNotDotted(name, values)
+    const value = isEmpty(values.get(name)) ? undefined : values.get(name)
     if (typeof amount === 'bigint') {
       if (boundedAmountOf(value ?? '0') === undefined)
         invalid(`the member '${name}' is not ${A_NUMBER}`)

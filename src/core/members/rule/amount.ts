@@ -30,8 +30,13 @@ export function amountText(amount: bigint): string {
   return `${amount / ONE}.${fraction}`
 }
 
-/** Adds a fixed-point `amount` to a number in JSON text. A missing value counts as 0; a non-number stays as it is. */
+/** True for a member that is missing or null, as an empty cell of an imported table is. */
+export function isEmpty(text: string | undefined): boolean {
+  return text === undefined || text === 'null'
+}
+
+/** Adds a fixed-point `amount` to a number in JSON text. A missing value or null counts as 0; any other stays. */
 export function plus(text: string | undefined, amount: bigint): string {
-  const start = amountOf(text ?? '0')
+  const start = amountOf(isEmpty(text) ? '0' : text!)
   return start === undefined ? text! : amountText(start + amount)
 }

@@ -1,6 +1,6 @@
 import { isSameInOrder, isSameJson } from '../../json.ts'
 import { type Edit, MAX_MEMBER_DEPTH } from './addition.ts'
-import { plus } from './amount.ts'
+import { amountOf, isEmpty, ONE } from './amount.ts'
 import { isObject, keyOf, valuesOf } from './tree.ts'
 import { isWrite, lastAssignment, latestWithin, type Stamped, type Writes } from './writes.ts'
 
@@ -18,10 +18,15 @@ const MAX_PARSED_CHARACTERS = 256 * 1024
 
 const NOTHING: Edit = new Map()
 
-/** Finds the members that a write changes: those that `edit` names, and any others that differ in `object`. */
-export function changesOf(before: string, object: string, edit: Edit): Changes {
+/**
+ * Finds the members that a write changes: those that `edit` names, and any others that differ in `object`, as after a
+ * write filter.
+ */
+export function changesOf(held: Writes & { object: string }, object: string, edit: Edit): Changes {
   const set: string[] = []
   const added: [string, bigint][] = []
+  /** The numbers that have changed without being named, and by how much. */
+  const others = new Map<string, bigint>()
   const visit = (texts: (string | undefined)[], named: Edit, depth: number, outer?: string) => {
     const [olds, values] = [valuesOf(texts[0]), valuesOf(texts[1])]
     for (const name of new Set([...named.keys(), ...values.keys(), ...olds.keys()])) {
@@ -29,16 +34,57 @@ export function changesOf(before: string, object: string, edit: Edit): Changes {
       if (old === value && !named.has(name)) continue
       const key = keyOf(name, outer)
       const inner = typeof change === 'object' ? change : NOTHING
+      const difference = differenceOf(old, value)
       if (named.has(name) && change === undefined) set.push(key)
-      else if (typeof change === 'bigint' && isSame(plus(old, change), value))
-        added.push([key, change])
+      else if (typeof change === 'bigint' && difference !== undefined) added.push([key, difference])
       else if (isObject(value) && (inner.size > 0 || isObject(old)) && depth < MAX_MEMBER_DEPTH)
         visit([old, value], inner, depth + 1, key)
-      else if (inner.size > 0 || !isSame(old, value, object)) set.push(key)
+      // An object with amounts that a filter has taken out again was never there.
+      else if (
+        (inner.size > 0 && (old !== value || !isAddition(inner))) ||
+        !isSame(old, value, object)
+      ) {
+        set.push(key)
+        if (difference !== undefined) others.set(key, difference)
+      }
     }
   }
-  visit([before, object], edit, 1)
-  return { set, added, object }
+  visit([held.object, object], edit, 1)
+  if (others.size === 0 || !isAddition(edit)) return { set, added, object }
+  const moved = movedAmounts(others, leavesOf(edit), { set, added, object }, held)
+  return { set: set.filter((key) => !moved.has(key)), added: [...added, ...moved], object }
+}
+
+/**
+ * Picks the numbers to which a filter has added, out of the others that it has changed during an addition. The rest,
+ * such as a time of change, are assignments: their differences must not add up across nodes.
+ */
+function movedAmounts(
+  others: ReadonlyMap<string, bigint>,
+  asked: readonly (readonly [key: string, amount: bigint | undefined])[],
+  { set, added }: Changes,
+  { members }: Writes,
+): Map<string, bigint> {
+  const got = new Map(added)
+  // Where the filter has removed a member, it has moved a whole stock and not an amount.
+  if (asked.some(([key]) => set.includes(key))) return new Map()
+  const missing = new Set(asked.map(([key, amount]) => amount! - (got.get(key) ?? 0n)))
+  const isRenamed = others.size === 1 && asked.some(([key, amount]) => amount && !got.has(key))
+  return new Map(
+    [...others].filter(([key, by]) => isRenamed || missing.has(by) || members.get(key)?.added),
+  )
+}
+
+/** Returns what was added to a member to give it a value; undefined unless both are numbers, or it was empty. */
+function differenceOf(old: string | undefined, value: string | undefined): bigint | undefined {
+  const to = value === undefined ? undefined : amountOf(value)
+  const from = to === undefined ? undefined : isEmpty(old) ? 0n : amountOf(old!)
+  // A row holds an amount of at most 60 digits.
+  return from === undefined || (to! - from) / ONE / ONE / ONE !== 0n ? undefined : to! - from
+}
+
+function isAddition(edit: Edit): boolean {
+  return edit.size > 0 && leavesOf(edit).every(([, amount]) => amount !== undefined)
 }
 
 /** Lists the members that an edit names, by key, each with its amount if it has one. */

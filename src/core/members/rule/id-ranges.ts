@@ -67,7 +67,9 @@ export function doubtBetween(a: Ledger, b: Ledger): bigint {
 function doubtOf(folding: Ledger, other: Ledger): bigint {
   if (!folding.idRanges?.length) return 0n
   const theirs = [...(other.idRanges ?? []), ...idRangesOf(other.rows)]
-  const news = unknownTo(folding, theirs)
+  // Leave out keys that still have their rows: the node that has folded the others knows those, and compares them.
+  const unchecked = idRangesOf(other.rows.filter((row) => !isKeyed(row)))
+  const news = unknownTo(folding, [...(other.idRanges ?? []), ...unchecked])
   let doubt = 0n
   for (const { source, voided, last } of theirs) {
     const own = voided > 0n ? folding.idRanges.filter((each) => each.source === source) : []
@@ -82,7 +84,16 @@ function doubtOf(folding: Ledger, other: Ledger): bigint {
   return doubt
 }
 
+/** True if one ledger has rows with keys that are yet to be compared with those that the other has folded. */
+export function awaitsKeyCheck(a: Ledger, b: Ledger): boolean {
+  const awaits = (folding: Ledger, other: Ledger) =>
+    unknownTo(other, folding.idRanges ?? []).length > 0 &&
+    unknownTo(folding, idRangesOf(other.rows.filter(isKeyed))).length > 0
+  return awaits(a, b) || awaits(b, a)
+}
+
 function unknownTo({ tallies, idRanges = [], rows }: Ledger, all: readonly IdRange[]): IdRange[] {
+  if (all.length === 0) return []
   const reach = new Map<string, bigint>()
   const sums = tallies.map((tally) => ({ source: sourceOf(tally), serial: tally.serial }))
   for (const { source, serial } of [...sums, ...idRanges, ...rows])

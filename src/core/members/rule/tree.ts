@@ -1,5 +1,5 @@
 import { joinMembers, jsonKind, membersIn } from '../../json.ts'
-import { plus } from './amount.ts'
+import { isEmpty, plus } from './amount.ts'
 
 // A member's key is the list of names that lead to it, each escaped as in JSON, with line feeds between. So a key is
 // valid UTF-8, and sorts before the keys within it.
@@ -55,6 +55,16 @@ export class MemberTree {
     return value && textOf(value)
   }
 
+  has(key: string): boolean {
+    const [branch, name] = this.#reach(key, () => false)
+    return branch?.has(name) === true
+  }
+
+  isNull(key: string): boolean {
+    const [branch, name] = this.#reach(key, () => false)
+    return branch?.get(name) === 'null'
+  }
+
   /** Sets or removes a member. Other values on the way to it become objects, as under a merge patch. */
   set(key: string, text: string | undefined): void {
     const [branch, name] = this.#reach(key, () => true)
@@ -62,9 +72,9 @@ export class MemberTree {
     else branch!.set(name, text)
   }
 
-  /** Adds to a member. A missing one counts as 0, and any other value than a number stays. */
+  /** Adds to a member. One that is missing or null counts as 0, and any other value than a number stays. */
   add(key: string, amount: bigint): void {
-    const [branch, name] = this.#reach(key, (value) => value === undefined)
+    const [branch, name] = this.#reach(key, isEmpty)
     const value = branch?.get(name)
     if (typeof value !== 'object') branch?.set(name, plus(value, amount))
   }

@@ -13,11 +13,13 @@ import {
   voided,
   writerField,
 } from './ledger.ts'
+import { withoutOldRemovals, withRecalledRemovals } from './removals.ts'
 import { MemberTree } from './tree.ts'
 import {
   countedKeys,
   inDoubt,
   isUnchanged,
+  isWrite,
   joinWrites,
   lastAssignment,
   latestWithin,
@@ -44,13 +46,23 @@ export type Editor = Stamped & Pick<AdditionRow, 'source' | 'serial' | 'id'>
 
 const NEVER = 2n ** 63n
 
-/** Applies a write to a version. A write that arrives late changes no member that was set after it. */
-export function apply(held: PlainVersion, changes: Changes, editor: Editor): PlainVersion {
+/**
+ * Applies a write to a version. A write that arrives late changes no member that was set after it.
+ * @param sawHeld false if the write was made on another object than that of `held`
+ */
+export function apply(
+  held: PlainVersion,
+  changes: Changes,
+  editor: Editor,
+  sawHeld = true,
+): PlainVersion {
   const { stamp, author, source, serial, id } = editor
   // The latest write has made the result already, with the members in the order that its writer chose.
-  const result = stamp > floorFor(held, changes) ? changes.object : undefined
+  const result = sawHeld && stamp > floorFor(held, changes) ? changes.object : undefined
   const version =
-    changes.set.length > 0 ? join(held, assignmentsOf(held, changes, editor), result) : held
+    changes.set.length > 0
+      ? merge(held, assignmentsOf(held, changes, editor), { object: result })
+      : held
   const added = changes.added.filter(([key]) => stamp > lastAssignment(version, key).stamp)
   const tree = new MemberTree(result ?? version.object)
   const members = new Map(version.members)
@@ -68,7 +80,8 @@ export function apply(held: PlainVersion, changes: Changes, editor: Editor): Pla
   for (const key of countedKeys(writes)) tree.add(key, 0n)
   const row = { source, serial, stamp, id, writer: writerField(author), ...amountFields(added) }
   const ledger = added.length > 0 ? appended(version.ledger, row) : version.ledger
-  return { ledger, object: tree.text, ...writes }
+  const next = { ledger, object: tree.text, ...writes }
+  return changes.set.length > 0 ? withoutOldRemovals(next) : next
 }
 
 /** Makes the version that has only the assignments of a write. */
@@ -85,9 +98,21 @@ function assignmentsOf(held: Writes, changes: Changes, { stamp, author }: Stampe
 /**
  * Merges two versions of an entry. The merge is commutative, associative and idempotent, but for the order of members
  * in the text. Returns `a` itself if `b` adds nothing.
- * @param object the merged object, if the caller has it
  */
-export function join(a: PlainVersion, b: PlainVersion, object?: string): PlainVersion {
+export function join(a: PlainVersion, b: PlainVersion): PlainVersion {
+  const [mine, theirs, prefersB] = withRecalledRemovals(a, b)
+  return merge(mine, theirs, { prefersB })
+}
+
+/**
+ * @param how.object the merged object, if the caller has it
+ * @param how.prefersB true takes the unchanged members from `b`, if both have the same whole write
+ */
+function merge(
+  a: PlainVersion,
+  b: PlainVersion,
+  { object, prefersB }: { object?: string | undefined; prefersB?: boolean },
+): PlainVersion {
   const writes = inDoubt(joinWrites(a, b), doubtBetween(a.ledger, b.ledger))
   const ledger = joinLedgers(a.ledger, b.ledger, writes)
   if (isUnchanged(a, writes) && isSameLedger(a.ledger, ledger)) return a
@@ -99,7 +124,7 @@ export function join(a: PlainVersion, b: PlainVersion, object?: string): PlainVe
     const winner = assignment === a.members.get(key)?.assignment ? ofA : ofB
     return assignment ? [[key, winner.get(key)] as const] : []
   })
-  const tree = whole === a.whole ? ofA : ofB
+  const tree = whole !== a.whole || (prefersB && isWrite(b.whole, whole)) ? ofB : ofA
   for (const [key, text] of values) tree.set(key, text)
   for (const [key, sum] of sumsOf(ledger)) tree.add(key, sum)
   return { whole, members, ledger, object: tree.text }
