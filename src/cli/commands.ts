@@ -50,6 +50,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
       load: async () => (await import('./status/commands.ts')).addStatus,
     },
     { names: ['token'], load: async () => (await import('./admin/token.ts')).addToken },
+    { names: ['person'], load: async () => (await import('./admin/person.ts')).addPerson },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
     {
       names: ['forget', 'withheld'],

@@ -41,13 +41,14 @@ export class AccessControl {
   /** The shared secrets with which nodes authenticate each other; undefined if none is required. */
   readonly secrets: ClusterSecrets | undefined
   readonly authenticator: Authenticator
+  /** Undefined on a node without tokens. */
+  readonly tokens: TokenAuthenticator | undefined
   /** This node's own addresses. A signed request must be addressed to one of them. */
   readonly names: OwnNames
   readonly capacity = new Capacity()
   readonly limits: Limits
   readonly #hosts: HostPolicy
   readonly #origins: OriginPolicy
-  readonly #tokens: TokenAuthenticator | undefined
   /** The IP addresses from which peers may connect without proving that they know the cluster secret. */
   readonly #unsignedAddresses: AddressList
 
@@ -56,7 +57,7 @@ export class AccessControl {
     const { tokens, certificates, secrets } = credentials
     this.certificates = certificates
     this.secrets = secrets
-    this.#tokens = tokens
+    this.tokens = tokens
     this.limits = new Limits(options)
     const { host, advertised, allowedHosts, allowUnboundSignatures: allowUnbound } = options
     this.#hosts = new HostPolicy(host, allowedHosts, namesIn(advertised))
@@ -136,18 +137,18 @@ export class AccessControl {
 
   /** Lists the errors from reloading tokens, keys, secrets and certificates. The old ones then stay in use. */
   get faults(): string[] {
-    const parts = [this.#tokens, this.certificates, this.secrets]
+    const parts = [this.tokens, this.certificates, this.secrets]
     return parts.flatMap((part) => part?.fault ?? [])
   }
 
   /** Calls `end` once the principal's token expires or is revoked. Returns undefined on a node without tokens. */
   follow(principal: Principal, end: (reason: string) => void): Session | undefined {
-    return this.#tokens?.follow({ principal, end })
+    return this.tokens?.follow({ principal, end })
   }
 
   /** Aborts unfinished HTTP responses, as listed by `answers`, when their caller's token expires or is revoked. */
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
-    this.#tokens?.followAnswers(function* () {
+    this.tokens?.followAnswers(function* () {
       for (const [response, request] of answers()) {
         const principal = principalOfRequest(request)
         if (principal !== undefined) yield { principal, end: () => response.destroy() }
@@ -160,7 +161,7 @@ export class AccessControl {
    * the link's handshake then verifies the peer. On a node without tokens, an allow-listed IP address is enough too.
    */
   #needsNoToken({ headers, socket }: IncomingMessage): boolean {
-    if (this.#tokens === undefined) {
+    if (this.tokens === undefined) {
       return this.secrets !== undefined || this.#unsignedAddresses.has(socket.remoteAddress)
     }
     // A token limits the link's rights even if the peer also has the cluster secret.
@@ -169,6 +170,6 @@ export class AccessControl {
 
   /** Stops watching the files of tokens, certificates and cluster secrets. */
   close(): void {
-    for (const part of [this.#tokens, this.certificates, this.secrets]) part?.close()
+    for (const part of [this.tokens, this.certificates, this.secrets]) part?.close()
   }
 }

@@ -2,6 +2,7 @@ import { flapping, unforgotten } from './comebacks.ts'
 import { commitScenario } from './commits.ts'
 import { deletionScenarios } from './deletion.ts'
 import { laterScenario } from './later.ts'
+import { peopleScenario } from './people.ts'
 import { pivotDefects } from './pivot-defects.ts'
 import { oneWayScenario } from './one-way.ts'
 import { replacementScenario } from './replacement/scenario.ts'
@@ -71,6 +72,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     tillsScenario(),
     replacementScenario(),
     rolloutScenario(),
+    peopleScenario,
     seasonScenario('season', { shops: 40 }),
     seasonScenario('small-season', { shops: 4 }),
     seasonScenario('stocktakes', { shops: 6, takesStock: true }),

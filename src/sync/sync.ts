@@ -180,7 +180,9 @@ export class Sync {
     if (this.#stopped) return channel.close('stopped')
     const opened = holder === undefined ? this.#sealed(channel, false) : channel
     const offer = offerToOthers(this.#keys, this.#options.directions)
-    this.#links.set(new Link(this.#host, opened, { ...holder, offer, dialed: false }), undefined)
+    const place = opened instanceof SealedChannel ? EVERYTHING : holder?.place
+    const origin = { ...holder, place, offer, dialed: false }
+    this.#links.set(new Link(this.#host, opened, origin), undefined)
   }
 
   status(): SyncStatus {

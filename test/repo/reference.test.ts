@@ -1,4 +1,5 @@
 import { test } from 'vitest'
+import { tokenFileSchema } from '../../src/server/tokens/schema.ts'
 import {
   commandsPage,
   configSchema,
@@ -12,6 +13,9 @@ test('the page of options is that of the table', () =>
 
 test('the schema of config files is that of the table', () =>
   expectGenerated('docs/config.schema.json', JSON.stringify(configSchema())))
+
+test('the schema of token files is the one that they are checked against', () =>
+  expectGenerated('docs/token-file.schema.json', JSON.stringify(tokenFileSchema)))
 
 test('the page of commands is that of the command line', async () =>
   expectGenerated('docs/reference/commands.md', await commandsPage()))

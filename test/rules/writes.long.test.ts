@@ -76,10 +76,10 @@ const WAYS: Readonly<Record<string, Way>> = {
   },
 }
 
-/** Reads, reports on settings, uploads of files, and routes of operators and peers. */
+/** Reads, sign-in, reports on settings, uploads of files, and routes of operators and peers. */
 const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
-  /^POST \/_skerry\/files$/,
+  /^POST \/_skerry\/(files|sign-in)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
   /^POST \/_skerry\/(import|forget|leader|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
 ]

@@ -1,103 +1,101 @@
-import { dirname } from 'node:path'
 import type { Command } from 'commander'
 import { hash, randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { open, realpath, rename, rm, stat } from 'node:fs/promises'
-import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { fileFailure } from '../file.ts'
-import { syncUpwards } from '../../runtime/fsync.ts'
+import { skerryError } from '../../core/errors.ts'
+import { momentIn } from '../../core/moment.ts'
+import { reaches } from '../../features/people/places.ts'
+import type { Right } from '../../server/tokens/rights.ts'
+import type { TokenRecord } from '../../server/tokens/schema.ts'
+import { table } from '../table.ts'
+import { collect, editTokenFile, fileCommand, type FileFlags, readTokenFile } from './token-file.ts'
 
-interface TokenFlags {
-  readonly tokenFile: string
+interface TokenFlags extends FileFlags {
   readonly read?: string[]
   readonly write?: string[]
   readonly delete?: string[]
   readonly monitor?: true
   readonly admin?: true
+  readonly role?: string[]
   readonly node?: string[]
+  readonly place?: string
+  readonly at?: string[]
   readonly expires?: string
 }
 
 export function addToken(program: Command): void {
-  const collect = (value: string, before: string[] = []) => [...before, value]
-  program
-    .command('token')
-    .description('make tokens for a token file')
-    .command('add')
-    .description('add a new token to the file, and print it this one time')
+  const token = program.command('token').description('manage the tokens of a token file')
+  fileCommand(token, 'add', 'add a new token, and print it this one time; creates a missing file')
     .argument('<name>', 'its holder, as history and logs will name them')
-    .option(
-      '--token-file <file>',
-      'the file; it is created if missing',
-      process.env['SKERRY_TOKEN_FILE'] ?? 'tokens.json',
-    )
     .option('--read <path>', 'allow reading a path or glob; again for more', collect)
     .option('--write <path>', 'allow writing it', collect)
     .option('--delete <path>', 'allow deleting it', collect)
     .option('--monitor', 'allow seeing status and metrics')
     .option('--admin', 'allow operating the node')
+    .option('--role <name>', 'allow what this role of the file allows', collect)
     .option('--node <id>', 'allow the node of this id to link', collect)
+    .option('--place <place>', 'where that node is, such as north/depot; it gets the people there')
+    .option('--at <place>', 'let it count at these places instead of here', collect)
     .option('--expires <time>', 'its end, such as 2027-01-31')
     .action(add)
+  fileCommand(token, 'list', 'list the tokens, with their places, ends and rights').action(list)
+  fileCommand(token, 'remove', 'remove all tokens of a holder')
+    .argument('<name>', 'the holder')
+    .action(remove)
 }
 
 async function add(name: string, flags: TokenFlags): Promise<void> {
-  const { tokenFile, expires, node: nodes } = flags
-  const rights = [
-    ...(['read', 'write', 'delete', 'monitor', 'admin'] as const).flatMap((verb) => {
+  const { tokenFile, expires, node: nodes, role: roles, place, at } = flags
+  const rights = (['read', 'write', 'delete', 'monitor', 'admin'] as const).flatMap(
+    (verb): Right[] => {
       const paths = flags[verb] === true ? ['**'] : flags[verb]
-      return paths === undefined ? [] : { verbs: [verb], paths }
-    }),
-    ...(nodes === undefined ? [] : [{ verbs: ['admin'], paths: ['link'] }]),
-  ]
-  if (rights.length === 0) {
+      return paths === undefined ? [] : [{ verbs: [verb], paths }]
+    },
+  )
+  if (nodes !== undefined) rights.push({ verbs: ['admin'], paths: ['link'] })
+  if (rights.length === 0 && roles === undefined) {
     throw skerryError('OPTION_INVALID', 'name', name, "give it a right, such as --read 'prices/*'")
   }
+  if (expires !== undefined && Date.parse(momentIn(expires) ?? '') <= Date.now()) {
+    const why = 'that has passed already; a date alone means the start of that day'
+    throw skerryError('OPTION_INVALID', 'expires', expires, why)
+  }
   const token = randomBytes(32).toString('hex')
-  const entry = { name, sha256: hash('sha256', token), expires, nodes, rights }
-  await replace(tokenFile, () => textWith(tokenFile, entry)).catch((error: unknown) => {
-    throw fileFailure(tokenFile, error)
-  })
+  const record = { name, sha256: hash('sha256', token), expires, nodes, place, at, roles, rights }
+  await editTokenFile(tokenFile, (file) => ({ ...file, tokens: [...(file.tokens ?? []), record] }))
   process.stdout.write(`${token}\n`)
   process.stderr.write(`Added to ${tokenFile}. Keep the token now: the file has only its hash.\n`)
 }
 
-/** Returns the token file's text with `entry` added. Throws if the text is invalid before or after the change. */
-async function textWith(file: string, entry: { readonly name: string }): Promise<string> {
-  const { readSecretFile } = await import('../../server/access/secret-file.ts')
-  const { Tokens } = await import('../../server/tokens/tokens.ts')
-  const before = existsSync(file) ? readSecretFile(file) : '{"tokens":[]}'
-  new Tokens(before)
-  const content = JSON.parse(before) as { tokens: object[] }
-  content.tokens.push(entry)
-  const text = `${JSON.stringify(content, null, 2)}\n`
-  try {
-    new Tokens(text)
-  } catch (error) {
-    throw skerryErrorFrom(error, 'OPTION_INVALID', 'token', entry.name, messageOf(error))
-  }
-  return text
+async function list({ tokenFile }: FileFlags): Promise<void> {
+  const { tokens = [] } = await readTokenFile(tokenFile)
+  const rows = tokens.map((token) => {
+    const { name, at = ['here'], place = '-', expires = 'never' } = token
+    return [name, at.join(), place, expires, rightsText(token)]
+  })
+  const lines = table([['NAME', 'AT', 'PLACE', 'EXPIRES', 'RIGHTS'], ...rows])
+  process.stdout.write(`${lines.join('\n')}\n`)
 }
 
-/** Replaces a file atomically, keeping owner and mode. The temporary file also locks out concurrent commands. */
-async function replace(file: string, text: () => Promise<string>): Promise<void> {
-  const target = existsSync(file) ? await realpath(file) : file
-  const draft = `${target}.lock`
-  const handle = await open(draft, 'wx', 0o600)
-  try {
-    await handle.writeFile(await text())
-    if (existsSync(target)) {
-      const { uid, gid, mode } = await stat(target)
-      await handle.chown(uid, gid)
-      await handle.chmod(mode)
-    }
-    await handle.sync()
-    await handle.close()
-    await rename(draft, target)
-  } catch (error) {
-    await handle.close()
-    await rm(draft)
-    throw error
-  }
-  await syncUpwards(dirname(target))
+function rightsText({ roles = [], rights = [] }: TokenRecord): string {
+  const own = rights.map(({ verbs, paths = ['**'] }) => `${verbs.join()} ${paths.join(' ')}`)
+  return [...roles.map((role) => `role ${role}`), ...own].join('; ')
+}
+
+async function remove(name: string, { tokenFile }: FileFlags): Promise<void> {
+  const { tokens = [], people = [] } = await editTokenFile(tokenFile, (file) => {
+    const kept = file.tokens?.filter((token) => token.name !== name)
+    if (kept !== undefined && kept.length < file.tokens!.length) return { ...file, tokens: kept }
+    const why = `it has no token of '${name}'; 'skerry token list' shows the names`
+    throw skerryError('TOKEN_FILE_UNCHANGED', tokenFile, why)
+  })
+  const removed = tokens.filter((token) => token.name === name)
+  const count = removed.length === 1 ? 'the token' : `${removed.length} tokens`
+  process.stderr.write(`Removed ${count} of '${name}' from ${tokenFile}.\n`)
+  const places = removed.flatMap(({ place }) => place ?? [])
+  const exposed = people
+    .filter(({ at }) => at?.some((pattern) => places.some((place) => reaches(pattern, place))))
+    .map((person) => person.name)
+  if (exposed.length > 0)
+    process.stderr.write(
+      `If its machine was stolen, give new passwords to: ${exposed.join(', ')}\n`,
+    )
 }

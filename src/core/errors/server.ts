@@ -32,6 +32,35 @@ export const serverErrors = {
     message: (name: string, verb: string, pattern: string) =>
       `'${excerpt(name)}' lacks the right to '${verb}' on '${excerpt(pattern)}'; use a token that has it`,
   },
+  SIGN_IN_REFUSED: {
+    status: 401,
+    message: (lacksList: boolean) =>
+      lacksList
+        ? "this node has yet to get its people from its leader; 'skerry status' says why"
+        : 'the name or the password is wrong, or that person does not sign in at this node',
+  },
+  SIGN_IN_DELAYED: {
+    status: 429,
+    message: (why: string, seconds: number) => `${why}; try again in ${seconds} s`,
+  },
+  SIGN_IN_LOCKED: {
+    status: 423,
+    message: (failures: number) =>
+      `${failures} wrong passwords in a row have locked this name here; ask for a new password`,
+  },
+  SIGN_IN_UNAVAILABLE: {
+    status: 404,
+    message: () => "nobody signs in at this node; give it 'tokenFile' or 'peopleFromLeader'",
+  },
+  PASSWORD_INVALID: {
+    status: 400,
+    message: (least: number, most: number) =>
+      `that is no password; use one line of ${least} to ${most} characters`,
+  },
+  TOKEN_FILE_UNCHANGED: {
+    status: 400,
+    message: (file: string, why: string) => `'${excerpt(file)}' was not changed: ${why}`,
+  },
   KEYS_UNAVAILABLE: {
     status: 503,
     message: (why: string) =>

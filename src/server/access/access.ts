@@ -30,6 +30,10 @@ export interface Principal {
   readonly expiresMs?: number | undefined
   /** The node ids under which this caller may open a replication link. Undefined allows any id. */
   readonly nodes?: readonly string[] | undefined
+  /** The place of the node that links with this token, such as `north/depot`. It gets the people of that place. */
+  readonly place?: string | undefined
+  /** True once the token or person is gone, or its rights have changed. Default: never. */
+  readonly isWithdrawn?: (() => boolean) | undefined
   /** True if the verb is allowed on every path that the pattern can match. */
   may(verb: Verb, pattern: string): boolean
   /** Lists the paths and globs on which `verb` is allowed. Present only on principals that come from a token. */

@@ -50,9 +50,12 @@ export function bodyText(body: Buffer | undefined): string {
 }
 
 /** Makes the routes of a scope ignore the content type: every body is checked as JSON and stored verbatim. */
-export function readBodiesAsJson(app: FastifyInstance): void {
+export function readBodiesAsJson(
+  app: FastifyInstance,
+  limitBytes = app.initialConfig.bodyLimit!,
+): void {
   app.removeAllContentTypeParsers()
-  const reader = bodyReader(app.initialConfig.bodyLimit!)
+  const reader = bodyReader(limitBytes)
   // Registering the usual type by name gives Fastify a fast lookup.
   for (const type of ['application/json', '*']) app.addContentTypeParser(type, reader)
 }

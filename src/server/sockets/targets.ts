@@ -105,7 +105,7 @@ export class SocketTargets {
 /** Returns the replication rights and permitted node ids of a caller; undefined if it is not authenticated. */
 function holderOf(principal: Principal): TokenHolder | undefined {
   if (!principal.authenticated) return undefined
-  return { rights: peerRights(principal), nodes: principal.nodes }
+  return { rights: peerRights(principal), nodes: principal.nodes, place: principal.place }
 }
 
 /** Returns the paths and globs that a peer may read and write. Undefined for an unrestricted administrator. */

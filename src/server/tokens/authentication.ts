@@ -20,6 +20,19 @@ import { Tokens } from './tokens.ts'
 import { WatchedFiles } from '../access/watch.ts'
 import type { Store } from '../../store/store.ts'
 
+/** Tokens that come from neither the token file nor an identity provider: those of the leader, and of sign-ins. */
+export interface TokenSource {
+  listed(token: string): Principal | undefined
+  /**
+   * Returns undefined for a JWT of another kind.
+   * @throws SKERRY_UNAUTHENTICATED
+   */
+  signed(token: string): Principal | Promise<Principal> | undefined
+  /** Called after the token file was read again. */
+  reloaded(): void
+  fault(): string | undefined
+}
+
 /** Authenticates requests by their bearer token. */
 export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #options: ResolvedOptions
@@ -27,11 +40,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** The client WebSockets and replication links that were authenticated with a token. */
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
-  /**
-   * Maps each principal that borrows the anonymous rights to the anonymous principal that it borrowed them from. When
-   * those rights change, this shows whose sessions must end.
-   */
-  readonly #anonymousOf = new WeakMap<Principal, Principal>()
+  #more: TokenSource | undefined
 
   constructor(options: ResolvedOptions, env: Env) {
     const { tokenFile, jwt, logger = silent } = options
@@ -44,7 +53,21 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   override get fault(): string | undefined {
-    return super.fault ?? this.#jwt?.fault
+    return super.fault ?? this.#jwt?.fault ?? this.#more?.fault()
+  }
+
+  /** The tokens and people of the token file; undefined without one. */
+  get file(): Tokens | undefined {
+    return this.#tokens
+  }
+
+  extend(source: TokenSource): void {
+    this.#more = source
+  }
+
+  /** Ends the sockets, links and answers of callers who are gone, or whose rights have changed. */
+  endWithdrawn(): void {
+    this.#sessions.withdraw((principal) => !principal.isWithdrawn?.())
   }
 
   override close(): void {
@@ -81,7 +104,9 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     const hasAll = VERBS.every((verb) => {
       return principal.paths?.(verb).every((path) => next.may(verb, path)) === true
     })
-    const isSame = next.name === principal.name && String(next.nodes) === String(principal.nodes)
+    const isSame = (['name', 'nodes', 'place'] as const).every(
+      (member) => String(next[member]) === String(principal[member]),
+    )
     if (next.authenticated && isSame && hasAll) return next
     throw skerryError(
       'UNAUTHENTICATED',
@@ -96,11 +121,13 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       if (anonymous !== undefined) return anonymous
       throw skerryError('UNAUTHENTICATED', 'it brings none')
     }
-    const principal = this.#tokens?.principalOf(token)
+    const own = this.#tokens?.principalOf(token)
+    const principal = own ?? this.#more?.listed(token)
     const { expiresMs = Infinity } = principal ?? {}
-    if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS)) return principal
-    if (this.#jwt !== undefined && isJwt(token)) {
-      const found = this.#jwt.principalOf(token)
+    if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS))
+      return own ?? this.#withAnonymousRights(principal)
+    const found = isJwt(token) && (this.#more?.signed(token) ?? this.#jwt?.principalOf(token))
+    if (found) {
       return found instanceof Promise
         ? found.then(
             (holder) => this.#withAnonymousRights(holder),
@@ -116,13 +143,22 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   #withAnonymousRights(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder
-    const { name, authenticated, expiresMs, nodes } = holder
+    const { name, authenticated, expiresMs, nodes, place } = holder
     const may: Principal['may'] = (...asked) => holder.may(...asked) || anonymous.may(...asked)
     const paths: Principal['paths'] = (verb) =>
       [holder, anonymous].flatMap((one) => one.paths!(verb))
-    const both = { name, authenticated, anonymous: false, expiresMs, nodes, may, paths }
-    this.#anonymousOf.set(both, anonymous)
-    return both
+    const isWithdrawn = () => [holder, anonymous].some((one) => one.isWithdrawn?.())
+    return {
+      name,
+      authenticated,
+      anonymous: false,
+      expiresMs,
+      nodes,
+      place,
+      may,
+      paths,
+      isWithdrawn,
+    }
   }
 
   /**
@@ -137,9 +173,8 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
       if (anonymous.may(...asked)) return true
       throw error
     }
-    const visitor = { name: anonymous.name, authenticated: false, anonymous: true, may }
-    this.#anonymousOf.set(visitor, anonymous)
-    return visitor
+    const { name, isWithdrawn } = anonymous
+    return { name, authenticated: false, anonymous: true, may, isWithdrawn }
   }
 
   protected async load(): Promise<void> {
@@ -164,13 +199,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   protected override async reload(): Promise<void> {
-    const before = this.#tokens
     await super.reload()
     // Check the sessions even after a failure: the token file may have loaded, and only the JWT keys not.
-    this.#sessions.withdraw((one) => {
-      const known = this.#anonymousOf.get(one) ?? one
-      return !before?.has(known) || this.#tokens!.has(known)
-    })
+    this.endWithdrawn()
+    this.#more?.reloaded()
   }
 }
 

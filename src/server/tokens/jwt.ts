@@ -1,5 +1,4 @@
 import { Ajv } from 'ajv'
-import { hash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import {
   createLocalJWKSet,
@@ -9,13 +8,14 @@ import {
   type JWTPayload,
   type JWTVerifyGetKey,
 } from 'jose'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import type { Principal } from '../access/access.ts'
 import type { Logger } from '../log.ts'
 import { isKeyFile, type JwtOptions } from './table.ts'
 import { RemoteKeys } from './jwks.ts'
-import { Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
+import { VerifiedTokens } from './verified.ts'
+import { assertPlace, Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
 import { decodedText } from '../access/secret-file.ts'
 import type { Store } from '../../store/store.ts'
 
@@ -25,24 +25,18 @@ const DEFAULT_RIGHTS_CLAIM = 'skerry'
 /** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-/** The time for which a verified token is accepted without checking its signature again. */
-const CACHE_MS = 60_000
-
-const MAX_CACHED_TOKENS = 10_000
-
 const validRights = new Ajv().compile<readonly Right[]>(rightsSchema)
 
 /** Verifies JSON Web Tokens, and reads their holder and rights. */
 export class Jwt {
   readonly #options: JwtOptions
-  readonly #env: Env
-  readonly #cache = new Map<string, { principal: Principal; untilMs: number }>()
+  readonly #cache: VerifiedTokens
   readonly #remote: RemoteKeys | undefined
   #keys: JWTVerifyGetKey | undefined
 
   constructor(options: JwtOptions, env: Env, logger: Logger) {
     this.#options = options
-    this.#env = env
+    this.#cache = new VerifiedTokens(env, (token, nowMs) => this.#verify(token, nowMs))
     const { jwks } = options
     if (isKeyFile(jwks)) return
     this.#remote = new RemoteKeys(jwks, env, logger, () => this.#cache.clear())
@@ -82,28 +76,10 @@ export class Jwt {
    * @throws SKERRY_KEYS_UNAVAILABLE if the keys can't be fetched
    */
   principalOf(token: string): Principal | Promise<Principal> {
-    const nowMs = Number(this.#env.now() / NS_PER_MS)
-    const digest = hash('sha256', token, 'base64url')
-    const known = this.#cache.get(digest)
-    if (known !== undefined && known.untilMs > nowMs) return known.principal
-    return this.#verify(token, nowMs).then(({ principal, expiresMs }) => {
-      this.#remember(digest, principal, Math.min(expiresMs, nowMs + CACHE_MS))
-      return principal
-    })
+    return this.#cache.principalOf(token)
   }
 
-  #remember(digest: string, principal: Principal, untilMs: number): void {
-    this.#cache.delete(digest)
-    this.#cache.set(digest, { principal, untilMs })
-    if (this.#cache.size <= MAX_CACHED_TOKENS) return
-    const [oldest] = this.#cache.keys()
-    this.#cache.delete(oldest!)
-  }
-
-  async #verify(
-    token: string,
-    nowMs: number,
-  ): Promise<{ principal: Principal; expiresMs: number }> {
+  async #verify(token: string, nowMs: number): Promise<Principal> {
     const { issuer, audience, algorithms = DEFAULT_ALGORITHMS, rightsClaim } = this.#options
     const { payload } = await jwtVerify(token, this.#keys!, {
       issuer,
@@ -115,14 +91,13 @@ export class Jwt {
     }).catch((error: unknown) => {
       throw refusalOf(error)
     })
-    const expiresMs = payload.exp! * 1000
-    const principal = holderOf(payload, rightsClaim ?? DEFAULT_RIGHTS_CLAIM)
-    return { principal, expiresMs }
+    return holderOf(payload, rightsClaim ?? DEFAULT_RIGHTS_CLAIM)
   }
 }
 
 /** The suffix of the JWT claim that lists node ids: rights are in `skerry`, for example, and ids in `skerry_nodes`. */
 const NODES = '_nodes'
+const PLACE = '_place'
 
 const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)
 
@@ -136,8 +111,9 @@ function holderOf(payload: JWTPayload, claim: string): Principal {
     throw skerryError('UNAUTHENTICATED', `its claim '${claim}${NODES}' is not a list of node ids`)
   }
   try {
-    const subject = payload.sub!
-    return new Holder(subject, rights, { expiresMs: payload.exp! * 1000, subject, nodes })
+    const [subject, place] = [payload.sub!, payload[claim + PLACE]]
+    if (place !== undefined) assertPlace(place)
+    return new Holder(subject, rights, { expiresMs: payload.exp! * 1000, subject, nodes, place })
   } catch (error) {
     throw skerryErrorFrom(error, 'UNAUTHENTICATED', messageOf(error))
   }

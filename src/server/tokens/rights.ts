@@ -36,7 +36,13 @@ const MAX_NODES = 256
 /** JSON Schema of the ids of the nodes that may link with a token. */
 export const nodesSchema = { type: 'array', maxItems: MAX_NODES, items: { type: 'string' } }
 
-interface HolderOptions extends Pick<Principal, 'expiresMs' | 'nodes'> {
+/** @throws Error if the text can't be the place of a node */
+export function assertPlace(place: unknown): asserts place is string {
+  const fault = typeof place === 'string' ? pathFault(place) : 'it is no text'
+  if (fault !== undefined) throw new Error(`'place' must be like north/depot: ${fault}`)
+}
+
+interface HolderOptions extends Pick<Principal, 'expiresMs' | 'nodes' | 'place' | 'isWithdrawn'> {
   readonly anonymous?: boolean
   /** The user id that replaces `{sub}` in the paths of rights. If absent, paths with `{sub}` grant nothing. */
   readonly subject?: string
@@ -49,6 +55,8 @@ export class Holder implements Principal {
   readonly anonymous: boolean
   readonly expiresMs: number | undefined
   readonly nodes: readonly string[] | undefined
+  readonly place: string | undefined
+  readonly isWithdrawn: (() => boolean) | undefined
   readonly #paths: Readonly<Record<Verb, readonly string[]>>
 
   /**
@@ -58,9 +66,11 @@ export class Holder implements Principal {
   constructor(
     name: string,
     rights: readonly Right[],
-    { anonymous = false, expiresMs, nodes, subject }: HolderOptions = {},
+    { anonymous = false, expiresMs, nodes, place, isWithdrawn, subject }: HolderOptions = {},
   ) {
     this.nodes = nodes
+    this.place = place
+    this.isWithdrawn = isWithdrawn
     this.expiresMs = expiresMs
     this.name = name
     this.authenticated = !anonymous

@@ -4,6 +4,8 @@ import type { Open, Principal } from '../access/access.ts'
 /** The interval between checks for expired tokens of streaming HTTP responses. */
 const LOOK_MS = 5_000
 
+const WITHDRAWN = 'the token was withdrawn, or its rights have changed'
+
 /** A client or peer connection that was authenticated by a token. */
 export interface Tracked {
   /** The user or node identified by the connection's current token. */
@@ -34,6 +36,8 @@ export class Sessions {
   begin(principal: Principal, end: (reason: string) => void): Tracked {
     const open = { principal, end }
     this.#open.add(open)
+    // The rights may have changed while the token was checked.
+    if (principal.isWithdrawn?.()) end(WITHDRAWN)
     let cancel = this.#expire(open)
     return {
       get principal() {
@@ -73,7 +77,7 @@ export class Sessions {
   /** Ends the sessions whose tokens were revoked or changed. `holds` returns true for a still valid identity. */
   withdraw(holds: (principal: Principal) => boolean): void {
     for (const { principal, end } of [...this.#open, ...this.#answers()]) {
-      if (!holds(principal)) end('the token was withdrawn, or its rights have changed')
+      if (!holds(principal)) end(WITHDRAWN)
     }
   }
 

@@ -17,7 +17,7 @@ export interface JwtOptions {
   /**
    * The name of the JWT claim that lists the holder's rights, in the format of token files. Default `skerry`. A second
    * claim, named with the suffix `_nodes`, lists the node ids that may replicate with the token. Without that claim,
-   * any node may.
+   * any node may. A third, with the suffix `_place`, names the place of that node.
    */
   readonly rightsClaim?: string
 }
@@ -56,7 +56,7 @@ const jwt = {
 export const tokenOptions = group('Access', {
   tokenFile: {
     kind: file,
-    text: '[Tokens](access.md) and what each may do. Read again when it changes.',
+    text: '[Tokens](access.md), [people](people.md), and what each may do. Read again when it changes.',
   },
   tokenGraceMs: {
     kind: whole('<ms>', 0, 7 * DAY_MS),

@@ -5,7 +5,7 @@ import { type Crc32, withChecksum } from './checksum.ts'
 import type { Engine, EngineItem } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { itemOf } from '../items.ts'
-import { prefixRange } from '../layout.ts'
+import { noteKey, prefixRange, SECRET_NOTES } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 // A backup is a snapshot of an engine, in frames: a big-endian length of four bytes, a checksum, and a MessagePack tuple of
@@ -13,6 +13,8 @@ import type { StoreEngine } from '../store-engine.ts'
 // is noticed. A node's backup is several of these, after a frame with their names.
 
 const FRAME_BYTES = 256 * 1024
+
+const SECRET_KEYS = noteKey(SECRET_NOTES)
 
 export const LENGTH_BYTES = 4
 
@@ -37,6 +39,7 @@ export async function* backupBytes(
   const held = engine.walk?.({ by: 'path', pattern: EVERYTHING, damaged })
   for await (const chunk of itemsOf(held ?? [], records)) {
     for (const [key, value] of chunk) {
+      if (key.startsWith(SECRET_KEYS)) continue
       // Close a frame only when another pair follows. So the last frame is never empty, and can carry damaged keys.
       if (bytes >= FRAME_BYTES) yield close()
       pairs.push([key, value])

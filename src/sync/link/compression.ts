@@ -19,6 +19,7 @@ const COMPRESSIBLE = new Set<Message['kind']>([
   'part',
   'reports',
   'receipts',
+  'people',
 ])
 
 /** Raw DEFLATE (RFC 1951) with a preset dictionary, as supplied by the platform. */

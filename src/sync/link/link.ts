@@ -57,6 +57,8 @@ export interface TokenHolder {
   readonly rights?: PeerRights | undefined
   /** The ids that the peer may have. Default: any. */
   readonly nodes?: readonly string[] | undefined
+  /** The place whose people the peer may get. Default: none. */
+  readonly place?: string | undefined
 }
 
 /** Describes a new connection: which side opened it, and what this node offers to replicate over it. */
@@ -131,6 +133,11 @@ export class Link {
   /** True if the peer's token restricts it: the peer replicates only some paths, and can't speak for other nodes. */
   get restricted(): boolean {
     return this.#token.rights !== undefined
+  }
+
+  /** The place whose people the peer may get. It is `**` for a peer with the cluster secret, which may be anywhere. */
+  get place(): string | undefined {
+    return this.#token.place
   }
 
   /** The peer's clock minus this node's, in nanoseconds; undefined before it was measured. */

@@ -19,6 +19,7 @@ export const OLDEST_PROTOCOL = 1
  * - `files`: nodes send each other the files that entries refer to
  * - `ledgers`: entries have the members of data format 5, and streams send only the tails of ledgers
  * - `inquiries`: nodes answer at once how they are, and what only they have
+ * - `people`: a leader hands a follower that asks the people of its place
  */
 export const FEATURES = [
   'withheld',
@@ -30,6 +31,7 @@ export const FEATURES = [
   'ledgers',
   'files',
   'inquiries',
+  'people',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
@@ -377,8 +379,32 @@ export interface InquiryAnswer {
   readonly onlyHere: string
 }
 
+/** A follower's report to its leader on the list of people that it has. Requires the `people` extension. */
+export interface PeopleHeld {
+  readonly kind: 'people-held'
+  /** The SHA-256 of its list; empty if it has none. */
+  readonly digest: string
+  /** False if no list may travel on this link. */
+  readonly wants: boolean
+  /** The reason why it takes no list, or did not take the last one. */
+  readonly fault: string | undefined
+}
+
+/** A leader's answer to {@link PeopleHeld}. It sends another whenever the list changes, or begins or ceases to age. */
+export interface PeopleOffer {
+  readonly kind: 'people'
+  /** The SHA-256 of the list that the follower should have; empty if the leader has none. */
+  readonly digest: string
+  /** That list as JSON, unless the follower has it. */
+  readonly list: string | undefined
+  /** Set while the leader is itself cut off from the office: the time since its list was known to be the newest. */
+  readonly ageMs: number | undefined
+  /** The reason why the follower gets no list, or an empty one. */
+  readonly fault: string | undefined
+}
+
 /** A message that a feature handles. */
-export type FeatureMessage = ReceiptList | FileMessage
+export type FeatureMessage = ReceiptList | FileMessage | PeopleHeld | PeopleOffer
 
 export interface Deflated {
   readonly kind: 'deflated'
@@ -405,6 +431,8 @@ const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
   'inquiry-answer',
   'receipts',
   'files',
+  'people-held',
+  'people',
 ])
 
 export function isNodeMessage(message: Message): message is NodeMessage {

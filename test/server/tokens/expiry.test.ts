@@ -41,11 +41,12 @@ test.each([
   [{ name: 'eve' }, false],
   [{ rights: [] }, false],
   [{ nodes: ['shop'] }, false],
+  [{ place: 'north' }, false],
   [{ expires: '2030-01-01T00:00:00Z' }, false],
 ])('a token that changes by %j keeps its sessions: %s', (change, isKept) => {
   const before = new Tokens(fileOf(ada))
-  const after = new Tokens(fileOf({ ...ada, ...change }), before)
-  expect(after.has(before.principalOf(ada.token)!)).toBe(isKept)
+  new Tokens(fileOf({ ...ada, ...change }), before)
+  expect(before.principalOf(ada.token)!.isWithdrawn!()).toBe(!isKept)
 })
 
 test('a digest may be written in capitals', () => {
@@ -59,7 +60,7 @@ test('a token ends at the time of its file, which must exist', () => {
     new Tokens(fileOf({ ...ada, expires })).principalOf(ada.token)!.expiresMs
   expect(endOf('2030-01-31T18:00+01:00')).toBe(Date.UTC(2030, 0, 31, 17))
   expect(endOf('2030-01-31')).toBe(new Date(2030, 0, 31).getTime())
-  expect(() => endOf('2030-13-01')).toThrow("'expires' of 'ada'")
+  expect(() => endOf('2030-13-01')).toThrow("the token 'ada' (/tokens/0): 'expires' is no time")
 })
 
 test.each([

@@ -42,6 +42,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /openapi.json': [ALL],
   'GET /_skerry/dashboard/:file': [ALL],
   'GET /_skerry/worker.js': [ALL],
+  'POST /_skerry/sign-in': [ALL],
   'GET /metrics': [MONITORS],
   'GET /_skerry/status': [MONITORS],
   'GET /*': [READERS],

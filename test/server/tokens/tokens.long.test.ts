@@ -6,7 +6,6 @@ import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { createServer } from '../../../src/index.ts'
 import { readSecretFile } from '../../../src/server/access/secret-file.ts'
-import { tokenFileSchema } from '../../../src/server/tokens/tokens.ts'
 import { readSecrets } from '../../../src/sync/trust/secrets.ts'
 import { read } from '../../repo/sources.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
@@ -260,7 +259,7 @@ test.each([
   ['no token', { tokens: [{ name: 'a', rights: [] }] }, /\/tokens\/0/],
   ['an unknown verb', { tokens: [], anonymous: [{ verbs: ['fly'] }] }, /\/anonymous\/0\/verbs\/0/],
   ['a path that is none', { tokens: [], anonymous: [{ verbs: [], paths: ['a//b'] }] }, /a\/\/b/],
-  ['an unknown member', { tokens: [], users: [] }, /additional/],
+  ['an unknown member', { tokens: [], users: [] }, /unknown member 'users'/],
   ['one token twice', { tokens: [file.tokens[0], file.tokens[0]] }, /there already/],
 ])('a token file with %s is refused, and nothing is begun', async (_name, content, said) => {
   const path = `${await directory()}/tokens.json`
@@ -300,7 +299,7 @@ test('an open route may begin with a parameter', async () => {
   await server.close()
 })
 
-test('docs/token-file.schema.json is the schema that token files are checked against', () => {
-  expect(JSON.parse(read('docs/token-file.schema.json'))).toEqual(tokenFileSchema)
+test('the published schema of token files takes a valid one', () => {
+  const tokenFileSchema = JSON.parse(read('docs/token-file.schema.json')) as object
   expect(new Ajv({ strictRequired: false }).validate(tokenFileSchema, file)).toBe(true)
 })

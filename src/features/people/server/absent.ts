@@ -1,0 +1,21 @@
+import { skerryError } from '../../../core/errors.ts'
+import type { BuiltInFeature } from '../../../server/feature.ts'
+import type { SyncExtension } from '../../../sync/sync.ts'
+import { NO_LIST } from '../handout.ts'
+import { operations, signInRoute } from './route.ts'
+
+const REFUSING: SyncExtension = {
+  opened: async () => undefined,
+  async receive({ wire }, message) {
+    if (message.kind === 'people-held' && message.wants)
+      wire.send({ kind: 'people', digest: '', list: undefined, ageMs: undefined, fault: NO_LIST })
+  },
+}
+
+/** Tells those who sign in at a node without tokens, or ask it for people, that it has none. */
+export const withoutPeople: BuiltInFeature = {
+  name: 'people',
+  operations,
+  attach: ({ links }) => void links.extend(() => REFUSING),
+  routes: (app) => signInRoute(app, () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))),
+}

@@ -1,0 +1,40 @@
+import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import { silent } from '../../../server/log.ts'
+import { Guesses } from '../guesses.ts'
+import { Lists } from './lists.ts'
+import { Passwords } from './passwords.ts'
+import { operations, signInRoute } from './route.ts'
+import { Signer } from './signer.ts'
+
+/** Adds sign-in, and the lists of people that go from leader to follower, to a node with tokens. */
+export async function peopleFeature(context: NodeContext): Promise<BuiltInFeature> {
+  const lists = new Lists(context)
+  const { people, failed } = lists
+  const { store, env, options } = context
+  const signer = new Signer(context, people, failed)
+  const guesses = new Guesses(store, env)
+  const passwords = new Passwords(people, guesses, options.logger ?? silent)
+  // A damaged note must not keep the node from starting: the leader sends the list again, and people sign in again.
+  await Promise.all([lists, signer, guesses].map((part) => part.load().catch(failed)))
+  lists.authentication.extend({
+    listed: (token) => people.principalOf(token),
+    signed: (token) => signer.principalOf(token),
+    reloaded: () => lists.fileChanged(),
+    fault: () => lists.fault,
+  })
+  return {
+    name: 'people',
+    operations,
+    attach: ({ links }) => lists.attach(links),
+    routes: (app) => signInRoute(app, async (asked) => signer.sign(await passwords.check(asked))),
+    statusFields() {
+      const { count } = people
+      const { list, followers } = lists.status()
+      if (count + followers.length === 0 && list === undefined) return {}
+      const locked = guesses.locked((name) => people.named(name)?.password)
+      return { people: { count, locked, followers, ...(list && { list }) } }
+    },
+    start: () => lists.start(),
+    stop: () => lists.stop(),
+  }
+}

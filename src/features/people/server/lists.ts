@@ -1,0 +1,132 @@
+import { NS_PER_MS } from '../../../core/env.ts'
+import { PeriodicTask } from '../../../core/periodic-task.ts'
+import { httpUrl } from '../../../core/address.ts'
+import { isLoopback } from '../../../server/access/host.ts'
+import type { NodeContext } from '../../../server/feature.ts'
+import type { Links } from '../../../server/links/links.ts'
+import { withoutBrackets } from '../../../server/options/addresses.ts'
+import type { Authentication } from '../../../server/tokens/authentication.ts'
+import type { TokenFile } from '../../../server/tokens/schema.ts'
+import { Handout } from '../handout.ts'
+import { HeldList } from '../held-list.ts'
+import { noted, noteOf } from '../notes.ts'
+import type { PeopleStatus } from '../status.ts'
+import { Receiver } from '../receiver.ts'
+import { People } from './people.ts'
+
+/** The interval at which the ages of lists are saved. After a crash, they look older by this much at most. */
+const SAVE_INTERVAL_MS = 600_000
+
+/** The interval at which the servers of a shared store read the notes of the one that has the links. */
+const POLL_INTERVAL_MS = 1000
+
+/** The note with the digest of the token file of the server that has the links. */
+const FILE_NOTE = 'people/file'
+
+const FILE_DIFFERS =
+  'the token file differs from that of the server that has the links; give all servers the same'
+
+/** Keeps the people of a node in step with its leader, its followers, and the other servers of its store. */
+export class Lists {
+  readonly authentication: Authentication
+  readonly people: People
+  fault: string | undefined
+  readonly #context: NodeContext
+  readonly #held: HeldList | undefined
+  readonly #saving: PeriodicTask
+  readonly #polling: PeriodicTask
+  #links: Links | undefined
+  #handout: Handout | undefined
+  #receiver: Receiver | undefined
+  #fileDigest = ''
+
+  constructor(context: NodeContext) {
+    const { store, env, options, accessControl } = context
+    this.#context = context
+    this.authentication = accessControl.tokens as Authentication
+    this.people = new People(this.authentication, env.hash, options.peopleFromLeader)
+    if (options.peopleFromLeader)
+      this.#held = new HeldList(store, env.hash, (text) => this.people.apply(text))
+    this.#saving = new PeriodicTask(env, SAVE_INTERVAL_MS, () => this.#save().catch(this.failed))
+    // A store that is out of reach is reported by the status, and the next poll tries again.
+    this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
+      if (store.available !== false) await this.#poll().catch(this.failed)
+    })
+    this.fileChanged()
+  }
+
+  readonly failed = (err: unknown): void =>
+    this.#context.options.logger?.warn({ err }, 'what is kept of people was not read or saved')
+
+  async load(): Promise<void> {
+    await this.#held?.load()
+  }
+
+  attach(links: Links): void {
+    const { failed, people } = this
+    const held = this.#held
+    this.#links = links
+    const asOfMs = () => (this.#receiver?.isCurrent ? undefined : held?.asOfMs)
+    const source = { parts: () => people.parts, asOfMs, failed }
+    links.extend((sync) => (this.#handout = new Handout(sync.context, source)))
+    if (held === undefined) return
+    const isSealed = this.#context.accessControl.secrets !== undefined
+    const isPrivate = (url: string) => isSealed || isTlsOrLoopback(url)
+    const host = { held, isPrivate, failed, changed: () => this.#tellFollowers() }
+    links.extend((sync) => (this.#receiver = new Receiver(sync, host)))
+  }
+
+  async start(): Promise<void> {
+    if (this.#context.store.lead !== undefined) void this.#polling.wake()
+    await this.#saving.wake()
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#saving.stop(), this.#polling.stop()])
+  }
+
+  fileChanged(): void {
+    const { env, options } = this.#context
+    const file: TokenFile = this.authentication.file?.file ?? {}
+    const { people = [], tokens = [] } = file
+    const travels = [...people, ...tokens].some(({ at }) => at !== undefined)
+    this.#fileDigest = travels || people.length > 0 ? env.hash(JSON.stringify(file)) : ''
+    if (travels && options.peopleFromLeader) {
+      const why = "this node passes on the people of its leader, so records with 'at' count nowhere"
+      options.logger?.warn({ file: options.tokenFile }, why)
+    }
+    this.#tellFollowers()
+  }
+
+  status(): Pick<PeopleStatus, 'list' | 'followers'> {
+    const { followers } = this.#handout!
+    if (this.#receiver === undefined) return { followers }
+    const { isCurrent: current, fault } = this.#receiver
+    const asOfMs = current ? Number(this.#context.env.now() / NS_PER_MS) : this.#held!.asOfMs
+    return { followers, list: { place: this.people.place, asOfMs, current, fault } }
+  }
+
+  #tellFollowers(): void {
+    this.#handout?.changed().catch(this.failed)
+  }
+
+  async #save(): Promise<void> {
+    if (this.#links!.running) await Promise.all([this.#handout!.save(), this.#receiver?.save()])
+  }
+
+  /** Shared stores don't announce notes, so each server reads them. */
+  async #poll(): Promise<void> {
+    const { store } = this.#context
+    const differs = ((await noted<string>(store, FILE_NOTE)) ?? '') !== this.#fileDigest
+    const { running } = this.#links!
+    this.fault = differs && !running ? FILE_DIFFERS : undefined
+    if (!running) return this.load()
+    await this.#handout!.load()
+    if (differs) await store.saveNotes([noteOf(FILE_NOTE, this.#fileDigest)])
+  }
+}
+
+export function isTlsOrLoopback(address: string): boolean {
+  const { protocol, hostname } = new URL(httpUrl(address)!)
+  return protocol === 'https:' || isLoopback(withoutBrackets(hostname))
+}

@@ -1,0 +1,94 @@
+import type { Env } from '../../../core/env.ts'
+import type { Principal } from '../../../server/access/access.ts'
+import type { Authentication } from '../../../server/tokens/authentication.ts'
+import type { TokenFile } from '../../../server/tokens/schema.ts'
+import {
+  checkTokenFile,
+  digestOf,
+  expiryMs,
+  foldedName,
+} from '../../../server/tokens/token-file.ts'
+import { type Person, Tokens } from '../../../server/tokens/tokens.ts'
+import { Parts } from '../places.ts'
+
+/** The people of a node: those of its own token file, and those of its leader's list. */
+export class People {
+  /** The place that the leader has given to this node. */
+  place: string | undefined
+  readonly #authentication: Authentication
+  readonly #hash: Env['hash']
+  readonly #isFollower: boolean
+  #received: Tokens | undefined
+  #parts: { readonly of: Tokens; readonly parts: Parts } | undefined
+
+  /** @param isFollower true if the node takes people from its leader */
+  constructor(authentication: Authentication, hash: Env['hash'], isFollower: boolean) {
+    this.#authentication = authentication
+    this.#hash = hash
+    this.#isFollower = isFollower
+  }
+
+  get count(): number {
+    const own = this.#authentication.file?.people
+    const received = [...(this.#received?.people.keys() ?? [])].filter((name) => !own?.has(name))
+    return (own?.size ?? 0) + received.length
+  }
+
+  /** True if the node takes people from its leader, and has no list yet. */
+  get lacksList(): boolean {
+    return this.#isFollower && this.#received === undefined
+  }
+
+  /** Any one of the people; undefined if there are none. */
+  get somebody(): Person | undefined {
+    const [received] = this.#received?.people.values() ?? []
+    const [own] = this.#authentication.file?.people.values() ?? []
+    return received ?? own
+  }
+
+  /** Finds a person. The node's own file comes first. */
+  named(name: string): Person | undefined {
+    const key = foldedName(name)
+    return this.#authentication.file?.people.get(key) ?? this.#received?.people.get(key)
+  }
+
+  /** Looks up a token in the leader's list. */
+  principalOf(token: string): Principal | undefined {
+    return this.#received?.principalOf(token)
+  }
+
+  /**
+   * Puts the leader's list into effect, and ends the sockets of those who have lost rights.
+   * @throws Error if the list is invalid; the old one then stays
+   */
+  apply(text: string): void {
+    const { place, ...list } = JSON.parse(text) as { place?: unknown }
+    const file = checkTokenFile(list)
+    this.place = typeof place === 'string' ? place : undefined
+    const { roles = {}, tokens = [], people = [] } = this.place === undefined ? {} : file
+    this.#received = new Tokens({ roles, tokens, people }, this.#received, this.place)
+    this.#authentication.endWithdrawn()
+  }
+
+  /** What this node hands to its followers: its leader's list if it takes one, and otherwise its own file. */
+  get parts(): Parts | undefined {
+    const of = this.#isFollower ? this.#received : this.#authentication.file
+    if (of === undefined) return undefined
+    if (this.#parts?.of !== of)
+      this.#parts = { of, parts: new Parts(forTravel(of.file), this.#hash) }
+    return this.#parts.parts
+  }
+}
+
+/** Replaces tokens by their hashes, and dates by times that mean the same in every time zone. */
+function forTravel({ roles = {}, people = [], tokens = [] }: TokenFile): TokenFile {
+  const hashed = tokens
+    .filter(({ at }) => at !== undefined)
+    .map((record) => ({
+      ...record,
+      token: undefined,
+      sha256: digestOf(record),
+      expires: record.expires && new Date(expiryMs(record.expires)).toISOString(),
+    }))
+  return { roles, people, tokens: hashed }
+}

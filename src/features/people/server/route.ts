@@ -1,0 +1,65 @@
+import type { FastifyInstance } from 'fastify'
+import { skerryError } from '../../../core/errors.ts'
+import { addressOf } from '../../../server/access/client.ts'
+import type { BuiltInFeature } from '../../../server/feature.ts'
+import { JSON_BODY } from '../../../server/operation.ts'
+import { bodyText, readBodiesAsJson } from '../../../server/rest/body.ts'
+
+/** Anybody may call this route, so it reads little. The longest name and password fit, also in escapes. */
+const MAX_BODY_BYTES = 8192
+
+export const operations: NonNullable<BuiltInFeature['operations']> = {
+  'POST /_skerry/sign-in': {
+    summary: 'Gives a token for this node to the person with this `name` and `password`.',
+    body: JSON_BODY,
+    answers: {
+      200: {
+        type: 'object',
+        required: ['token', 'expires'],
+        properties: { token: { type: 'string' }, expires: { type: 'string' } },
+      },
+    },
+    errors: [401, 404, 408, 413, 415, 423, 429],
+  },
+}
+
+export interface SignInRequest {
+  readonly name: string
+  readonly password: string
+  readonly address: string
+  isAbandoned(): boolean
+  /** Tells the caller when to try again. */
+  retryAfter(seconds: number): void
+}
+
+export function signInRoute(
+  app: FastifyInstance,
+  signIn: (request: SignInRequest) => Promise<{ token: string; expires: string }>,
+): void {
+  readBodiesAsJson(app, MAX_BODY_BYTES)
+  const options = { config: { access: 'nothing' as const }, bodyLimit: MAX_BODY_BYTES }
+  app.post('/_skerry/sign-in', options, async ({ body, ip }, reply) => {
+    void reply.header('cache-control', 'no-store')
+    return signIn({
+      ...credentialsIn(bodyText(body as Buffer | undefined)),
+      address: addressOf(ip),
+      isAbandoned: () => reply.raw.destroyed,
+      retryAfter: (seconds) => void reply.header('retry-after', seconds),
+    })
+  })
+}
+
+function credentialsIn(text: string): { name: string; password: string } {
+  const invalid = () =>
+    skerryError('REQUEST_INVALID', "send a JSON object with the texts 'name' and 'password'")
+  let given: { name?: unknown; password?: unknown } | null
+  try {
+    given = JSON.parse(text) as typeof given
+  } catch {
+    // The message of JSON.parse would quote the password.
+    throw invalid()
+  }
+  const { name, password } = given ?? {}
+  if (typeof name !== 'string' || typeof password !== 'string') throw invalid()
+  return { name, password }
+}

@@ -1,0 +1,129 @@
+import { PASSWORD_HASH } from './password.ts'
+import { nodesSchema, type Right, rightsSchema } from './rights.ts'
+
+const MAX_TOKENS = 10_000
+const MAX_PEOPLE = 50_000
+const MAX_ROLES = 1000
+
+/** The most roles, and the most places, of one person or token. */
+const MAX_LISTED = 256
+
+/** Minimum length of an access token, since shorter ones could be guessed. */
+export const MIN_TOKEN_LENGTH = 16
+
+const name = { type: 'string', minLength: 1, maxLength: 128 }
+const texts = { type: 'array', minItems: 1, maxItems: MAX_LISTED, items: { type: 'string' } }
+const roles = { description: 'names of the roles whose rights it has', ...texts }
+const at = {
+  description:
+    'the places where it counts, such as north/*; by default only at the node that reads this file',
+  ...texts,
+}
+
+/** JSON Schema of a token file; `docs/token-file.schema.json` is its published copy. */
+export const tokenFileSchema = {
+  $schema: 'http://json-schema.org/draft-07/schema#',
+  title: 'Tokens and people of a Skerry node',
+  type: 'object',
+  additionalProperties: false,
+  properties: {
+    $schema: { type: 'string' },
+    roles: {
+      description: 'lists of rights by name',
+      type: 'object',
+      maxProperties: MAX_ROLES,
+      additionalProperties: rightsSchema,
+    },
+    tokens: {
+      type: 'array',
+      maxItems: MAX_TOKENS,
+      items: {
+        type: 'object',
+        additionalProperties: false,
+        required: ['name'],
+        properties: {
+          name,
+          token: {
+            description: 'the token itself',
+            type: 'string',
+            minLength: MIN_TOKEN_LENGTH,
+            pattern: '^[A-Za-z0-9._~+/-]+=*$',
+          },
+          sha256: {
+            description: 'or its SHA-256 in hex, so that the file gives no token away',
+            type: 'string',
+            pattern: '^[0-9a-fA-F]{64}$',
+          },
+          expires: {
+            description:
+              'when the token ends, such as 2027-01-31T18:00:00Z, or as 2027-01-31 begins where the node is; by default never',
+            type: 'string',
+            pattern:
+              '^\\d{4}-\\d\\d-\\d\\d(T\\d\\d:\\d\\d(:\\d\\d(\\.\\d+)?)?(Z|[+-]\\d\\d:\\d\\d))?$',
+          },
+          nodes: {
+            description: 'ids of the nodes that may link with it; by default any',
+            ...nodesSchema,
+          },
+          place: {
+            description: 'the place of the node that links with it, such as north/depot',
+            type: 'string',
+          },
+          at,
+          roles,
+          rights: rightsSchema,
+        },
+      },
+    },
+    people: {
+      type: 'array',
+      maxItems: MAX_PEOPLE,
+      items: {
+        type: 'object',
+        additionalProperties: false,
+        required: ['name', 'roles', 'password'],
+        properties: {
+          name,
+          roles,
+          at,
+          password: {
+            description: 'the hash that skerry person writes',
+            type: 'string',
+            pattern: PASSWORD_HASH.source,
+          },
+        },
+      },
+    },
+    anonymous: {
+      description: 'what may be done without a token; by default nothing',
+      ...rightsSchema,
+    },
+  },
+}
+
+export interface TokenRecord {
+  readonly name: string
+  readonly token?: string | undefined
+  readonly sha256?: string | undefined
+  readonly expires?: string | undefined
+  readonly nodes?: readonly string[] | undefined
+  readonly place?: string | undefined
+  readonly at?: readonly string[] | undefined
+  readonly roles?: readonly string[] | undefined
+  readonly rights?: readonly Right[] | undefined
+}
+
+export interface PersonRecord {
+  readonly name: string
+  readonly roles: readonly string[]
+  readonly at?: readonly string[] | undefined
+  /** The hash of the password. */
+  readonly password: string
+}
+
+export interface TokenFile {
+  readonly roles?: Readonly<Record<string, readonly Right[]>>
+  readonly tokens?: readonly TokenRecord[]
+  readonly people?: readonly PersonRecord[]
+  readonly anonymous?: readonly Right[]
+}

@@ -1,0 +1,184 @@
+import { Ajv, type ErrorObject } from 'ajv'
+import { hash } from 'node:crypto'
+import { messageOf } from '../../core/errors.ts'
+import { momentIn } from '../../core/moment.ts'
+import { assertKey, isGlob } from '../../core/path.ts'
+import { isPinHash } from './password.ts'
+import { assertPlace, Holder, type Right } from './rights.ts'
+import {
+  MIN_TOKEN_LENGTH,
+  type PersonRecord,
+  type TokenFile,
+  tokenFileSchema,
+  type TokenRecord,
+} from './schema.ts'
+
+// Reads a token file, and says in plain words what is wrong with it. No message quotes a token or a password.
+
+const fitsSchema = new Ajv().compile<TokenFile>(tokenFileSchema)
+
+/** @throws Error that describes the first mistake */
+export function parseTokenFile(text: string): TokenFile {
+  let file: unknown
+  try {
+    file = JSON.parse(text)
+  } catch (error) {
+    // The message of JSON.parse may quote the text, so take only the position from it.
+    const [, at] = / at position (\d+)( \(line \d+ column \d+\))?$/.exec(messageOf(error)) ?? []
+    const line =
+      at === undefined ? '' : `: see line ${text.slice(0, Number(at)).split('\n').length}`
+    throw new Error(`it is not JSON${line}`)
+  }
+  return checkTokenFile(file)
+}
+
+/** @throws Error that describes the first mistake */
+export function checkTokenFile(file: unknown): TokenFile {
+  if (!fitsSchema(file)) throw new Error(describe(fitsSchema.errors![0]!, file))
+  const { roles = {}, tokens = [], people = [], anonymous = [] } = file
+  if (!(file.tokens ?? file.people ?? file.roles)) throw new Error("it lacks 'tokens' or 'people'")
+  about("'anonymous'", () => assertRights(anonymous))
+  for (const [name, rights] of Object.entries(roles))
+    about(`the role '${name}'`, () => assertRights(rights))
+  const [digests, names] = [new Set<string>(), new Set<string>()]
+  for (const [index, token] of tokens.entries()) {
+    about(`the token '${token.name}' (/tokens/${index})`, () => {
+      assertToken(token, file)
+      assertNew(digests, digestOf(token), 'its token is there already')
+    })
+  }
+  for (const [index, person] of people.entries()) {
+    about(`the person '${person.name}' (/people/${index})`, () => {
+      assertPerson(person, file)
+      assertNew(names, foldedName(person.name), 'a person of that name is there already')
+    })
+  }
+  return file
+}
+
+/** The form in which names of people are compared: phones begin with a capital letter, and end with a space. */
+export function foldedName(name: string): string {
+  return name.normalize('NFKC').trim().toLowerCase()
+}
+
+/** The SHA-256 of a token, in lower-case hex. */
+export function digestOf({ token, sha256 }: Pick<TokenRecord, 'token' | 'sha256'>): string {
+  return token === undefined ? sha256!.toLowerCase() : hash('sha256', token, 'hex')
+}
+
+/** The time of `expires` in ms since the Unix epoch; NaN if there is no such time. */
+export function expiryMs(expires: string): number {
+  return Date.parse(momentIn(expires) ?? '')
+}
+
+/** The rights of a person or token: its own, and those of its roles. */
+export function rightsOf(record: Pick<TokenRecord, 'rights' | 'roles'>, file: TokenFile): Right[] {
+  const { rights = [], roles = [] } = record
+  return [...rights, ...roles.flatMap((role) => file.roles![role]!)]
+}
+
+function about(subject: string, check: () => void): void {
+  try {
+    check()
+  } catch (error) {
+    throw new Error(`${subject}: ${messageOf(error)}`, { cause: error })
+  }
+}
+
+function assertNew(seen: Set<string>, key: string, why: string): void {
+  if (seen.has(key)) throw new Error(why)
+  seen.add(key)
+}
+
+function assertRights(rights: readonly Right[]): void {
+  new Holder('', rights)
+}
+
+function assertToken(record: TokenRecord, file: TokenFile): void {
+  const { token, sha256, expires, place, rights, roles } = record
+  if ((token === undefined) === (sha256 === undefined))
+    throw new Error("give it either 'token' or 'sha256'")
+  if ((rights ?? roles) === undefined) throw new Error("give it 'rights' or 'roles'")
+  if (expires !== undefined && Number.isNaN(expiryMs(expires)))
+    throw new Error("'expires' is no time that there is")
+  if (place !== undefined) assertPlace(place)
+  assertRights(rights ?? [])
+  assertRolesAndPlaces(record, file)
+}
+
+function assertPerson(person: PersonRecord, file: TokenFile): void {
+  const { name, at = [], password } = person
+  if (name.includes('/') || /[*{}\p{Cc}]|^\s|\s$/u.test(name))
+    throw new Error('a name has none of / * { }, and no space at its ends')
+  assertRolesAndPlaces(person, file)
+  if (!isPinHash(password)) return
+  // Whoever steals a machine finds the PINs from their hashes within hours.
+  const advice = 'use a password of eight characters or more, not only digits'
+  if (at.length > 1 || at.some(isGlob)) throw new Error(`a PIN is for one place only; ${advice}`)
+  if (rightsOf(person, file).some(({ verbs }) => verbs.includes('admin')))
+    throw new Error(`a PIN is too weak for the right 'admin'; ${advice}`)
+}
+
+function assertRolesAndPlaces(record: TokenRecord | PersonRecord, { roles = {} }: TokenFile): void {
+  record.at?.forEach(assertKey)
+  const unknown = record.roles?.find((role) => !Object.hasOwn(roles, role))
+  if (unknown === undefined) return
+  const example = `${JSON.stringify(unknown)}: [{ "verbs": ["read"], "paths": ["prices/*"] }]`
+  const known = Object.keys(roles).join(', ')
+  const advice = known ? `use one of ${known}` : `add "roles": { ${example} } to the file`
+  throw new Error(`there is no role '${unknown}'; ${advice}`)
+}
+
+/** What each member with a pattern in the schema must look like. */
+const FORMS: Readonly<Record<string, string>> = {
+  token: 'may have only letters, digits and . _ ~ + / -, and = at its end',
+  sha256: 'must be 64 hex digits',
+  expires: 'must be a date such as 2027-01-31, or a time such as 2027-01-31T18:00:00Z',
+  password: "must be a hash, not the password; 'skerry person add' writes it",
+}
+
+const TYPES: Readonly<Record<string, string>> = {
+  array: 'a list in [ ]',
+  object: 'an object in { }',
+  string: 'a text in quotes',
+}
+
+function describe(error: ErrorObject, file: unknown): string {
+  const { instancePath: pointer } = error
+  const [, kind, index] = /^\/(tokens|people)\/(\d+)/.exec(pointer) ?? []
+  const records = kind && (file as Record<string, ({ name?: unknown } | null)[]>)[kind]
+  const name = records ? records[Number(index)]?.name : undefined
+  const owner = typeof name === 'string' && name !== '' ? ` (of '${name.slice(0, 128)}')` : ''
+  return `${pointer || 'it'}${owner} ${mistakeOf(error)}`
+}
+
+function mistakeOf({ keyword, params, instancePath, message }: ErrorObject): string {
+  const given = (name: string) => String(params[name])
+  switch (keyword) {
+    case 'type':
+      return `must be ${TYPES[given('type')]}`
+    case 'required':
+      return `lacks '${given('missingProperty')}'`
+    case 'additionalProperties': {
+      const member = given('additionalProperty')
+      // A longer name may be a token in the wrong place.
+      return `has an unknown member${member.length < MIN_TOKEN_LENGTH ? ` '${member}'` : ''}`
+    }
+    case 'pattern':
+      return FORMS[instancePath.split('/').at(-1)!]!
+    case 'enum':
+      return `must be one of ${(params['allowedValues'] as string[]).join(', ')}`
+    case 'uniqueItems':
+      return 'names a verb twice'
+    case 'minItems':
+    case 'minLength':
+      return params['limit'] === 1 ? 'is empty' : `needs at least ${given('limit')} characters`
+    case 'maxLength':
+      return `has more than ${given('limit')} characters`
+    case 'maxItems':
+    case 'maxProperties':
+      return `has more than ${given('limit')} members`
+    default:
+      return message ?? 'is not valid'
+  }
+}

@@ -1,0 +1,79 @@
+import { expect, test } from 'vitest'
+import { hashPassword } from '../../../src/index.ts'
+import { parseTokenFile } from '../../../src/server/tokens/token-file.ts'
+import { CHEAP, person, ROLES as roles } from '../../features/people/fleet.ts'
+
+const ada = await person('ada')
+const pin = { ...ada, password: await hashPassword('4711', CHEAP) }
+const till = { name: 'till', token: 'secret-0123456789', rights: [] }
+const withToken = (change: object) => ({ roles, tokens: [{ ...till, ...change }] })
+const withPerson = (change: object) => ({ roles, people: [{ ...ada, ...change }] })
+
+test.each<[unknown, string]>([
+  ['{\n"tokens": [\n{"token": "secret-0123456789",}]}', 'it is not JSON: see line 3'],
+  [[], 'it must be an object in { }'],
+  [{}, "it lacks 'tokens' or 'people'"],
+  [{ tokens: [], 'secret-0123456789': 1 }, 'it has an unknown member'],
+  [
+    withToken({ token: 'secret with spaces' }),
+    "/tokens/0/token (of 'till') may have only letters, digits",
+  ],
+  [withToken({ token: 'secret' }), 'needs at least 16 characters'],
+  [withToken({ token: undefined, sha256: 'secret' }), 'must be 64 hex digits'],
+  [
+    withToken({ token: undefined }),
+    "the token 'till' (/tokens/0): give it either 'token' or 'sha256'",
+  ],
+  [withToken({ rights: undefined }), "give it 'rights' or 'roles'"],
+  [withToken({ expires: '31.1.2027' }), 'must be a date such as 2027-01-31'],
+  [withToken({ expire: '2027-01-31' }), "has an unknown member 'expire'"],
+  [withToken({ place: 'north/*' }), "'place' must be like north/depot"],
+  [
+    withToken({ rights: [{ verbs: ['wirte'] }] }),
+    'must be one of read, write, delete, monitor, admin',
+  ],
+  [
+    { roles: { driver: [{ verbs: [], paths: ['a//b'] }] } },
+    "the role 'driver': 'a//b' is not a valid path",
+  ],
+  [withPerson({ password: 'secret' }), 'must be a hash, not the password'],
+  [withPerson({ password: ada.password.replace('ln=2', 'ln=30') }), 'must be a hash'],
+  [withPerson({ at: 'north/*' }), "/people/0/at (of 'ada') must be a list in [ ]"],
+  [withPerson({ at: [] }), 'is empty'],
+  [
+    withPerson({ roles: ['constructor'] }),
+    "there is no role 'constructor'; use one of cashier, reader, operator",
+  ],
+  [withPerson({ name: 'a/b' }), 'a name has none of'],
+  [{ people: [ada] }, 'add "roles": { "cashier": [{'],
+  [{ roles, people: [ada, { ...ada, name: 'ADA' }] }, 'a person of that name is there already'],
+  [withPerson({ ...pin, at: ['north/*'] }), 'a PIN is for one place only'],
+  [withPerson({ ...pin, at: ['north/a', 'north/b'] }), 'a PIN is for one place only'],
+  [withPerson({ ...pin, roles: ['operator'] }), "a PIN is too weak for the right 'admin'"],
+])('mistake %# in a token file is told in plain words, without a secret', (file, said) => {
+  const parse = () => parseTokenFile(typeof file === 'string' ? file : JSON.stringify(file))
+  expect(parse).toThrow(said)
+  expect(parse).not.toThrow(/secret|\^|pattern/)
+})
+
+test('a PIN is allowed at one place', () => {
+  const file = withPerson({ ...pin, at: ['north/depot'] })
+  expect(parseTokenFile(JSON.stringify(file))).toEqual(file)
+})
+
+test.each([
+  ['1234567890', true],
+  ['short', true],
+  ['long enough', false],
+])('the password %s is a PIN: %s', async (password, isPin) => {
+  expect((await hashPassword(password, CHEAP)).includes('pin=1')).toBe(isPin)
+})
+
+test.each(['', '123', 'two\nlines', 'x'.repeat(257)])(
+  'the password %j is refused',
+  async (password) => {
+    await expect(hashPassword(password, CHEAP)).rejects.toMatchObject({
+      code: 'SKERRY_PASSWORD_INVALID',
+    })
+  },
+)
