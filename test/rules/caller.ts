@@ -24,9 +24,9 @@ export class Caller {
   readonly #url: string
   readonly #headers: Record<string, string>
 
-  constructor({ url }: Server, name: string) {
+  constructor({ url }: Server, name: string, token = tokenOf(name)) {
     this.#url = url
-    this.#headers = { authorization: `Bearer ${tokenOf(name)}` }
+    this.#headers = { authorization: `Bearer ${token}` }
   }
 
   async ask(
