@@ -17,6 +17,8 @@ export interface FleetView {
    * lost peers.
    */
   readonly cutOffFrom: readonly FleetNode[]
+  /** The lists of people of this node and its followers. */
+  readonly people?: Status['people']
 }
 
 export const NO_FLEET: FleetView = { nodes: [], peers: [], cutOffFrom: [] }
@@ -27,7 +29,7 @@ export function useFleet(): FleetView {
   return useContext(FleetContext)
 }
 
-export function fleetViewOf({ sync, leads }: Status, { nodes }: FleetOverview): FleetView {
+export function fleetViewOf({ sync, leads, people }: Status, { nodes }: FleetOverview): FleetView {
   const peerIds = new Set(sync.peers.map(({ peer }) => peer))
   const peers = nodes.filter(({ id }) => peerIds.has(id))
   // Another server that shares this store runs the links.
@@ -37,7 +39,7 @@ export function fleetViewOf({ sync, leads }: Status, { nodes }: FleetOverview): 
   const away = nodes.filter(({ state, replacedBy }) => state === 'away' && replacedBy === undefined)
   const isAlone = nodes.slice(1).every(({ state }) => state !== 'linked')
   const lost = away.filter(({ id, isLeader }) => isLeader || leaders.has(id))
-  return { nodes, peers, cutOffFrom: lost.length === 0 && isAlone ? away : lost }
+  return { nodes, peers, people, cutOffFrom: lost.length === 0 && isAlone ? away : lost }
 }
 
 export function awayWords({ sinceMs }: FleetNode): string {

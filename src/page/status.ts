@@ -94,6 +94,10 @@ export interface Status extends FleetStatus {
   readonly run: string
   readonly seq: number
   readonly uptimeMs: number
+  readonly people?: {
+    readonly list?: { readonly asOfMs?: number }
+    readonly followers: readonly { readonly node: string; readonly asOfMs?: number }[]
+  }
   readonly fileTransfers?: {
     readonly unsent: number
     readonly awaited: number

@@ -1,7 +1,15 @@
 import { expect, test } from 'vitest'
 import type { Server } from '../../src/index.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
-import { bearer, linkToken, officeWith, person, shopOf, signedIn, tokenOf } from '../features/people/fleet.ts'
+import {
+  bearer,
+  linkToken,
+  officeWith,
+  person,
+  shopOf,
+  signedIn,
+  tokenOf,
+} from '../features/people/fleet.ts'
 import { Caller } from './caller.ts'
 
 // On each route, socket and message, the token of a person counts like a token of the file with the same rights at its
@@ -15,7 +23,10 @@ const FEATURES = { cluster: {}, events: {}, keys: ['sales/*'], history: { '**': 
 async function fleetWith(role: string) {
   const ada = await person('ada', 'north/*', role)
   const twin = { name: 'twin', token: tokenOf('twin'), at: ['north/*'], roles: [role] }
-  const { office, change } = await officeWith({ people: [ada], tokens: [linkToken('depot', 'north/depot'), twin] })
+  const { office, change } = await officeWith({
+    people: [ada],
+    tokens: [linkToken('depot', 'north/depot'), twin],
+  })
   const { shop } = await shopOf(office, 'depot', FEATURES)
   return { office, shop, change, ada, token: await signedIn(shop, 'ada') }
 }
@@ -25,7 +36,9 @@ async function verdicts(node: Server, token: string): Promise<Record<string, str
   const found: Record<string, string> = {}
   for (const route of node.routes.keys) {
     const [method = '', url = ''] = route.split(' ')
-    for (const target of new Set(PATHS.map((path) => url.replace('*', path).replace(/:\w+/, 'a')))) {
+    for (const target of new Set(
+      PATHS.map((path) => url.replace('*', path).replace(/:\w+/, 'a')),
+    )) {
       const end = new AbortController()
       const { status } = await fetch(node.url + target, {
         ...{ method, signal: end.signal, headers: bearer(token) },
@@ -38,7 +51,8 @@ async function verdicts(node: Server, token: string): Promise<Record<string, str
   }
   const caller = new Caller(node, 'ada', token)
   const refusalIn = (text: string) => /(?:response: |"status":)(40[13])/.exec(text)?.[1] ?? 'in'
-  for (const target of SOCKETS) found[`socket ${target}`] = refusalIn((await caller.open(target)).first)
+  for (const target of SOCKETS)
+    found[`socket ${target}`] = refusalIn((await caller.open(target)).first)
   if (found['socket /_skerry/live'] !== 'in') return found
   // Nothing answers an unwatch.
   for (const op of OPERATIONS.filter((each) => each !== 'unwatch'))

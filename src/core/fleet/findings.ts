@@ -30,6 +30,7 @@ export const FINDINGS = {
   flapping: row('loses a link again and again', 'SkerryLinkFlapping'),
   slow: row('has a peer that does not catch up', 'SkerryLinkSlow'),
   'access-files': row('can’t read tokens, keys or certificates', 'SkerryAccessFilesBroken'),
+  people: row('knows of an old list of people, or of a person who is locked out'),
   clock: row('has met a wrong clock', 'SkerryClockOff'),
   unshared: row('has entries that no shared key covers'),
   'leader-lacks': row('keeps pulled entries that its leader lacks'),

@@ -32,6 +32,7 @@ export interface HandoutHost {
 /** The list of people that a follower has. */
 export interface FollowerList {
   readonly node: string
+  readonly linked: boolean
   /** The place in its token; `**` for a link by the cluster secret. */
   readonly place: string | undefined
   /** The last time at which its list was known to be the office's newest; undefined if it never was. */
@@ -84,7 +85,14 @@ export class Handout implements SyncExtension {
         if (asker?.wants) this.#touch(follower, 0)
         const { place, digest, asOfMs, fault } = follower
         const outdated = parts !== undefined && digest !== parts.digestOf(place)
-        return { node, place, asOfMs, outdated, fault: fault ?? asker?.fault }
+        return {
+          node,
+          linked: link !== undefined,
+          place,
+          asOfMs,
+          outdated,
+          fault: fault ?? asker?.fault,
+        }
       })
   }
 

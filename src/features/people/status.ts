@@ -16,5 +16,7 @@ export interface PeopleStatus {
     /** The reason why the last link brought no list, or an empty one. */
     readonly fault: string | undefined
   }
+  /** True if the server that has the links of a shared store has another token file than this one. */
+  readonly fileDiffers: boolean
   readonly followers: readonly FollowerList[]
 }

@@ -25,6 +25,8 @@ export function Details({ node, verdict: { items, overview }, session }: Details
       ? 'not known'
       : `${Math.round(disk.used * 100)} %`
   const mine = items.filter((item) => item.node === id)
+  const { people } = useFleet()
+  const list = isSelf ? people?.list : people?.followers.find((one) => one.node === id)
   const facts: readonly (readonly [string, string | undefined, string?])[] = [
     ['Last heard', state !== 'away' || sinceMs === undefined ? undefined : dayAndTime(sinceMs)],
     ['Linked with', via],
@@ -36,6 +38,7 @@ export function Details({ node, verdict: { items, overview }, session }: Details
     ['Clock', clockOf(node), 'phone'],
     ['Version', version ?? 'not known', 'phone'],
     ['App', node.app],
+    ['People as of', list && (list.asOfMs === undefined ? 'never' : dayAndTime(list.asOfMs))],
     ['Disk used', used, 'phone'],
   ]
   return (

@@ -30,7 +30,6 @@ export interface TokenSource {
   signed(token: string): Principal | Promise<Principal> | undefined
   /** Called after the token file was read again. */
   reloaded(): void
-  fault(): string | undefined
 }
 
 /** Authenticates requests by their bearer token. */
@@ -53,7 +52,7 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   }
 
   override get fault(): string | undefined {
-    return super.fault ?? this.#jwt?.fault ?? this.#more?.fault()
+    return super.fault ?? this.#jwt?.fault
   }
 
   /** The tokens and people of the token file; undefined without one. */

@@ -3,6 +3,7 @@ import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { createServer, restoreBackup } from '../../../src/index.ts'
 import { RECORDS_FILE } from '../../../src/server/backup/backup.ts'
+import { run } from '../../cli/in-process.ts'
 import { Client } from '../../server/client.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
@@ -64,7 +65,8 @@ test('each node gets just the people and tokens of its place, and a region passe
 })
 
 test('a cut-off shop lets people in, also after a restart, until their removal arrives', async () => {
-  const { office, change } = await officeWith({ people, tokens: [depot] })
+  const watcher = { name: 'watcher', token: tokenOf('watcher'), roles: ['operator'] }
+  const { office, change } = await officeWith({ people, tokens: [depot, watcher] })
   const first = await shopOf(office, 'depot', { memory: false, data: await directory() })
   const { line, options } = first
   const atOffice = () => office.status().people!.followers
@@ -77,6 +79,9 @@ test('a cut-off shop lets people in, also after a restart, until their removal a
   await expect
     .poll(atOffice)
     .toMatchObject([{ outdated: true, asOfMs: expect.any(Number) as number }])
+  const { stdout } = await run(['status', '--url', office.url], { SKERRY_TOKEN: watcher.token })
+  expect(stdout).toMatch(/^now +depot lacks a change of its people: its list is \d+ \w+ old/m)
+  expect(stdout).toMatch(/^people +depot at north\/depot, list is \d.* old, and lacks a change$/m)
   const shop = await runningNode(options)
   expect(shop.status().people).toMatchObject({
     count: 2,
@@ -115,6 +120,8 @@ test('a link by the secret gets only those meant for every place, and a token wi
       { node: 'sealed', place: '**', fault: undefined },
       { node: 'website', fault: expect.stringContaining("no 'place'") as string },
     ])
+  const reported = () => office.status().fleet.find(({ id }) => id === 'website')?.findings
+  await expect.poll(reported).toContainEqual(expect.objectContaining({ kind: 'people' }))
 })
 
 test('a follower without the option gets no hash, and the people of a shop never count at its office', async () => {

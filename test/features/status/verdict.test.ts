@@ -398,8 +398,8 @@ test.each(table)('to look into: %s', (_what, given, says) => {
 
 test('the table has each kind', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
-  // Real nodes show these, in findings.test.ts and in the tests of PostgreSQL.
-  expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual(['files', 'standby'])
+  // Real nodes show these, in findings.test.ts and in the tests of people and PostgreSQL.
+  expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual(['files', 'people', 'standby'])
 })
 
 test('the most urgent comes first, and the first line counts', () => {

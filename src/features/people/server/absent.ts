@@ -1,4 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
+import { nothingToReport } from '../../../core/fleet/findings.ts'
 import type { BuiltInFeature } from '../../../server/feature.ts'
 import type { SyncExtension } from '../../../sync/sync.ts'
 import { NO_LIST } from '../handout.ts'
@@ -16,6 +17,7 @@ const REFUSING: SyncExtension = {
 export const withoutPeople: BuiltInFeature = {
   name: 'people',
   operations,
+  diagnose: nothingToReport,
   attach: ({ links }) => void links.extend(() => REFUSING),
   routes: (app) => signInRoute(app, () => Promise.reject(skerryError('SIGN_IN_UNAVAILABLE'))),
 }

@@ -1,6 +1,9 @@
+import { NS_PER_MS } from '../../../core/env.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
+import { diagnosePeople } from '../findings.ts'
 import { Guesses } from '../guesses.ts'
+import type { PeopleStatus } from '../status.ts'
 import { Lists } from './lists.ts'
 import { Passwords } from './passwords.ts'
 import { operations, signInRoute } from './route.ts'
@@ -20,7 +23,12 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
     listed: (token) => people.principalOf(token),
     signed: (token) => signer.principalOf(token),
     reloaded: () => lists.fileChanged(),
-    fault: () => lists.fault,
+  })
+  const status = (): PeopleStatus => ({
+    count: people.count,
+    locked: guesses.locked((name) => people.named(name)?.password),
+    fileDiffers: lists.fileDiffers,
+    ...lists.status(),
   })
   return {
     name: 'people',
@@ -28,12 +36,13 @@ export async function peopleFeature(context: NodeContext): Promise<BuiltInFeatur
     attach: ({ links }) => lists.attach(links),
     routes: (app) => signInRoute(app, async (asked) => signer.sign(await passwords.check(asked))),
     statusFields() {
-      const { count } = people
-      const { list, followers } = lists.status()
-      if (count + followers.length === 0 && list === undefined) return {}
-      const locked = guesses.locked((name) => people.named(name)?.password)
-      return { people: { count, locked, followers, ...(list && { list }) } }
+      const found = status()
+      const isUsed = found.count + found.followers.length > 0 || found.list || found.fileDiffers
+      return isUsed ? { people: found } : {}
     },
+    diagnose: () => ({
+      findings: diagnosePeople(store.nodeId, status(), Number(env.now() / NS_PER_MS)),
+    }),
     start: () => lists.start(),
     stop: () => lists.stop(),
   }

@@ -23,14 +23,11 @@ const POLL_INTERVAL_MS = 1000
 /** The note with the digest of the token file of the server that has the links. */
 const FILE_NOTE = 'people/file'
 
-const FILE_DIFFERS =
-  'the token file differs from that of the server that has the links; give all servers the same'
-
 /** Keeps the people of a node in step with its leader, its followers, and the other servers of its store. */
 export class Lists {
   readonly authentication: Authentication
   readonly people: People
-  fault: string | undefined
+  fileDiffers = false
   readonly #context: NodeContext
   readonly #held: HeldList | undefined
   readonly #saving: PeriodicTask
@@ -107,7 +104,7 @@ export class Lists {
   }
 
   #tellFollowers(): void {
-    this.#handout?.changed().catch(this.failed)
+    this.#handout?.changed().then(() => this.#links!.reportChanged(), this.failed)
   }
 
   async #save(): Promise<void> {
@@ -119,7 +116,7 @@ export class Lists {
     const { store } = this.#context
     const differs = ((await noted<string>(store, FILE_NOTE)) ?? '') !== this.#fileDigest
     const { running } = this.#links!
-    this.fault = differs && !running ? FILE_DIFFERS : undefined
+    this.fileDiffers = differs && !running
     if (!running) return this.load()
     await this.#handout!.load()
     if (differs) await store.saveNotes([noteOf(FILE_NOTE, this.#fileDigest)])

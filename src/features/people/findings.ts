@@ -1,0 +1,57 @@
+import type { Finding } from '../../core/fleet/findings.ts'
+import { listed, spanOf } from '../../core/fleet/words.ts'
+import type { FollowerList } from './handout.ts'
+import type { PeopleStatus } from './status.ts'
+
+/** Reports lists of people that lack a change or can't arrive, and people who are locked out. */
+export function diagnosePeople(node: string, status: PeopleStatus, nowMs: number): Finding[] {
+  const { list, followers, locked, fileDiffers } = status
+  // A linked follower is getting its list, or reports by itself why not.
+  const stale = followers.filter(({ outdated, linked }) => outdated && !linked)
+  return [
+    list && ownList(node, list, nowMs),
+    ...stale.map((follower) => staleList(follower, nowMs)),
+    locked.length > 0 && lockedOut(node, locked),
+    fileDiffers && otherFile(node),
+  ].filter((finding) => typeof finding === 'object')
+}
+
+function ownList(
+  node: string,
+  { asOfMs, fault }: NonNullable<PeopleStatus['list']>,
+  nowMs: number,
+): Finding | undefined {
+  if (asOfMs !== undefined && fault === undefined) return undefined
+  const had = asOfMs === undefined ? 'none' : `one that is ${spanOf(nowMs - asOfMs, 1)} old`
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: fault ? `gets no people: ${fault}.` : 'has yet to get its people from its leader.',
+    advice: `It needs a link with its leader for a list of people, and has ${had}.`,
+  }
+}
+
+function staleList({ node, asOfMs }: FollowerList, nowMs: number): Finding {
+  const age = asOfMs === undefined ? '' : `: its list is ${spanOf(nowMs - asOfMs, 1)} old`
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: `lacks a change of its people${age}.`,
+    advice:
+      'Who was removed still gets in there, and who was added does not, until it links again. If that matters, tell the shop.',
+  }
+}
+
+function lockedOut(node: string, names: readonly string[]): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'later', node },
+    says: `has locked out ${listed(names)} after too many wrong passwords.`,
+    advice: 'Somebody may be guessing: the log has the addresses. A new password lifts the lock.',
+  }
+}
+
+function otherFile(node: string): Finding {
+  return {
+    ...{ kind: 'people', urgency: 'now', node },
+    says: 'has another token file on this server than on the one that has the links.',
+    advice: 'Give all servers the same file, or who gets in depends on the server.',
+  }
+}
