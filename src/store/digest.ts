@@ -21,16 +21,16 @@ export type DigestScope = 'all' | 'live'
  * equal root hashes hold the same data. Finding differences takes time in proportion to their number, not to the amount
  * of data.
  *
- * A tree node's hash is the sum of its entries' fingerprints, kept as two wrapping 32-bit integers. So a change costs
- * one subtraction and one addition per level, and the order of changes does not matter.
+ * A tree node's hash is the sum of its entries' fingerprints, kept as two wrapping 32-bit integers. So the order of
+ * changes does not matter, and only the leaves are stored: any other node is the sum of a range of them.
  *
  * After: Merkle trees as Riak uses them for anti-entropy, made additive.
  */
 export class Digest {
   readonly #hash: Hash
-  readonly #live = newSums()
+  readonly #live = new Leaves()
   /** The hash sums of tombstones. They are kept apart, since nodes purge tombstones at different times. */
-  #deleted: Uint32Array | undefined
+  readonly #deleted = new Leaves()
 
   constructor(hash: Hash) {
     this.#hash = hash
@@ -46,31 +46,36 @@ export class Digest {
 
   /** Replaces `old` by `entry` in the hash tree. */
   replace(old: Entry | undefined, entry: Entry | undefined): void {
-    if (old !== undefined) this.remove(old)
+    // In this order the leaf never falls empty.
     if (entry !== undefined) this.add(entry)
+    if (old !== undefined) this.remove(old)
   }
 
   count(level: number, index: number, scope: DigestScope = 'all'): number {
-    return this.#lane(firstNode(level) + index, COUNT, scope)
+    return this.#node(level, index, scope)[COUNT]!
   }
 
   /** Returns the digest of the hash tree node at `level` and `index`, as {@link DIGEST_BYTES} bytes. */
   sum(level: number, index: number, scope: DigestScope = 'all'): Uint8Array {
     const bytes = new DataView(new ArrayBuffer(DIGEST_BYTES))
-    bytes.setUint32(0, this.#lane(firstNode(level) + index, HIGH, scope))
-    bytes.setUint32(4, this.#lane(firstNode(level) + index, LOW, scope))
+    const node = this.#node(level, index, scope)
+    bytes.setUint32(0, node[HIGH]!)
+    bytes.setUint32(4, node[LOW]!)
     return new Uint8Array(bytes.buffer)
   }
 
   /** Returns the hash tree's root hash and entry count as text. Equal texts mean that two stores have equal data. */
   root(scope: DigestScope = 'all'): string {
-    const [high, low] = [this.#lane(0, HIGH, scope), this.#lane(0, LOW, scope)]
-    return `${hex32(high)}${hex32(low)}-${this.count(0, 0, scope)}`
+    const node = this.#node(0, 0, scope)
+    return `${hex32(node[HIGH]!)}${hex32(node[LOW]!)}-${node[COUNT]}`
   }
 
-  #lane(node: number, lane: number, scope: DigestScope): number {
-    const deleted = scope === 'all' ? this.#deleted?.[LANES * node + lane] : undefined
-    return (this.#live[LANES * node + lane]! + (deleted ?? 0)) >>> 0
+  #node(level: number, index: number, scope: DigestScope): Uint32Array {
+    const width = DIGEST_FANOUT ** (DIGEST_LEVELS - level)
+    const node = new Uint32Array(LANES)
+    for (const leaves of scope === 'all' ? [this.#live, this.#deleted] : [this.#live])
+      leaves.addTo(node, index * width, (index + 1) * width)
+    return node
   }
 
   #change(entry: Entry, sign: 1 | -1): void {
@@ -78,21 +83,75 @@ export class Digest {
     const print = fingerprint(entry, this.#hash)
     const high = sign * parseInt(print.slice(0, 8), 16)
     const low = sign * parseInt(print.slice(8, 16), 16)
-    const sums = entry.data === null ? (this.#deleted ??= newSums()) : this.#live
-    for (let level = 0; level <= DIGEST_LEVELS; level++) {
-      const at = LANES * (firstNode(level) + (leaf >>> (4 * (DIGEST_LEVELS - level))))
-      sums[at + HIGH]! += high
-      sums[at + LOW]! += low
-      sums[at + COUNT]! += sign
+    const leaves = entry.data === null ? this.#deleted : this.#live
+    leaves.change(leaf, high, low, sign)
+  }
+}
+
+/** A leaf is `LANES` 32-bit numbers: its index, the two halves of its hash sum, and its entry count. */
+const [INDEX, HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3, 4]
+
+/** The most leaves in one array. Inserting a leaf moves those behind it. */
+const BRANCH_LEAVES = DIGEST_FANOUT ** (DIGEST_LEVELS - 1)
+
+/** The leaves below one child of the root, sorted by index, in the first `used` numbers of `lanes`. */
+interface Branch {
+  lanes: Uint32Array
+  used: number
+}
+
+/** The leaves of a hash tree that are not empty, so that a key takes memory in proportion to its entries. */
+class Leaves {
+  readonly #branches: (Branch | undefined)[] = []
+
+  change(leaf: number, high: number, low: number, count: number): void {
+    const number = Math.floor(leaf / BRANCH_LEAVES)
+    const branch = (this.#branches[number] ??= { lanes: new Uint32Array(LANES), used: 0 })
+    const at = placeOf(branch, leaf)
+    if (at === branch.used || branch.lanes[at + INDEX] !== leaf) insert(branch, at, leaf)
+    const { lanes } = branch
+    lanes[at + HIGH]! += high
+    lanes[at + LOW]! += low
+    lanes[at + COUNT]! += count
+    if (lanes[at + HIGH] || lanes[at + LOW] || lanes[at + COUNT]) return
+    lanes.copyWithin(at, at + LANES, branch.used)
+    branch.used -= LANES
+    if (branch.used === 0) this.#branches[number] = undefined
+  }
+
+  /** Adds the leaves `from` ≤ index < `to` to the sums of a node. */
+  addTo(node: Uint32Array, from: number, to: number): void {
+    for (let number = Math.floor(from / BRANCH_LEAVES); number * BRANCH_LEAVES < to; number++) {
+      const branch = this.#branches[number]
+      if (branch === undefined) continue
+      const { lanes, used } = branch
+      for (let at = placeOf(branch, from); at < used && lanes[at + INDEX]! < to; at += LANES)
+        for (let lane = HIGH; lane < LANES; lane++) node[lane]! += lanes[at + lane]!
     }
   }
 }
 
-/** A hash tree node is `LANES` 32-bit numbers: the two halves of its hash sum, and its entry count. */
-const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
+/** Finds where a leaf is in the lanes of its branch, or where it belongs. */
+function placeOf({ lanes, used }: Branch, leaf: number): number {
+  let [from, to] = [0, used / LANES]
+  while (from < to) {
+    const middle = (from + to) >> 1
+    if (lanes[middle * LANES + INDEX]! < leaf) from = middle + 1
+    else to = middle
+  }
+  return from * LANES
+}
 
-function newSums(): Uint32Array {
-  return new Uint32Array(LANES * firstNode(DIGEST_LEVELS + 1))
+function insert(branch: Branch, at: number, leaf: number): void {
+  if (branch.used === branch.lanes.length) {
+    const leaves = Math.min(BRANCH_LEAVES, Math.ceil((1.5 * branch.used) / LANES))
+    const longer = new Uint32Array(leaves * LANES)
+    longer.set(branch.lanes)
+    branch.lanes = longer
+  }
+  branch.lanes.copyWithin(at + LANES, at, branch.used).fill(0, at, at + LANES)
+  branch.lanes[at + INDEX] = leaf
+  branch.used += LANES
 }
 
 /** Returns the range of path hashes that a hash tree node covers. `to` is exclusive. */
@@ -102,13 +161,6 @@ export function hashRange(level: number, index: number): { from: string; to: str
   const next = index + 1
   const to = next === DIGEST_FANOUT ** level ? 'g' : next.toString(16).padStart(level, '0')
   return { from, to }
-}
-
-/** The array index at which each level of the hash tree starts. Levels have 1, 16, 256, 4,096 and 65,536 nodes. */
-const FIRST_NODES = [0, 1, 17, 273, 4369, 69905]
-
-function firstNode(level: number): number {
-  return FIRST_NODES[level]!
 }
 
 function hex32(value: number): string {

@@ -23,7 +23,7 @@ import * as layout from './layout.ts'
 import { Collection, resolveInParts, takeHorizonsOver } from './tombstones/collection.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
-import { Reader } from './reads/reader.ts'
+import { Reader, SMALL_KEY } from './reads/reader.ts'
 import { Expansions } from './deletes/expansions.ts'
 import { RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
@@ -240,9 +240,12 @@ export class LocalStore implements port.Store {
   }
 
   async hashed(key: string, from: string, to: string, limit: number): Promise<port.HashedPage> {
-    const indexing = this.#engine.indexingByHash?.(this.#env.hash)
+    // Only a key like `sales/7/*` or `sales/7/**` is read by path without reading other keys.
+    const isRange = /^[^*]+\*{0,2}$/.test(key)
+    const size = isRange ? (await this.#digests.of(key)).count(0, 0) : Infinity
+    const indexing = size > SMALL_KEY && this.#engine.indexingByHash?.(this.#env.hash)
     if (indexing) await this.#submit((group) => indexing(group.slice))
-    return this.pages.hashed(key, from, to, limit)
+    return this.pages.hashed(key, { from, to }, limit, size)
   }
 
   checkpoint(peer: string, key: string): port.Position | undefined {

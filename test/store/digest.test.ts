@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { type Entry, fingerprint } from '../../src/core/entry.ts'
 import {
   Digest,
   DIGEST_FANOUT,
@@ -49,6 +50,26 @@ describe('a digest', () => {
     }
   })
 
+  test('has at each level the sums of a plain count, after entries came and went', () => {
+    const all = Array.from({ length: 3000 }, (_, i) => version(`x/${i}`, i, i % 5 ? '1' : null))
+    const changed = new Digest(hash)
+    for (const entry of all) changed.add(entry)
+    for (const entry of all.slice(1000)) changed.remove(entry)
+    for (let level = 0; level <= DIGEST_LEVELS; level++) {
+      const nodeOf = ({ path }: Entry) => parseInt(`0${pathHash(path, hash).slice(0, level)}`, 16)
+      const nodes = new Map(all.map((entry) => [nodeOf(entry), [0, 0, 0]]))
+      for (const entry of all.slice(0, 1000)) {
+        const [node, print] = [nodes.get(nodeOf(entry))!, fingerprint(entry, hash)]
+        const lanes = [parseInt(print.slice(0, 8), 16), parseInt(print.slice(8, 16), 16), 1]
+        lanes.forEach((lane, at) => (node[at] = (node[at]! + lane) >>> 0))
+      }
+      const found = [...nodes.keys()].map((index) => {
+        return [...sum(changed.sum(level, index)), changed.count(level, index)]
+      })
+      expect(found).toEqual([...nodes.values()])
+    }
+  })
+
   test('is empty again once everything is taken back, in whatever order', () => {
     const other = new Digest(hash)
     const empty = other.root()
@@ -70,4 +91,32 @@ test('paths of one hash are never parted by the end of a page', async () => {
   expect(second.entries).toHaveLength(5)
   expect(second.upTo).toBe('g')
   await store.close()
+})
+
+test.each([
+  [20, 'without the index by hash', 0],
+  [300, 'by path once the index gives more of the others', 1000],
+])('a key of %d entries among 4,000 is paged by hash %s', async (size, _how, mostByHash) => {
+  const engine = new MemoryEngine()
+  const store = await LocalStore.open(engine, new VirtualEnv(1))
+  const paths = Array.from({ length: 4000 }, (_, i) => `sales/${i < size ? 'a' : 'b'}/${i}`)
+  await store.write(paths.map((path) => put(path, '1')))
+  const walk = engine.walk.bind(engine)
+  let byHash = 0
+  engine.walk = async function* (order) {
+    for await (const chunk of walk(order)) {
+      if (order.by === 'hash') byHash += chunk.length
+      yield chunk
+    }
+  }
+  const hashes = paths.slice(0, size).map((path) => pathHash(path, hash))
+  const wanted = hashes.filter((one) => one >= '2' && one < 'e').sort()
+  const hashesFrom = async (from: string, limit: number) => {
+    const { entries, upTo } = await store.hashed('sales/a/*', from, 'e', limit)
+    return { upTo, found: entries.map((one) => one.hash) }
+  }
+  expect(await hashesFrom('2', 1000)).toEqual({ upTo: 'e', found: wanted })
+  expect(byHash).toBeLessThanOrEqual(mostByHash)
+  const { found, upTo } = await hashesFrom('2', 5)
+  expect([found, (await hashesFrom(upTo, 1000)).found]).toEqual([wanted.slice(0, 5), wanted.slice(5)])
 })

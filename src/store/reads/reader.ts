@@ -23,6 +23,15 @@ const OVERHEAD = 200
 /** A commit with this many records counts as a bulk load. Its new paths are not cached, to spare hot entries. */
 const COPY_RECORDS = 512
 
+/** A key with at most so many entries is repaired without the index by hash, which takes a scan of the store to build. */
+export const SMALL_KEY = 256
+
+/** A range of path hashes: `from` ≤ hash < `to`. */
+interface HashRange {
+  readonly from: string
+  readonly to: string
+}
+
 /** Reads committed records, singly through a cache or in ranges. Hides entries of unfinished glob deletes. */
 export class Reader implements OrderedReads, CreationIndex {
   readonly #engine: ClosableEngine
@@ -161,17 +170,38 @@ export class Reader implements OrderedReads, CreationIndex {
     return { changes, upTo: newest }
   }
 
-  async hashed(key: string, from: string, to: string, limit: number): Promise<HashedPage> {
-    const entries: HashedEntry[] = []
-    let characters = 0
-    let full = false
+  /**
+   * Reads a page of a key's entries in a range of path hashes. The index by hash covers the whole store, so for a key
+   * that is a small part of it, reading all of the key by path is cheaper.
+   * @param size the number of the key's entries; Infinity to use the index in any case
+   */
+  async hashed(key: string, range: HashRange, limit: number, size: number): Promise<HashedPage> {
     const { hash } = this.#env
-    for await (const chunk of this.#engine.walk({ by: 'hash', hash, from, to })) {
+    const byHash = () => this.#engine.walk({ by: 'hash', hash, ...range })
+    const page = size > SMALL_KEY && (await this.#pageOf(key, byHash(), { ...range, limit, size }))
+    if (page) return page
+    const byPath = this.#sortedByHash(key, range)
+    return (await this.#pageOf(key, byPath, { ...range, limit, size: Infinity }))!
+  }
+
+  /** Fills a page from records in hash order. Gives up after more records of other keys than this key has. */
+  async #pageOf(
+    key: string,
+    chunks: AsyncIterable<readonly StoredVersion[]>,
+    { to, limit, size }: HashRange & { readonly limit: number; readonly size: number },
+  ): Promise<HashedPage | undefined> {
+    const entries: HashedEntry[] = []
+    let [characters, others, full] = [0, 0, false]
+    for await (const chunk of chunks) {
       for (const { entry, seq, from: peer } of chunk) {
         const { path } = entry
+        if (!matches(key, path)) {
+          if (++others > size) return undefined
+          continue
+        }
         // A pending range delete sends its tombstones later, by the feed.
-        if (!matches(key, path) || this.isDeleted(path)) continue
-        const hashed = pathHash(path, hash)
+        if (this.isDeleted(path)) continue
+        const hashed = pathHash(path, this.#env.hash)
         // Keep paths with equal hashes on one page, since the next page starts above that hash.
         const last = entries.at(-1)?.hash
         if (full && hashed !== last) return { entries, upTo: `${last!}\x7f` }
@@ -181,6 +211,21 @@ export class Reader implements OrderedReads, CreationIndex {
       }
     }
     return { entries, upTo: to }
+  }
+
+  /** Sorts only paths, and reads each record again when its turn comes, since the records may be large. */
+  async *#sortedByHash(key: string, { from, to }: HashRange): AsyncGenerator<StoredVersion[]> {
+    const found: [hash: string, path: string][] = []
+    for await (const chunk of this.#engine.walk({ by: 'path', pattern: key })) {
+      for (const { entry } of chunk) {
+        const hashed = pathHash(entry.path, this.#env.hash)
+        if (hashed >= from && hashed < to) found.push([hashed, entry.path])
+      }
+    }
+    for (const [, path] of found.sort(([a], [b]) => (a < b ? -1 : 1))) {
+      const held = this.#engine.held(path)
+      if (held !== undefined) yield [held]
+    }
   }
 
   #cached(path: string): StoredVersion | undefined {
