@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
 import { WriteTimes } from '../../src/store/clock/write-times.ts'
@@ -84,3 +84,27 @@ test('beyond 4,096 samples, every other one is dropped and they are taken half a
   times.clear()
   expect(savedCount()).toBe(0)
 })
+
+test.each([HOUR_MS, -HOUR_MS])(
+  'one write under a clock that was %d ms off is found among many, without reading the clock for each',
+  (offMs) => {
+    const { env, times } = scene()
+    const write = (from: number) => {
+      for (let seq = from; seq < from + 100; seq++) {
+        env.advance(1000)
+        times.note(seq)
+      }
+    }
+    write(1)
+    const now = vi.spyOn(env, 'now')
+    expect(times.anyWrong).toBe(false)
+    expect(now.mock.calls.length).toBeLessThanOrEqual(2)
+    env.stepClock(offMs)
+    times.note(101)
+    env.stepClock(-offMs)
+    write(102)
+    expect(times.anyWrong).toBe(true)
+    times.clear()
+    expect(times.anyWrong).toBe(false)
+  },
+)

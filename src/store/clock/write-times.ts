@@ -27,6 +27,8 @@ export class WriteTimes {
   readonly #env: Env
   readonly #clock: HybridClock
   #samples: ClockSample[] = []
+  /** The samples whose wall clock was furthest behind and furthest ahead of the uptime. If any is wrong, one of these is. */
+  #extremes: ClockSample[] = []
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
@@ -41,6 +43,7 @@ export class WriteTimes {
       if (of === boot) this.#samples.push({ seq, monotonicMs, time: readStamp(time, 'time') })
       else this.#unsaved.push({ key })
     }
+    this.#extremes = extremesOf(this.#samples)
   }
 
   takeUnsaved(): readonly EngineOp[] {
@@ -57,7 +60,9 @@ export class WriteTimes {
       const shownMs = Number((time - last.time) / NS_PER_MS)
       if (passedMs < this.#stepMs && Math.abs(shownMs - passedMs) < STEP_MS) return
     }
-    this.#samples.push({ seq, monotonicMs, time })
+    const sample = { seq, monotonicMs, time }
+    this.#samples.push(sample)
+    this.#extremes = extremesOf([...this.#extremes, sample])
     const boot = this.#env.uptime?.()?.boot
     if (boot !== undefined) {
       const value = pack([seq, boot, Math.floor(monotonicMs), time])
@@ -66,6 +71,7 @@ export class WriteTimes {
     if (this.#samples.length <= MAX_SAMPLES) return
     this.#forget(this.#samples.filter((_sample, at) => at % 2 === 1))
     this.#samples = this.#samples.filter((_sample, at) => at % 2 === 0)
+    this.#extremes = extremesOf(this.#samples)
     this.#stepMs *= 2
   }
 
@@ -79,7 +85,7 @@ export class WriteTimes {
 
   /** True if any local write got its timestamp from a clock now known to have been wrong. */
   get anyWrong(): boolean {
-    return this.#samples.some((sample) => this.#isWrong(sample))
+    return this.#extremes.some((sample) => this.#isWrong(sample))
   }
 
   /** Corrects the timestamp of a local write. Undefined if its clock was right, or the write has no sample. */
@@ -97,6 +103,7 @@ export class WriteTimes {
   clear(): void {
     this.#forget(this.#samples)
     this.#samples = []
+    this.#extremes = []
   }
 
   #sampleOf(seq: number): ClockSample | undefined {
@@ -117,4 +124,10 @@ export class WriteTimes {
   #isWrong(sample: ClockSample): boolean {
     return this.#clock.isBeyondDrift(this.#rightTime(sample) - sample.time)
   }
+}
+
+function extremesOf(samples: readonly ClockSample[]): ClockSample[] {
+  const bootTime = ({ time, monotonicMs }: ClockSample) => Number(time / NS_PER_MS) - monotonicMs
+  const sorted = samples.toSorted((a, b) => bootTime(a) - bootTime(b))
+  return sorted.length > 2 ? [sorted[0]!, sorted.at(-1)!] : sorted
 }
