@@ -36,6 +36,7 @@ import {
   repairStatus,
   type SyncStatus,
 } from './status.ts'
+import { Waker } from './stream/waker.ts'
 import { Precedence } from './tombstones/precedence.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 import { SealedChannel } from './trust/channel.ts'
@@ -65,6 +66,7 @@ export class Sync {
   /** Maps each peer connection to its dialer (undefined if incoming). Includes connections still handshaking. */
   readonly #links = new Map<Link, Dialer | undefined>()
   readonly #admitted = new Map<string, Link>()
+  readonly #waker = new Waker()
   readonly #clocks: PeerClocks
   readonly #host: LinkHost
   #unwatch: () => void = () => undefined
@@ -112,7 +114,7 @@ export class Sync {
     const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = options
     const { zlib, compress = 'auto', metered = false, first = [], leader } = options
     return {
-      ...{ store, env, emit, zlib, traffic: this.fleet.traffic },
+      ...{ store, env, emit, zlib, traffic: this.fleet.traffic, waker: this.#waker },
       mayPingRarely: tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
       preferences: (leads, isRemote) => ({
         compress: zlib === undefined ? 'never' : compress,
@@ -161,10 +163,12 @@ export class Sync {
   }
 
   start(): void {
-    this.#unwatch = this.#options.store.watch(() => {
+    const { store } = this.#options
+    this.#waker.follow({ changes: [], seq: store.seq })
+    this.#unwatch = store.watch((commit) => {
       // A new epoch may also begin outside a link.
       this.#closeLinksOfOldEpoch()
-      for (const link of this.#admitted.values()) link.session?.wake()
+      this.#waker.follow(commit)
     })
     this.addresses.start()
     this.#collector.start()

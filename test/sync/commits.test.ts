@@ -7,6 +7,7 @@ import { type CommitGroup, Commits, MAX_WAITING_COMMITS } from '../../src/sync/c
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Changes } from '../../src/sync/protocol/messages.ts'
 import { Outgoing } from '../../src/sync/stream/outgoing.ts'
+import { Waker } from '../../src/sync/stream/waker.ts'
 import { bothWays, Sharing } from '../../src/sync/protocol/sharing.ts'
 import { HiddenChanges } from '../../src/sync/stream/hidden.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -18,6 +19,7 @@ const small = {
   ownEpoch: 'epoch',
   env: new VirtualEnv(),
   first: [],
+  waker: new Waker(),
   doubted: [],
   repairs: { open: new Set<string>() },
   carrier: new EntryCarrier({ partsFrom: Infinity, upload: () => undefined }, { parts: true }),

@@ -1,5 +1,5 @@
 import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
-import { matches } from '../../core/path.ts'
+import { Patterns } from '../../core/patterns.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { acknowledgementKey, checkpointKey, KIND, peerAndKey, recordsAt } from '../layout.ts'
 import { HIGH_WATERMARK } from '../replication.ts'
@@ -18,6 +18,9 @@ export class PeerLedger {
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** The changes acknowledged by peers since startup, by peer and path pattern. Saved a few seconds later. */
   readonly #recentAcks = new Map<string, AckRange>()
+  /** Finds the keys of both maps of acknowledgements by path, since a region has those of 500 shops. */
+  #byPath = new Patterns<{ readonly pattern: string; readonly ledgerKey: string }>()
+  readonly #indexed = new Set<string>()
   /** The sequence number up to which local changes count as replicated, even without a peer's acknowledgement. */
   #floor: number
 
@@ -31,7 +34,7 @@ export class PeerLedger {
       ledger.#checkpoints.set(key, unpackPosition(value))
     }
     for (const [key, value] of await recordsAt(engine, KIND.acknowledgement)) {
-      ledger.#acknowledged.set(key, unpackAcknowledgement(key, value))
+      ledger.#setAcknowledged(key, unpackAcknowledgement(key, value))
     }
     return ledger
   }
@@ -41,11 +44,12 @@ export class PeerLedger {
     if (value === undefined)
       for (const kept of [this.#checkpoints, this.#acknowledged]) kept.delete(key)
     else if (key[0] === KIND.checkpoint) this.#checkpoints.set(key, unpackPosition(value))
-    else this.#acknowledged.set(key, unpackAcknowledgement(key, value))
+    else this.#setAcknowledged(key, unpackAcknowledgement(key, value))
   }
 
   clear(): void {
-    for (const kept of [this.#checkpoints, this.#acknowledged, this.#recentAcks]) kept.clear()
+    for (const kept of [this.#checkpoints, this.#acknowledged, this.#recentAcks, this.#indexed]) kept.clear()
+    this.#byPath = new Patterns()
   }
 
   checkpoint(peer: string, key: string): Position | undefined {
@@ -59,13 +63,11 @@ export class PeerLedger {
   /** True if any peer has ever acknowledged the path's change with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean {
     if (seq <= this.#floor) return true
-    for (const { key, ever } of this.#acknowledged.values()) {
-      if (ever >= seq && matches(key, path)) return true
-    }
-    for (const { key, after, upTo } of this.#recentAcks.values()) {
-      if (seq > after && seq <= upTo && matches(key, path)) return true
-    }
-    return false
+    return this.#byPath.matching(path).some(({ ledgerKey }) => {
+      const recent = this.#recentAcks.get(ledgerKey)
+      if (recent !== undefined && seq > recent.after && seq <= recent.upTo) return true
+      return seq <= (this.#acknowledged.get(ledgerKey)?.ever ?? 0)
+    })
   }
 
   /** Records a peer's acknowledgement in memory, before it is saved. */
@@ -77,6 +79,7 @@ export class PeerLedger {
     const after = apart ? range.after : Math.min(range.after, before.after)
     const upTo = apart ? range.upTo : Math.max(range.upTo, before.upTo)
     this.#recentAcks.set(ledgerKey, { ...range, after, upTo })
+    this.#index(ledgerKey, range.key)
   }
 
   raiseFloor(seq: number): void {
@@ -98,8 +101,18 @@ export class PeerLedger {
       const { peer, key, epoch, seq, ever, ownEpoch } = this.#withHighestEver(ack)
       const ledgerKey = acknowledgementKey(peer, key)
       group.keep({ key: ledgerKey, value: pack([epoch, seq, ever, ownEpoch]) })
-      group.afterwards(() => this.#acknowledged.set(ledgerKey, this.#withHighestEver(ack)))
+      group.afterwards(() => this.#setAcknowledged(ledgerKey, this.#withHighestEver(ack)))
     }
+  }
+
+  #setAcknowledged(ledgerKey: string, ack: Acknowledgement): void {
+    this.#acknowledged.set(ledgerKey, ack)
+    this.#index(ledgerKey, ack.key)
+  }
+
+  #index(ledgerKey: string, pattern: string): void {
+    if (!this.#indexed.has(ledgerKey)) this.#byPath.add({ pattern, ledgerKey })
+    this.#indexed.add(ledgerKey)
   }
 
   /** Returns the acknowledgement with `ever` raised to the highest sequence number that this peer has acknowledged. */

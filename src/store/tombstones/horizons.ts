@@ -1,5 +1,5 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
-import { matches } from '../../core/path.ts'
+import { Patterns } from '../../core/patterns.ts'
 import type { Engine, EngineOp } from '../engine.ts'
 import { horizonKey, KIND, nameInKey, recordsAt } from '../layout.ts'
 import type { Horizon } from '../store.ts'
@@ -13,6 +13,7 @@ interface HorizonGroup {
 /** Tracks the horizon of each replicated path or glob: the point up to which its tombstones have been purged. */
 export class Horizons {
   readonly #horizons = new Map<string, Horizon>()
+  #keys = new Patterns<{ readonly pattern: string }>()
   #list: readonly Horizon[] | undefined
 
   static async load(engine: Pick<Engine, 'scan'>): Promise<Horizons> {
@@ -30,8 +31,9 @@ export class Horizons {
   /** Returns an upper bound on the timestamp of any purged tombstone of the path; 0 if none was purged. */
   at(path: string): bigint {
     let newest = 0n
-    for (const { key, stamp } of this.#horizons.values()) {
-      if (stamp > newest && matches(key, path)) newest = stamp
+    for (const { pattern } of this.#keys.matching(path)) {
+      const { stamp } = this.#horizons.get(pattern)!
+      if (stamp > newest) newest = stamp
     }
     return newest
   }
@@ -56,12 +58,14 @@ export class Horizons {
 
   clear(): void {
     this.#horizons.clear()
+    this.#keys = new Patterns()
     this.#list = undefined
   }
 
   /** Notes in memory how far tombstones are purged, once that is committed. Lower values are ignored. */
   set(horizons: readonly Horizon[]): void {
     for (const horizon of horizons) {
+      if (!this.#horizons.has(horizon.key)) this.#keys.add({ pattern: horizon.key })
       this.#horizons.set(horizon.key, highest(horizon, this.#horizons.get(horizon.key)))
       this.#list = undefined
     }

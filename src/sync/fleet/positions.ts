@@ -51,8 +51,11 @@ export class ReplicationPositions {
     if (peer.forgotten || (!peer.durable && session === undefined)) return []
     const keys = session?.sharing.sent ?? this.#context.known.sharedWith(peer)
     return keys.map((key) => {
-      const position = session?.position(key) ?? this.#lastAcked(peer, key)
-      return { store: this.#context.store, peer: peer.nodeId, key, position }
+      const { store } = this.#context
+      // A peer hears only every few seconds how far the changes of other peers have moved the feed.
+      const acked = session?.hasAll(key) ? store.seq : session?.position(key)
+      const position = acked ?? this.#lastAcked(peer, key)
+      return { store, peer: peer.nodeId, key, position }
     })
   }
 

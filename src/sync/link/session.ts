@@ -28,6 +28,7 @@ import { HiddenChanges } from '../stream/hidden.ts'
 import { Incoming } from '../stream/incoming.ts'
 import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts'
 import { omittedIn, TailSender } from '../stream/tails.ts'
+import type { Waker } from '../stream/waker.ts'
 import { Handover } from '../tombstones/handover.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { PushedKeyRecovery } from './recovery.ts'
@@ -40,6 +41,7 @@ const METERED_REPAIR_FACTOR = 36
 export interface SessionHost extends IntakeHost {
   readonly store: Store
   readonly env: Env
+  readonly waker: Waker
   readonly repairIntervalMs: number
   readonly withheldCounts: WithheldCounts
   emit(event: SyncEvent): void
@@ -68,6 +70,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly host: SessionHost
   readonly store: Store
   readonly env: Env
+  readonly waker: Waker
   readonly wire: Wire
   readonly peer: Hello
   readonly leads: boolean
@@ -101,6 +104,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#handshake = handshake
     this.store = host.store
     this.env = host.env
+    this.waker = host.waker
     this.wire = wire
     this.peer = peer
     this.leads = handshake.leads
@@ -207,8 +211,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     }
   }
 
-  wake(): void {
-    this.#outgoing?.wake()
+  /** True if the peer has every change under a path or glob, also beyond its {@link Session.position}. */
+  hasAll(key: string): boolean {
+    return !this.repairs.open.has(key) && this.#outgoing?.owesNothing === true
   }
 
   /**

@@ -7,6 +7,7 @@ import type { Peering } from '../protocol/peering.ts'
 import { type PostponedVersion, PostponedEntries } from './postponed.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
+import type { Waker } from './waker.ts'
 
 /** High-priority changes jump the queue only if more than this many changes are waiting to be sent. */
 const SHORT_BACKLOG = 16
@@ -18,6 +19,7 @@ const MIN_WINDOW_BYTES = 64 * 1024
 const MAX_RESENDS = 1000
 
 export interface OutgoingLink extends Peering {
+  readonly waker: Waker
   /** `open` has the paths and globs that need anti-entropy repair, since the peer may lack earlier changes. */
   readonly repairs: { readonly open: ReadonlySet<string> }
   /**
@@ -80,6 +82,9 @@ export class Outgoing {
   #windowWaiters: (() => void)[] = []
   #bytesInFlight = 0
   #isSending = false
+  /** True from reaching the end of the feed until the next wake. No change in that time is for this peer. */
+  #isAsleep = false
+  readonly #leaveWaker: () => void
   #closed = false
 
   /** @param floors for each replicated path or glob, the sequence number after which its changes are sent */
@@ -98,6 +103,7 @@ export class Outgoing {
     this.#caughtUpAt = this.#cursor === store.seq ? this.#cursor : 0
     this.#caughtUpSent = this.#caughtUpAt
     this.#caughtUpAcked = this.#caughtUpAt
+    this.#leaveWaker = link.waker.add(this, link.sharing.sent)
   }
 
   /** The change-feed position at which this replication stream starts. Read it before sending any frame. */
@@ -110,9 +116,17 @@ export class Outgoing {
     return Math.max(this.#reachedAcked, this.#lanes.reached)
   }
 
-  /** Starts the send loop unless it is running. Called after each commit. */
+  /** True if the peer has acknowledged all that this stream has for it, though its position may be far behind. */
+  get owesNothing(): boolean {
+    const isQuiet = this.#inFlight.length === 0 && this.#postponed.unacknowledgedNow.size === 0
+    return this.#isAsleep && isQuiet && this.#link.waker.seq === this.#store.seq
+  }
+
+  /** Starts the send loop unless it is running. Called after each commit that changes a path for this peer. */
   wake(): void {
     if (this.#isSending || this.#closed) return
+    this.#skipChangesOfOthers()
+    this.#isAsleep = false
     this.#sendLoop().catch(this.#link.fail)
   }
 
@@ -191,16 +205,27 @@ export class Outgoing {
 
   /** Sends an empty frame, so that the peer's checkpoint advances past changes that are not replicated to it. */
   reportProgress(): void {
+    this.#skipChangesOfOthers()
     const isBehind = this.#cursor > this.#sent && this.#postponed.isEmpty
     if (isBehind && this.#inFlight.length === 0) this.#send([], this.#cursor)
   }
 
   close(): void {
     this.#closed = true
+    this.#isAsleep = false
+    this.#leaveWaker()
     this.#wakeWindowWaiters()
   }
 
+  #skipChangesOfOthers(): void {
+    const { seq } = this.#link.waker
+    if (!this.#isAsleep || seq <= this.#cursor) return
+    this.#cursor = seq
+    this.#caughtUpAt = seq
+  }
+
   #sendRequestedFrame(): void {
+    this.#skipChangesOfOthers()
     if (this.#caughtUpSent >= this.#ackRequested || this.#caughtUpAt < this.#ackRequested) return
     if (this.#inFlight.length === 0) this.#send([], this.#cursor)
   }
@@ -241,6 +266,7 @@ export class Outgoing {
         if (this.#closed) return
         this.#sendPage(page)
       }
+      this.#isAsleep = !this.#closed && this.#cursor >= this.#store.seq
       this.#sendRequestedFrame()
     } finally {
       this.#isSending = false
