@@ -1,5 +1,6 @@
 import { skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { Database, DURABLY, literal, reasonOf } from '../../features/postgres/database.ts'
+import { Database, DURABLY, literal } from '../../features/postgres/database.ts'
+import { reasonOf } from '../../features/postgres/primary.ts'
 import { checkSettings } from '../../features/postgres/settings.ts'
 import { SCHEMA, type Verb } from './schema.ts'
 
@@ -22,6 +23,7 @@ export class Calls {
   #isSending = false
   /** False after any failure, since the next connection may reach another database. */
   #isPrepared = false
+  #isFirstUse = true
   slots = 0
   risks: readonly string[] = []
 
@@ -55,8 +57,9 @@ export class Calls {
   async #send(): Promise<void> {
     if (!this.#isPrepared) {
       this.risks = await checkSettings(this.#database)
-      await this.#database.install('clusters', SCHEMA)
+      await this.#database.install('clusters', SCHEMA, this.#isFirstUse)
       this.#isPrepared = true
+      this.#isFirstUse = false
     }
     let size = 0
     const last = this.#waiting.findIndex(({ text }) => (size += text.length) >= BATCH_CHARACTERS)

@@ -2,7 +2,7 @@ import { EmbeddedRegistry } from '../registry/embedded.ts'
 import { withoutPassword } from '../../features/redis/address.ts'
 import { RedisRegistry } from '../redis/registry.ts'
 import type { RedisOptions } from '../../features/redis/connection.ts'
-import { connectionStrings, POSTGRES_URL } from '../../features/postgres/address.ts'
+import { parseAddress, POSTGRES_URL } from '../../features/postgres/address.ts'
 import { PostgresRegistry } from '../postgres/registry.ts'
 import { KeepersClient } from '../keepers/client.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -63,7 +63,7 @@ export function keepersIn(address: string): string[] {
 
 /** @throws SKERRY_OPTION_INVALID if `url` names neither a database nor one or more Skerry nodes */
 export function assertRegistryUrl(url: string): void {
-  if (POSTGRES_URL.test(url)) return void connectionStrings(url, 'registry')
+  if (POSTGRES_URL.test(url)) return void parseAddress(url, 'registry')
   const keepers = keepersIn(url)
   if (keepers.length > 1) return assertKeepers(url, keepers)
   if (/^(rediss?(\+sentinel|\+cluster)?|https?):\/\//.test(url)) return

@@ -1,33 +1,134 @@
+import { unescape } from 'node:querystring'
 import { skerryError } from '../../core/errors.ts'
 
 export const POSTGRES_URL = /^postgres(ql)?:\/\//
 
-/** The TLS parameters that libpq also takes from the environment. The driver reads the other `PG*` variables. */
-const TLS_PARAMETERS = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey']
-const SSL_MODES = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full']
+const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^/?]*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s
+const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(\d*))?$/
+const FORM = 'give postgres://[user[:password]@]host[:port][,host[:port]…]/database'
+
+const ANY = /^/
+const SECONDS = /^\d{0,6}$/
+const TLS_VERSION = ['TLSv1.2', 'TLSv1.3'] as const
 
 /**
- * Turns an address into connection strings for the driver, so that `sslmode` means what it means to `psql`.
- * @returns the string to try, and a second one if the server may do without TLS
- * @throws SKERRY_OPTION_INVALID
+ * The parameters of libpq, each with its variable and the values that Skerry honours. Those without a value are listed
+ * so that their variable is refused too: ignoring one could lead to another server, or weaken a check.
  */
-export function connectionStrings(url: string, option: string): string[] {
-  // Show none of the address: in a malformed one, the password may be anywhere.
+const PARAMETERS = {
+  host: ['PGHOST', ANY],
+  port: ['PGPORT', /^\d{0,5}(,\d{0,5})*$/],
+  dbname: ['PGDATABASE', ANY],
+  user: ['PGUSER', ANY],
+  password: ['PGPASSWORD', ANY],
+  options: ['PGOPTIONS', ANY],
+  application_name: ['PGAPPNAME', ANY],
+  fallback_application_name: ['', ANY],
+  client_encoding: ['', /^utf-?8$/i],
+  connect_timeout: ['PGCONNECT_TIMEOUT', SECONDS],
+  keepalives: ['', ['0', '1']],
+  keepalives_idle: ['', SECONDS],
+  target_session_attrs: ['PGTARGETSESSIONATTRS', ['any', 'primary', 'read-write']],
+  sslmode: ['PGSSLMODE', ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full']],
+  sslrootcert: ['PGSSLROOTCERT', ANY],
+  sslcert: ['PGSSLCERT', ANY],
+  sslkey: ['PGSSLKEY', ANY],
+  sslpassword: ['', ANY],
+  sslcrl: ['PGSSLCRL', ANY],
+  sslsni: ['PGSSLSNI', ['1']],
+  sslnegotiation: ['PGSSLNEGOTIATION', ['postgres', 'direct']],
+  ssl_min_protocol_version: ['PGSSLMINPROTOCOLVERSION', TLS_VERSION],
+  ssl_max_protocol_version: ['PGSSLMAXPROTOCOLVERSION', TLS_VERSION],
+  channel_binding: ['PGCHANNELBINDING', ['disable', 'prefer', 'require']],
+  gssencmode: ['PGGSSENCMODE', ['disable', 'prefer']],
+  hostaddr: ['PGHOSTADDR', []],
+  service: ['PGSERVICE', []],
+  require_auth: ['PGREQUIREAUTH', []],
+  requirepeer: ['PGREQUIREPEER', []],
+  sslcrldir: ['PGSSLCRLDIR', []],
+} as const satisfies Record<string, readonly [variable: string, values: RegExp | readonly string[]]>
+
+type Name = keyof typeof PARAMETERS
+
+export interface Host {
+  /** A name, an IP address, or the folder of a Unix socket. */
+  readonly host: string
+  readonly port: number
+}
+
+/** What an address and the `PG*` variables say together. */
+export interface Address extends Readonly<Partial<Record<Name, string>>> {
+  /** The servers among which the primary is sought. */
+  readonly hosts: readonly Host[]
+  readonly sslmode: string
+}
+
+/**
+ * Reads an address as libpq does, and so `psql`. The driver's own parser takes one host, and ignores what it does not know.
+ * @throws SKERRY_OPTION_INVALID, which names `option`, for anything that Skerry would not honour
+ */
+export function parseAddress(url: string, option: string): Address {
+  // Show no value: in a malformed address, the password may be anywhere.
   const invalid = (why: string) => skerryError('OPTION_INVALID', option, 'given', why)
-  const [base = '', query] = url.split(/\?(.*)/s)
-  if (!POSTGRES_URL.test(base) || !URL.canParse(base.replace('@/', '@host/'))) {
-    throw invalid('give postgres://[user:password@]host[:port]/database, with one host')
+  const given = parametersIn(url)
+  if (given === undefined) throw invalid(FORM)
+  const all = new Map([...parametersInEnvironment(), ...given].filter(([, value]) => value !== ''))
+  for (const [name, value] of all) {
+    const fault = faultOf(name, value)
+    if (fault !== undefined) throw invalid(fault)
   }
-  const parameters = new URLSearchParams(query)
-  for (const name of TLS_PARAMETERS) {
-    const value = process.env[`PG${name.toUpperCase()}`]
-    if (value && !parameters.has(name)) parameters.set(name, value)
-  }
-  const mode = parameters.get('sslmode') ?? 'prefer'
-  if (!SSL_MODES.includes(mode)) throw invalid(`sslmode is one of ${SSL_MODES.join(', ')}`)
-  parameters.set('uselibpqcompat', 'true')
-  return (mode === 'allow' || mode === 'prefer' ? ['require', 'disable'] : [mode]).map((each) => {
-    parameters.set('sslmode', each)
-    return `${base}?${parameters.toString()}`
+  const parameters: Partial<Record<Name, string>> = Object.fromEntries(all)
+  const { host = '', port = '', sslrootcert, sslnegotiation } = parameters
+  const { sslmode = sslrootcert === 'system' ? 'verify-full' : 'prefer' } = parameters
+  if (sslrootcert === 'system' && sslmode !== 'verify-full')
+    throw invalid('sslrootcert=system needs sslmode=verify-full')
+  if (sslmode === 'verify-ca' && sslrootcert === undefined)
+    throw invalid('sslmode=verify-ca needs sslrootcert')
+  if (sslnegotiation === 'direct' && !/^(require|verify)/.test(sslmode))
+    throw invalid('sslnegotiation=direct needs sslmode=require or stricter')
+  const [names, ports] = [host.split(','), port.split(',')]
+  if (ports.length > 1 && ports.length !== names.length)
+    throw invalid('give one port, or one for each host')
+  const hosts = names.map((name, at) => {
+    return { host: name || 'localhost', port: Number((ports[at] ?? ports[0]) || 5432) }
   })
+  if (hosts.some((each) => each.port < 1 || each.port > 65_535)) throw invalid(FORM)
+  return { ...parameters, sslmode, hosts }
+}
+
+/** Lists the parameters of an address, of which the last of each name counts. Undefined if it is malformed. */
+function parametersIn(url: string): [name: string, value: string][] | undefined {
+  const [isUrl, login = '', servers = '', dbname = '', query = ''] = URL_PARTS.exec(url) ?? []
+  const hosts = servers.split(',').map((server) => HOST_AND_PORT.exec(server))
+  const pairs = query.split('&').filter(Boolean)
+  if (!isUrl || hosts.includes(null) || !pairs.every((pair) => /^\w+=/.test(pair))) return undefined
+  const [user = '', password = ''] = login.split(/:(.*)/s)
+  const host = hosts.map((parts) => parts![1] ?? parts![2]).join()
+  const port = hosts.map((parts) => parts![3]).join()
+  const found = Object.entries({ user, password, host, port, dbname }).filter(([, text]) => text)
+  for (const pair of pairs) {
+    const [name = '', value = ''] = pair.split(/=(.*)/s)
+    // Both are older ways to write `sslmode`.
+    const asksForTls = pair === 'ssl=true' || pair === 'requiressl=1'
+    found.push(asksForTls ? ['sslmode', 'require'] : [name, value])
+  }
+  return found.map(([name, value]) => [name, unescape(value)])
+}
+
+function parametersInEnvironment(): [name: string, value: string][] {
+  const found = Object.entries(PARAMETERS).map(([name, [variable]]): [string, string] => {
+    return [name, process.env[variable] ?? '']
+  })
+  const asksForTls = process.env['PGREQUIRESSL'] === '1' && !process.env['PGSSLMODE']
+  return asksForTls ? [...found, ['sslmode', 'require']] : found
+}
+
+function faultOf(name: string, value: string): string | undefined {
+  if (!Object.hasOwn(PARAMETERS, name))
+    return `Skerry knows no parameter '${name}' of an address; check its spelling, or leave it out`
+  const [variable, values] = PARAMETERS[name as Name]
+  const named = variable ? `${name} (or ${variable})` : name
+  if (values instanceof RegExp) return values.test(value) ? undefined : `${named} has a bad value`
+  if (values.length === 0) return `Skerry can't honour ${named}; leave it out`
+  return values.includes(value as never) ? undefined : `${named} is one of ${values.join(', ')}`
 }

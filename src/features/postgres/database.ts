@@ -1,6 +1,7 @@
-import type { Pool, PoolClient, QueryResult } from 'pg'
-import { messageOf } from '../../core/errors.ts'
-import { connectionStrings } from './address.ts'
+import type { QueryResult } from 'pg'
+import { parseAddress } from './address.ts'
+import { Pool, type Taken } from './pool.ts'
+import { codeOf, Primary } from './primary.ts'
 
 /** The longest wait for a connection, or for the answer to a statement. */
 export const TIMEOUT_MS = 5000
@@ -20,19 +21,13 @@ export interface Queryable {
   query<Row>(text: string, parameters?: unknown[]): Promise<Row[]>
 }
 
-/** A pool of connections. Nothing is kept in a session, so a pooler in transaction mode may stand between. */
+/** A PostgreSQL, wherever its primary is. Nothing is kept in a session, so a pooler in transaction mode may stand between. */
 export class Database implements Queryable {
-  readonly #addresses: readonly string[]
-  readonly #timeoutMs: number
-  #pools: Promise<Pool[]> | undefined
-  /** The pool whose choice of TLS the server took last. */
-  #working = 0
-  #closed: Promise<unknown> | undefined
+  readonly #pool: Pool
 
   /** @throws SKERRY_OPTION_INVALID, which names `option` */
-  constructor(url: string, option: string, timeoutMs = TIMEOUT_MS) {
-    this.#addresses = connectionStrings(url, option)
-    this.#timeoutMs = timeoutMs
+  constructor(url: string, option: string, timeoutMs = TIMEOUT_MS, connections = CONNECTIONS) {
+    this.#pool = new Pool(new Primary(parseAddress(url, option), timeoutMs), connections, timeoutMs)
   }
 
   async query<Row>(text: string, parameters?: unknown[]): Promise<Row[]> {
@@ -40,68 +35,54 @@ export class Database implements Queryable {
   }
 
   async connect(): Promise<Connection> {
-    if (this.#closed) throw new Error('the connection is closed')
-    const pools = await (this.#pools ??= this.#createPools())
-    for (let at = this.#working; ; at++) {
-      try {
-        const client = await pools[at]!.connect()
-        this.#working = at
-        return new Connection(client)
-      } catch (error) {
-        this.#working = 0
-        if (at + 1 === pools.length || !reasonOf(error).includes('not support SSL')) throw error
-      }
-    }
+    return new Connection(await this.#pool.take())
   }
 
-  /** Runs `definitions` as one transaction, unless the schema `skerry` has `table`. Then no right to create is needed. */
-  async install(table: string, definitions: string, tries = 3): Promise<void> {
-    const [found] = await this.query<{ schema: unknown; table: unknown }>(
-      `SELECT to_regnamespace('skerry') AS schema, to_regclass('skerry.${table}') AS table`,
+  /** Tells whether the schema `skerry` exists, and whether it has a table or index of that name. */
+  async has(relation: string): Promise<{ schema: boolean; relation: boolean }> {
+    const [found] = await this.query<{ schema: boolean; relation: boolean }>(
+      `SELECT to_regnamespace('skerry') IS NOT NULL AS schema, to_regclass('skerry.${relation}') IS NOT NULL AS relation`,
     )
-    if (found!.table !== null) return
+    return found!
+  }
+
+  /**
+   * Runs `definitions` as one transaction, unless the schema `skerry` has `relation`. Then no right to create is needed.
+   * @param isFirstUse false if this process has used the schema before. If it is gone now, somebody is about to
+   * restore it, and a schema in its place would fail that restore.
+   */
+  async install(relation: string, definitions: string, isFirstUse: boolean, tries = 3) {
+    const found = await this.has(relation)
+    if (found.relation) return
+    if (!found.schema && !isFirstUse)
+      throw new Error('the schema skerry is gone; restore it, or run CREATE SCHEMA skerry to begin anew')
     try {
-      await this.query(`${found!.schema === null ? 'CREATE SCHEMA skerry;' : ''}${definitions}`)
+      await this.query(`${found.schema ? '' : 'CREATE SCHEMA skerry;'}${definitions}`)
     } catch (error) {
       if (tries === 1 || !DUPLICATE.includes(codeOf(error))) throw error
-      await this.install(table, definitions, tries - 1)
+      await this.install(relation, definitions, isFirstUse, tries - 1)
     }
   }
 
-  async close(): Promise<void> {
-    const end = async () => Promise.all(((await this.#pools) ?? []).map((pool) => pool.end()))
-    await (this.#closed ??= end())
-  }
-
-  async #createPools(): Promise<Pool[]> {
-    // Load the driver late, since most nodes never need it.
-    const { default: pg } = await import('pg')
-    const timeouts = { connectionTimeoutMillis: this.#timeoutMs, query_timeout: this.#timeoutMs }
-    const options = { ...timeouts, max: CONNECTIONS, fallback_application_name: 'skerry' }
-    // The pool drops a connection that breaks while idle. On one in use, the next statement fails.
-    const handled = (): void => undefined
-    return this.#addresses.map((connectionString) =>
-      new pg.Pool({ connectionString, ...options })
-        .on('error', handled)
-        .on('connect', (client) => client.on('error', handled)),
-    )
+  close(): Promise<void> {
+    return this.#pool.close()
   }
 }
 
 /** A connection taken from the pool. Any failure closes it, which also ends its transaction. */
 export class Connection implements Queryable {
-  #client: PoolClient | undefined
+  #taken: Taken | undefined
 
-  constructor(client: PoolClient) {
-    this.#client = client
+  constructor(taken: Taken) {
+    this.#taken = taken
   }
 
   get isOpen(): boolean {
-    return this.#client !== undefined
+    return this.#taken !== undefined
   }
 
   async query<Row>(text: string, parameters?: unknown[]): Promise<Row[]> {
-    const client = this.#client
+    const client = this.#taken?.client
     if (client === undefined) throw new Error('the transaction has ended')
     // A commit whose wait for replicas was cancelled reports success, with only a warning.
     let isUnconfirmed = false
@@ -114,7 +95,8 @@ export class Connection implements Queryable {
       if (isUnconfirmed) throw new Error('no synchronous replica has confirmed the commit')
       return [results].flat().at(-1)!.rows as Row[]
     } catch (error) {
-      this.destroy()
+      // Without an answer of PostgreSQL, its machine may be gone.
+      this.#release('severity' in (error as object) ? 'broken' : 'lost')
       throw error
     } finally {
       client.off('notice', noticed)
@@ -124,25 +106,18 @@ export class Connection implements Queryable {
   /** Runs a last statement, and returns the connection to the pool. */
   async end<Row>(text: string, parameters?: unknown[]): Promise<Row[]> {
     const rows = await this.query<Row>(text, parameters)
-    this.#client?.release()
-    this.#client = undefined
+    this.#release('sound')
     return rows
   }
 
   destroy(): void {
-    this.#client?.release(true)
-    this.#client = undefined
+    this.#release('broken')
   }
-}
 
-/** The SQLSTATE of an error. */
-export function codeOf(error: unknown): string {
-  return String((error as { code?: unknown }).code)
-}
-
-/** The message of an error. A failed connection to a name with several addresses has none of its own. */
-export function reasonOf(error: unknown): string {
-  return messageOf(error instanceof AggregateError ? error.errors[0] : error)
+  #release(state: Parameters<Taken['release']>[0]): void {
+    this.#taken?.release(state)
+    this.#taken = undefined
+  }
 }
 
 /** Makes an SQL expression for any text, for statements that can't have parameters. Base64 needs no quoting. */

@@ -1,7 +1,7 @@
 import type { Env } from '../../../core/env.ts'
 import { SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import type { StoreEngine } from '../../../store/store-engine.ts'
-import { reasonOf } from '../database.ts'
+import { reasonOf } from '../primary.ts'
 import { Copy } from './copy.ts'
 import type { StoreSettings } from './options.ts'
 import { PostgresSharing, SEE_STATUS } from './sharing.ts'

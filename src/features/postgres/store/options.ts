@@ -1,5 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
-import { connectionStrings } from '../address.ts'
+import { parseAddress } from '../address.ts'
 import { TIMEOUT_MS } from '../database.ts'
 
 export const STORE_NAME = /^[A-Za-z0-9_.:-]{1,200}$/
@@ -27,7 +27,7 @@ export function resolveSettings(url: string, options: PostgresStoreOptions) {
   const { leaseMs = 3000, timeoutMs = TIMEOUT_MS, logBytes = 256 * 1024 * 1024, ...rest } = limits
   const [unknown] = Object.keys(rest)
   if (unknown !== undefined) throw skerryError('OPTION_UNKNOWN', unknown)
-  connectionStrings(url, 'postgres')
+  parseAddress(url, 'postgres')
   if (!STORE_NAME.test(name))
     throw skerryError('OPTION_INVALID', 'name', name, `use ${STORE_NAME_RULE}`)
   for (const [option, value] of Object.entries({ leaseMs, timeoutMs, logBytes })) {

@@ -42,7 +42,9 @@ export class Replica {
   async open(): Promise<void> {
     const copy = this.#copy
     const { label, fingerprint, damage } = copy
-    if ((await this.#tables.find()) === undefined) {
+    // A copy tells that the tables did exist. New ones would be in the way of their restore.
+    const hasTables = await this.#tables.install(label === undefined)
+    if (!hasTables || (await this.#tables.find()) === undefined) {
       if (label) throw this.#mismatch('is a copy of a store that the database does not have')
       if (damage) throw skerryError('DATA_DIR_DAMAGED', copy.directory, damage)
       await this.#tables.create(fingerprint || randomUUID(), copy.contents())

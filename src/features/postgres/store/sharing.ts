@@ -8,13 +8,13 @@ import type { EngineOp, LossListener, Trouble, TroubleListener } from '../../../
 import { packIdentity, startRun, unpackIdentity } from '../../../store/epochs/identity.ts'
 import { CLOCK_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 import type { Follower, Sharing, StoreStep } from '../../../store/store-engine.ts'
-import { codeOf, type Connection, reasonOf } from '../database.ts'
+import type { Connection } from '../database.ts'
+import { codeOf, reasonOf } from '../primary.ts'
 import { checkSettings } from '../settings.ts'
 import type { Copy } from './copy.ts'
 import { Lease } from './lease.ts'
 import type { StoreSettings } from './options.ts'
 import { Astray, Replica } from './replica.ts'
-import { SCHEMA } from './schema.ts'
 import { type Head, type Mark, Tables } from './tables.ts'
 
 /** How often a server looks for the commits of others, for its subscribers and links. Reads and writes don't wait. */
@@ -73,7 +73,6 @@ export class PostgresSharing implements Sharing {
   /** Resolves once the server can work. */
   async open(): Promise<void> {
     this.risks = await checkSettings(this.#tables.database)
-    await this.#tables.database.install('stores', SCHEMA)
     await this.#replica.open()
     while (this.trouble) {
       try {

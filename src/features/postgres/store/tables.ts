@@ -6,6 +6,7 @@ import { type Connection, Database, DURABLY, literal, type Queryable } from '../
 import { assertFit, UNFIT } from '../settings.ts'
 import type { StoreSettings } from './options.ts'
 import { opOf, type Row, rowsOf } from './rows.ts'
+import { SCHEMA } from './schema.ts'
 
 /** The size at which a statement, or a page of an answer, takes no further row. */
 const PAGE_BYTES = 2 * 1024 * 1024
@@ -81,6 +82,13 @@ export class Tables {
     this.database = new Database(settings.url, 'postgres', settings.timeoutMs)
     this.#settings = settings
     this.#own = `store = '${settings.name}'`
+  }
+
+  /** Creates the tables if they are missing and `mayCreate` is true. Resolves to true if they exist then. */
+  async install(mayCreate: boolean): Promise<boolean> {
+    if (!mayCreate && !(await this.database.has('stores')).relation) return false
+    await this.database.install('stores', SCHEMA, true)
+    return true
   }
 
   async find(): Promise<Head | undefined> {

@@ -1,7 +1,8 @@
 import { skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import { FolderVolume } from '../../../store/folder-volume.ts'
 import type { Volume } from '../../../store/volume.ts'
-import { codeOf, Database, DURABLY } from '../database.ts'
+import { Database, DURABLY } from '../database.ts'
+import { codeOf } from '../primary.ts'
 import type { StoreSettings } from './options.ts'
 
 const SCHEMA = `
@@ -17,10 +18,14 @@ ALTER TABLE skerry.files ALTER bytes SET STORAGE EXTERNAL;
 
 const NAMED = 'store = $1 AND name = $2'
 const DISK_FULL = '53100'
+const NO_SUCH_TABLE = '42P01'
 const LISTED = 1000
 
 /** Removing a large file takes longer than any statement of the store. */
 const TIMEOUT_MS = 60_000
+
+/** With two, files are still read while a large one is removed. */
+const CONNECTIONS = 2
 
 /** Opens the files of a store, and moves in those that its directory has brought. */
 export async function openVolume(settings: StoreSettings): Promise<Volume> {
@@ -53,10 +58,9 @@ async function moveAll(from: Volume, to: Volume): Promise<void> {
 class PostgresVolume implements Volume {
   readonly #database: Database
   readonly #store: string
-  #isInstalled = false
 
   constructor({ url, name }: StoreSettings) {
-    this.#database = new Database(url, 'postgres', TIMEOUT_MS)
+    this.#database = new Database(url, 'postgres', TIMEOUT_MS, CONNECTIONS)
     this.#store = name
   }
 
@@ -125,10 +129,14 @@ class PostgresVolume implements Volume {
   }
 
   async #query<Row>(text: string, ...parameters: unknown[]): Promise<Row[]> {
+    const run = () => this.#database.query<Row>(text, [this.#store, ...parameters])
     try {
-      if (!this.#isInstalled) await this.#database.install('files', SCHEMA)
-      this.#isInstalled = true
-      return await this.#database.query<Row>(text, [this.#store, ...parameters])
+      return await run().catch(async (error: unknown) => {
+        // The table is missing before the first file, and again after the restore of a dump from that time.
+        if (codeOf(error) !== NO_SUCH_TABLE) throw error
+        await this.#database.install('files', SCHEMA, false)
+        return run()
+      })
     } catch (error) {
       if (codeOf(error) === DISK_FULL) throw skerryError('FILES_FULL')
       throw skerryErrorFrom(

@@ -1,0 +1,141 @@
+import { readFile } from 'node:fs/promises'
+import type { ConnectionOptions, SecureVersion } from 'node:tls'
+import type { Client, ClientConfig } from 'pg'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import type { Address, Host } from './address.ts'
+
+/** An SQL expression that tells why a server takes no writes, or is NULL. */
+export const READ_ONLY = `CASE
+  WHEN pg_is_in_recovery() THEN 'it is a standby; name the primary in the address'
+  WHEN current_setting('transaction_read_only') = 'on' THEN 'it is read-only; name the primary in the address'
+END`
+
+/** The SQLSTATE with which `pg_hba.conf` turns a connection down, for example because it has TLS or lacks it. */
+const NOT_LET_IN = '28000'
+
+const NO_PASSWORD = 'it asks for a password, and none was given; set PGPASSWORD'
+const NOT_BOUND = 'channel_binding=require needs TLS, and a password that is checked by SCRAM'
+
+class ReadOnly extends Error {}
+
+/** Opens connections to whichever host of an address takes writes now, as `target_session_attrs=read-write` does. */
+export class Primary {
+  readonly #address: Address
+  readonly #timeoutMs: number
+  /** The host that worked last. It is tried first, so that a dead one is not waited for each time. */
+  #last: Host | undefined
+
+  constructor(address: Address, timeoutMs: number) {
+    this.#address = address
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** @throws SKERRY_POSTGRES_UNFIT if all hosts answer and none takes writes; else an error with the reason of each */
+  async connect(): Promise<Client> {
+    const { hosts } = this.#address
+    const failures = new Map<Host, unknown>()
+    for (const host of new Set([this.#last ?? hosts[0]!, ...hosts])) {
+      try {
+        const client = await this.#connectTo(host)
+        this.#last = host
+        return client
+      } catch (error) {
+        failures.set(host, error)
+      }
+    }
+    const errors = hosts.map((host) => failures.get(host))
+    const named = hosts.map(({ host, port }, at) => `${host}:${port}: ${reasonOf(errors[at])}`)
+    const why = hosts.length === 1 ? reasonOf(errors[0]) : named.join('; ')
+    if (errors.every((error) => error instanceof ReadOnly)) throw skerryError('POSTGRES_UNFIT', why)
+    throw hosts.length === 1 ? errors[0] : new Error(why)
+  }
+
+  async #connectTo(host: Host): Promise<Client> {
+    const mode = host.host.startsWith('/') ? 'disable' : this.#address.sslmode
+    const usesTls = mode !== 'disable' && mode !== 'allow'
+    try {
+      return await this.#open(host, usesTls)
+    } catch (error) {
+      const isDeclined = codeOf(error) === NOT_LET_IN || reasonOf(error).includes('not support SSL')
+      if (!isDeclined || (mode !== 'allow' && mode !== 'prefer')) throw error
+      return this.#open(host, !usesTls)
+    }
+  }
+
+  async #open(host: Host, usesTls: boolean): Promise<Client> {
+    // Load the driver late, since most nodes never need it.
+    const { default: pg } = await import('pg')
+    const ssl = usesTls && (await tlsOf(this.#address))
+    const client = new pg.Client({ ...configOf(this.#address, this.#timeoutMs), ...host, ssl })
+    // A broken connection fails its next statement, or leaves the pool.
+    client.on('error', () => undefined)
+    try {
+      await logIn(client, this.#address.channel_binding === 'require')
+      const { rows } = await client.query<{ why: string | null }>(`SELECT ${READ_ONLY} AS why`)
+      if (rows[0]!.why !== null) throw new ReadOnly(rows[0]!.why)
+      return client
+    } catch (error) {
+      // The driver leaves the socket open after a login that failed on its side.
+      client.connection.stream.destroy()
+      throw error
+    }
+  }
+}
+
+/** The driver offers channel binding, but can't insist on it. So this watches the login, and ends any other kind. */
+async function logIn(client: Client, mustBind: boolean): Promise<void> {
+  const { connection } = client
+  let [isAsked, isProven] = [false, false]
+  const asked = ({ mechanisms }: { mechanisms?: string[] }): void => {
+    isAsked = true
+    // This runs before the driver answers, so the password stays here.
+    if (mustBind && !(client.ssl && mechanisms?.includes('SCRAM-SHA-256-PLUS')))
+      connection.stream.destroy(new Error(NOT_BOUND))
+  }
+  for (const kind of ['CleartextPassword', 'MD5Password', 'SASL'])
+    connection.on(`authentication${kind}`, asked)
+  connection.on('authenticationSASLFinal', () => (isProven = true))
+  await client.connect().catch((error: unknown) => {
+    throw isAsked && !client.password ? new Error(NO_PASSWORD) : error
+  })
+  if (mustBind && !isProven) throw new Error(NOT_BOUND)
+}
+
+function configOf(address: Address, timeoutMs: number): ClientConfig {
+  const { user, password, dbname: database, options, application_name, sslnegotiation } = address
+  const { fallback_application_name = 'skerry', channel_binding = 'disable' } = address
+  return {
+    ...{ user, password, database, options, application_name, fallback_application_name },
+    ...{ sslnegotiation, enableChannelBinding: channel_binding !== 'disable' },
+    connectionTimeoutMillis: Number(address.connect_timeout) * 1000 || timeoutMs,
+    query_timeout: timeoutMs,
+    keepAlive: address.keepalives !== '0',
+    keepAliveInitialDelayMillis: Number(address.keepalives_idle ?? 0) * 1000,
+  } as ClientConfig
+}
+
+/** Reads the files for each connection, so that a renewed certificate needs no restart. */
+async function tlsOf(address: Address): Promise<ConnectionOptions> {
+  const { sslmode, sslrootcert, sslcert, sslkey, sslcrl, sslpassword } = address
+  const files = [sslrootcert === 'system' ? undefined : sslrootcert, sslcert, sslkey, sslcrl]
+  const [ca, cert, key, crl] = await Promise.all(
+    files.map(async (file) => (file === undefined ? undefined : readFile(file))),
+  )
+  return {
+    ...{ ca, cert, key, crl, passphrase: sslpassword },
+    minVersion: (address.ssl_min_protocol_version ?? 'TLSv1.2') as SecureVersion,
+    maxVersion: (address.ssl_max_protocol_version ?? 'TLSv1.3') as SecureVersion,
+    rejectUnauthorized: sslmode.startsWith('verify') || (sslmode === 'require' && ca !== undefined),
+    ...(sslmode !== 'verify-full' && { checkServerIdentity: () => undefined }),
+  }
+}
+
+/** The SQLSTATE of an error. */
+export function codeOf(error: unknown): string {
+  return String((error as { code?: unknown }).code)
+}
+
+/** The message of an error. A failed connection to a name with several addresses has none of its own. */
+export function reasonOf(error: unknown): string {
+  return messageOf(error instanceof AggregateError ? error.errors[0] : error)
+}
