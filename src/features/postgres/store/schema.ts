@@ -1,4 +1,6 @@
-// `stores` has a row for each store: the end of its log, and its lease. Every commit locks that row.
+// `stores` has a row for each store: the end of its log, and its lease. Every commit locks that row and changes it.
+// While somebody holds a snapshot, as `pg_dump` does, PostgreSQL keeps each version of a row, and a look-up by the name
+// alone would pass them all. So the key has what changes too, and the last row by that key is the current version.
 //
 // `records` is the data. `item` is a key with its value, as in a backup. The columns after it serve only the view:
 // `path` to `data` for a visible entry, and `pattern` for a range delete whose tombstones are not all written.
@@ -7,14 +9,15 @@
 // before it, so a copy notices if the database has taken another course.
 export const SCHEMA = `
 CREATE TABLE skerry.stores (
-  store text COLLATE "C" PRIMARY KEY,
+  store text COLLATE "C",
   life text NOT NULL,
   position bigint NOT NULL DEFAULT 0,
   id text NOT NULL,
   holder text NOT NULL DEFAULT '',
   term bigint NOT NULL DEFAULT 0,
-  beat bigint NOT NULL DEFAULT 0
-) WITH (fillfactor = 10);
+  beat bigint NOT NULL DEFAULT 0,
+  CONSTRAINT stores_by_version PRIMARY KEY (store, position, beat)
+) WITH (vacuum_truncate = false);
 
 CREATE TABLE skerry.records (
   store text COLLATE "C",
@@ -54,4 +57,12 @@ CREATE VIEW skerry.entries AS
     SELECT FROM skerry.records r
     WHERE r.store = e.store AND r.pattern IS NOT NULL AND e.seq <= r.seq AND e.path ~ r.pattern
   );
+`
+
+/** Changes the key of a `skerry.stores` that had the name alone. It gives up soon, since all commits wait behind it. */
+export const NEW_KEY = `
+SET LOCAL lock_timeout = '2s';
+ALTER TABLE skerry.stores DROP CONSTRAINT IF EXISTS stores_pkey, DROP CONSTRAINT IF EXISTS stores_by_version,
+  ADD CONSTRAINT stores_by_version PRIMARY KEY (store, position, beat),
+  RESET (fillfactor), SET (vacuum_truncate = false);
 `

@@ -1,12 +1,13 @@
 import { randomUUID } from 'node:crypto'
 import { pack, readTuple, unpack } from '../../../core/codec.ts'
 import type { EngineOp } from '../../../store/engine.ts'
+import { CLOCK_KEY } from '../../../store/layout.ts'
 import type { StoreStep } from '../../../store/store-engine.ts'
 import { type Connection, Database, DURABLY, literal, type Queryable } from '../database.ts'
 import { assertFit, UNFIT } from '../settings.ts'
 import type { StoreSettings } from './options.ts'
 import { opOf, type Row, rowsOf } from './rows.ts'
-import { SCHEMA } from './schema.ts'
+import { NEW_KEY, SCHEMA } from './schema.ts'
 
 /** The size at which a statement, or a page of an answer, takes no further row. */
 const PAGE_BYTES = 2 * 1024 * 1024
@@ -39,8 +40,18 @@ export interface LoggedCommit {
 
 type HeadRow = Head & { readonly unfit: string | null }
 
-const HEAD = `SELECT life, position::float8, id, holder, term::float8, beat::float8, ${UNFIT} AS unfit
-  FROM skerry.stores`
+const HEAD = `SELECT life, position::float8, id, holder, term::float8, beat::float8, ${UNFIT} AS unfit`
+
+/** Finds the current version of a store's row without passing the others; see `schema.ts`. */
+const headWhere = (own: string): string =>
+  `FROM skerry.stores s WHERE ${own} ORDER BY s.position DESC, s.beat DESC LIMIT 1`
+
+/**
+ * Nearly every commit writes the clock, so its row would gather versions as that of the store does. Each commit
+ * therefore gives it a new key: this prefix and the position. The item inside still names the clock's own key. The
+ * prefix sorts first, so a row under that own key, as a server of an earlier release writes it, overrules these.
+ */
+const CLOCK_ROW = '!clock '
 
 /** Keeps queries on the primary keys. Before the first ANALYZE, the planner would read a whole store for each page. */
 const BY_KEY =
@@ -61,14 +72,18 @@ const WRITE = `WITH removed AS (
     SET ${['item', ...COLUMNS].map((name) => `${name} = excluded.${name}`).join()}
   )`
 
-const APPEND = `${WRITE}, logged AS (
+const APPEND = `${WRITE}, older_clock AS (
+    DELETE FROM skerry.records WHERE $10 AND store = $1 AND key = (
+      SELECT key FROM skerry.records WHERE store = $1 AND key < '${CLOCK_ROW}:' ORDER BY key DESC LIMIT 1
+    )
+  ), logged AS (
     INSERT INTO skerry.commits VALUES ($1, $5, $6, $7, $8)
   )
-  UPDATE skerry.stores SET position = $9, id = $7 WHERE store = $1 AND id = $6 RETURNING id`
+  UPDATE skerry.stores SET position = $9, id = $7 WHERE store = $1 AND position = $5 AND id = $6 RETURNING id`
 
 // A backend that waits for replicas is not stuck, and has another kind of wait.
 const END_STUCK = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-  WHERE backend_xid = (SELECT xmax FROM skerry.stores WHERE store = $1)
+  WHERE backend_xid = (SELECT xmax ${headWhere('store = $1')})
   AND wait_event_type = 'Client' AND state_change < now() - $2 * interval '1 ms'`
 
 /** The statements on the rows of one store. */
@@ -77,6 +92,8 @@ export class Tables {
   readonly #settings: StoreSettings
   /** The condition that selects the store. A name has no character that needs quoting. */
   readonly #own: string
+  /** How far this server has trimmed the log in its term. Trimming from 0 would pass all rows that a snapshot keeps. */
+  #trimmed = { term: 0, position: 0 }
 
   constructor(settings: StoreSettings) {
     this.database = new Database(settings.url, 'postgres', settings.timeoutMs)
@@ -88,24 +105,29 @@ export class Tables {
   async install(mayCreate: boolean): Promise<boolean> {
     if (!mayCreate && !(await this.database.has('stores')).relation) return false
     await this.database.install('stores', SCHEMA, true)
+    await this.database.install('stores_by_version', NEW_KEY, true)
     return true
   }
 
   async find(): Promise<Head | undefined> {
-    return (await this.database.query<HeadRow>(`${HEAD} WHERE ${this.#own}`))[0]
+    return (await this.database.query<HeadRow>(this.#head))[0]
   }
 
   async head(): Promise<Head> {
-    return this.#checked(await this.database.query(`${HEAD} WHERE ${this.#own}`))
+    return this.#checked(await this.database.query(this.#head))
   }
 
   /** Creates the store with its first contents, atomically. Does nothing if the store exists. */
   async create(life: string, contents: AsyncIterable<StoreStep[]> | []): Promise<void> {
     const transaction = await this.database.connect()
     try {
-      await transaction.query(this.#begin)
+      // No index keeps a name unique, so servers that start together take turns.
+      await transaction.query(
+        `${this.#begin}; SELECT pg_advisory_xact_lock(hashtext('skerry ${this.#settings.name}'))`,
+      )
       const created = await transaction.query(
-        'INSERT INTO skerry.stores (store, life, id) VALUES ($1, $2, $2) ON CONFLICT DO NOTHING RETURNING id',
+        `INSERT INTO skerry.stores (store, life, id) SELECT $1, $2, $2
+        WHERE NOT EXISTS (SELECT FROM skerry.stores WHERE ${this.#own}) RETURNING id`,
         [this.#settings.name, life],
       )
       for await (const steps of created.length > 0 ? contents : [])
@@ -124,7 +146,7 @@ export class Tables {
     const endStuck = () => this.database.query(END_STUCK, [name, leaseMs]).catch(() => undefined)
     const timer = setInterval(() => void endStuck(), leaseMs / 10)
     try {
-      const sql = `${this.#begin}; ${HEAD} WHERE ${this.#own} FOR UPDATE`
+      const sql = `${this.#begin}; ${HEAD} ${headWhere(this.#own)} FOR UPDATE`
       return { transaction, head: this.#checked(await transaction.query(sql)) }
     } catch (error) {
       transaction.destroy()
@@ -139,11 +161,18 @@ export class Tables {
     const rows = rowsOf(steps)
     const items = pack(rows.map(({ item }) => item))
     const end = { position: from.position + items.length, id: randomUUID() }
-    const pages = pagesOf(rows)
+    const clock = rows.find(({ key, isRemoved }) => key === CLOCK_KEY && !isRemoved)
+    const others = rows.filter((row) => row !== clock)
+    const pages = pagesOf(others)
+    if (clock) {
+      const key = CLOCK_ROW + `${end.position}`.padStart(16, '0')
+      pages.at(-1)!.push({ ...clock, key }, { ...clock, isRemoved: true })
+    }
     await this.#write(transaction, pages.slice(0, -1))
     const moved = await transaction.query(APPEND, [
       ...this.#parameters(pages.at(-1)!),
       ...[from.position, from.id, end.id, items.length > LOGGED_BYTES ? null : items, end.position],
+      clock !== undefined,
     ])
     if (moved.length === 0) throw new Error('another server has committed meanwhile')
     return end
@@ -167,7 +196,7 @@ export class Tables {
     const [row] = await via.query<{ includes: boolean | null }>(
       `SELECT CASE WHEN position <= $1 THEN id = $2 ELSE (
         SELECT parent = $2 FROM skerry.commits WHERE ${this.#own} AND position <= $1 ORDER BY position DESC LIMIT 1
-      ) END AS includes FROM skerry.stores WHERE ${this.#own}`,
+      ) END AS includes ${headWhere(this.#own)}`,
       [position, id],
     )
     return row?.includes ?? undefined
@@ -188,17 +217,25 @@ export class Tables {
   }
 
   /** Takes or renews the lease, and trims the log. */
-  async beat(transaction: Queryable, { holder, term, position }: Head): Promise<void> {
+  async beat(transaction: Queryable, { holder, term, position, beat }: Head): Promise<void> {
+    const from = this.#trimmed.term === term ? this.#trimmed.position : 0
+    const to = position - this.#settings.logBytes
     await transaction.query(
-      `WITH trimmed AS (DELETE FROM skerry.commits WHERE ${this.#own} AND position < $3)
-      UPDATE skerry.stores SET holder = $1, term = $2, beat = beat + 1 WHERE ${this.#own}`,
-      [holder, term, position - this.#settings.logBytes],
+      `WITH trimmed AS (DELETE FROM skerry.commits WHERE ${this.#own} AND position >= $3 AND position < $4)
+      UPDATE skerry.stores SET holder = $1, term = $2, beat = beat + 1
+      WHERE ${this.#own} AND position = $5 AND beat = $6`,
+      [holder, term, from, to, position, beat],
     )
+    this.#trimmed = { term, position: to }
   }
 
   async resign(holder: string): Promise<void> {
     const sql = `UPDATE skerry.stores SET holder = '' WHERE ${this.#own} AND holder = $1`
     await this.database.query(sql, [holder])
+  }
+
+  get #head(): string {
+    return `${BY_KEY}; ${HEAD} ${headWhere(this.#own)}`
   }
 
   get #begin(): string {
