@@ -1,5 +1,6 @@
 import { skerryError } from '../core/errors.ts'
 import type { Env } from '../core/env.ts'
+import { assertNoCopy } from '../features/postgres/store/label.ts'
 import { HistoryRetention } from '../state/rules/history-retention.ts'
 import { loadValidators } from '../state/rules/schema.ts'
 import { openEngine } from '../store/sqlite.ts'
@@ -85,6 +86,7 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
   const onDisk = { reserve: true, converting }
   const engine = data === undefined ? new MemoryEngine(env) : await openEngine(data, onDisk)
   try {
+    if (data !== undefined) assertNoCopy(engine, data, options.leavePostgres)
     const opened = await LocalStore.open(engine, env, node)
     logNewFormat(options.logger, opened.earlierFormat)
     return opened

@@ -1,4 +1,5 @@
 import { skerryError } from '../core/errors.ts'
+import { assertNoCopy } from '../features/postgres/store/label.ts'
 import { machineEnv } from '../server/machine/env.ts'
 import { LocalStore } from '../store/local.ts'
 import { MemoryEngine } from '../store/memory.ts'
@@ -23,6 +24,7 @@ export async function openStore(directory?: string): Promise<Store> {
       ? new MemoryEngine(machineEnv)
       : await openEngine(directory, { reserve: true })
   try {
+    if (directory !== undefined) assertNoCopy(engine, directory)
     return await LocalStore.open(engine, machineEnv)
   } catch (error) {
     await engine.close()

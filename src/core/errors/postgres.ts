@@ -12,6 +12,11 @@ export const postgresErrors = {
     status: 500,
     message: (why: string) => `check the settings of PostgreSQL: ${why}`,
   },
+  POSTGRES_COPY: {
+    status: 500,
+    message: (directory: string, otherwise: string) =>
+      `'${directory}' is a copy of a store on PostgreSQL; start it with --postgres, ${otherwise}`,
+  },
   POSTGRES_OTHER_STORE: {
     status: 500,
     message: (directory: string, why: string) =>

@@ -7,9 +7,12 @@ import { postgresOptions } from './server/table.ts'
 export const postgres: Plugin = {
   options: postgresOptions,
   adjust(options) {
-    const { postgres: url, postgresName: name, data, memory, store } = options
+    const { postgres: url, postgresName: name, postgresReplace: replace } = options
+    const { data, memory, store, leavePostgres } = options
     if (url === undefined) return options
-    if (!memory && !store) return { ...options, store: postgresStore(url, { name, data }) }
+    if (leavePostgres)
+      throw skerryError('OPTION_INVALID', 'leavePostgres', true, "leave out 'postgres' with it")
+    if (!memory && !store) return { ...options, store: postgresStore(url, { name, data, replace }) }
     const why = `${memory ? "'memory'" : 'another store'} is set too; leave one of them out`
     throw skerryError('OPTION_INVALID', 'postgres', 'given', why)
   },

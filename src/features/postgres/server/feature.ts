@@ -1,4 +1,5 @@
 import { nothingToReport } from '../../../core/fleet/findings.ts'
+import { skerryError } from '../../../core/errors.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 
 /** Matches the routes that read a store directly, such as exports. The data API catches up by itself. */
@@ -8,6 +9,7 @@ const READS_STORE = /^\/(readyz|_skerry\/(?!status|batch|cluster|events))/
 export function postgresFeature({ store, options }: NodeContext): BuiltInFeature {
   const { disk } = store
   if (disk?.medium !== 'postgres') return { name: 'postgres', diagnose: nothingToReport }
+  if (options.events !== undefined) assertOnlyServer(store)
   for (const risk of disk.risks!) options.logger?.warn({ risk }, 'check the settings of PostgreSQL')
   return {
     name: 'postgres',
@@ -18,4 +20,13 @@ export function postgresFeature({ store, options }: NodeContext): BuiltInFeature
         if (READS_STORE.test(url)) await store.catchUp!()
       }),
   }
+}
+
+/** Events stay in the directory of one server. A second one would take its place in the cluster, and deny them. */
+function assertOnlyServer(store: NodeContext['store']): void {
+  let leads = false
+  store.lead!((now) => (leads = now))()
+  if (leads) return
+  const why = 'this store has a server already, and servers share no events; keep events on nodes of their own'
+  throw skerryError('OPTION_INVALID', 'events', 'given', why)
 }

@@ -1,4 +1,4 @@
-import { text } from '../../../server/options/kinds.ts'
+import { text, toggle } from '../../../server/options/kinds.ts'
 import { group } from '../../../server/options/option.ts'
 import { STORE_NAME, STORE_NAME_RULE } from '../store/options.ts'
 
@@ -12,5 +12,16 @@ export const postgresOptions = group('A store on PostgreSQL', {
     text: 'Name of the store in that database.',
     needs: ['postgres'],
     unset: '`default`',
+  },
+  postgresReplace: {
+    kind: toggle,
+    text: 'If `--data` has a [restored backup](features/postgres.md#backups) of this store, it replaces what the database has.',
+    needs: ['postgres'],
+    default: false,
+  },
+  leavePostgres: {
+    kind: toggle,
+    text: 'If `--data` is the copy of a server, it [becomes a store of its own](features/postgres.md#move-in-and-out). Not together with `--postgres`.',
+    default: false,
   },
 })

@@ -1,8 +1,6 @@
-import { createHash } from 'node:crypto'
 import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pack, unpack } from '../../../core/codec.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { EVERYTHING } from '../../../core/path.ts'
 import type { EngineOp } from '../../../store/engine.ts'
@@ -11,22 +9,9 @@ import { openEngine } from '../../../store/sqlite.ts'
 import { MARK } from '../../../store/sqlite/files.ts'
 import { DATABASE } from '../../../store/sqlite/schema.ts'
 import { isHeldStep, type StoreEngine, type StoreStep } from '../../../store/store-engine.ts'
-import type { Mark } from './tables.ts'
+import { fingerprintOf, type Label, labelIn, labelOp } from './label.ts'
 
-/** The key of a copy's label. It lies behind all keys of a store, so no scan or backup meets it. */
-const LABEL_KEY = '\x7fpostgres'
-
-/** Tells of which store a directory is a copy, and how far it has come. */
-export interface Label extends Mark {
-  readonly life: string
-  /** False until the copy has all records. */
-  readonly isWhole: boolean
-}
-
-/**
- * A server's copy of a store. It is an ordinary data directory with a label. The label holds only while the store's
- * identity is the one that it was written with, so a start without PostgreSQL makes the directory a store of its own.
- */
+/** A server's copy of a store: an ordinary data directory with a {@link Label}. */
 export class Copy {
   readonly directory: string
   label: Label | undefined
@@ -67,9 +52,8 @@ export class Copy {
   async write(steps: readonly StoreStep[], change: Partial<Label>, shown?: () => void) {
     const label = { ...this.label!, ...change }
     const identity = steps.findLast((step) => !isHeldStep(step) && step.key === IDENTITY_KEY)
-    const fingerprint = identity ? hashOf((identity as EngineOp).value) : this.fingerprint
-    const value = pack([fingerprint, label.life, label.position, label.id, label.isWhole])
-    await this.#engine.write([...steps, { key: LABEL_KEY, value }], () => {
+    const fingerprint = identity ? fingerprintOf((identity as EngineOp).value) : this.fingerprint
+    await this.#engine.write([...steps, labelOp(label, fingerprint)], () => {
       Object.assign(this, { label, fingerprint })
       shown?.()
     })
@@ -110,19 +94,12 @@ export class Copy {
     engine.waitForDisk?.(false)
     engine.watchTrouble?.((trouble) => (this.damage ??= trouble?.why))
     engine.watchLoss?.(({ why }) => (this.damage = why))
-    this.fingerprint = hashOf(engine.get(IDENTITY_KEY))
-    const saved = engine.get(LABEL_KEY)
-    const [fingerprint, life, position, id, isWhole] = saved ? (unpack(saved) as unknown[]) : []
-    const label = { life, position: Number(position), id, isWhole } as Label
-    this.label = fingerprint === this.fingerprint ? label : undefined
+    this.fingerprint = fingerprintOf(engine.get(IDENTITY_KEY))
+    this.label = labelIn(engine)
     engine.watchDamage?.((key) => {
       this.damage = `the record '${key}' is damaged`
       // Fail the read: the database has the record, so it must not count as missing.
       throw skerryError('ENTRY_DAMAGED', pathOfHeldKey(key) ?? key)
     })
   }
-}
-
-function hashOf(identity: Uint8Array | undefined): string {
-  return identity ? createHash('sha256').update(identity).digest('hex') : ''
 }

@@ -11,6 +11,8 @@ export interface PostgresStoreOptions {
   readonly name?: string | undefined
   /** The directory of this server's copy. Default: a temporary one, which is filled at each start. */
   readonly data?: string | undefined
+  /** True lets a restored backup in `data` replace the store that it was taken from. Default false. */
+  readonly replace?: boolean | undefined
   /** How long a silent server keeps the links, or holds up the commits of others. Default 3,000 ms. */
   readonly leaseMs?: number | undefined
   /** The longest wait for a connection or a statement. It must exceed `leaseMs`. Default 5,000 ms. */
@@ -23,18 +25,20 @@ export type StoreSettings = ReturnType<typeof resolveSettings>
 
 /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN */
 export function resolveSettings(url: string, options: PostgresStoreOptions) {
-  const { name = 'default', data, ...limits } = options
+  const { name = 'default', data, replace = false, ...limits } = options
   const { leaseMs = 3000, timeoutMs = TIMEOUT_MS, logBytes = 256 * 1024 * 1024, ...rest } = limits
   const [unknown] = Object.keys(rest)
   if (unknown !== undefined) throw skerryError('OPTION_UNKNOWN', unknown)
   parseAddress(url, 'postgres')
   if (!STORE_NAME.test(name))
     throw skerryError('OPTION_INVALID', 'name', name, `use ${STORE_NAME_RULE}`)
+  if (typeof replace !== 'boolean')
+    throw skerryError('OPTION_INVALID', 'replace', replace, 'give true or false')
   for (const [option, value] of Object.entries({ leaseMs, timeoutMs, logBytes })) {
     if (!Number.isSafeInteger(value) || value <= 0)
       throw skerryError('OPTION_INVALID', option, value, 'give a whole number above 0')
   }
   if (timeoutMs <= leaseMs)
     throw skerryError('OPTION_INVALID', 'timeoutMs', timeoutMs, "make it longer than 'leaseMs'")
-  return { url, name, data, leaseMs, timeoutMs, logBytes }
+  return { url, name, data, replace, leaseMs, timeoutMs, logBytes }
 }

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { readCount, unpack } from '../../../core/codec.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { EngineOp } from '../../../store/engine.ts'
-import { FORMAT, FORMAT_KEY } from '../../../store/layout.ts'
+import { unpackIdentity } from '../../../store/epochs/identity.ts'
+import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 import type { Follower } from '../../../store/store-engine.ts'
 import type { Copy } from './copy.ts'
 import type { Head, Mark, Tables } from './tables.ts'
@@ -37,9 +38,10 @@ export class Replica {
 
   /**
    * Finds or creates the store. If the directory has a store of its own, that becomes the new one.
+   * @param replaces true lets that store also replace an existing one of the same node
    * @throws SKERRY_POSTGRES_OTHER_STORE if directory and database don't belong together
    */
-  async open(): Promise<void> {
+  async open(replaces: boolean): Promise<void> {
     const copy = this.#copy
     const { label, fingerprint, damage } = copy
     // A copy tells that the tables did exist. New ones would be in the way of their restore.
@@ -53,9 +55,8 @@ export class Replica {
     this.#life = life
     if (label && label.life !== life) throw this.#mismatch('is a copy of another store')
     if (label || fingerprint === '') return
-    if (fingerprint !== life)
-      throw this.#mismatch('has a store of its own, and so has the database')
-    await copy.write([], { life, position: 0, id: life, isWhole: true })
+    if (fingerprint !== life) await this.#replace(replaces)
+    await copy.write([], { life, position: 0, id: fingerprint, isWhole: true })
   }
 
   /** Applies the commits up to `head`, which must have been read after the last change of the copy. */
@@ -107,6 +108,17 @@ export class Replica {
     await copy.write([], { isWhole: true })
     await this.follower?.reload()
     this.#isAstray = false
+  }
+
+  async #replace(isWanted: boolean): Promise<void> {
+    const copy = this.#copy
+    const identities = [copy.engine.get(IDENTITY_KEY), await this.#tables.record(IDENTITY_KEY)]
+    const [here, there] = identities.map((identity) => identity && unpackIdentity(identity).nodeId)
+    if (here !== there) throw this.#mismatch('has a store of its own, and so has the database')
+    if (!isWanted)
+      throw this.#mismatch('has other data of this node, which only --postgres-replace puts into the database')
+    if (copy.damage) throw skerryError('DATA_DIR_DAMAGED', copy.directory, copy.damage)
+    await this.#tables.replace(copy.fingerprint, copy.contents())
   }
 
   #mismatch(why: string): Error {

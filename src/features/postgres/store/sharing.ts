@@ -46,6 +46,7 @@ export class PostgresSharing implements Sharing {
   readonly #replica: Replica
   readonly #lease: Lease
   readonly #timeoutMs: number
+  readonly #replaces: boolean
   readonly #closing = new AbortController()
   /** Lines up this server's transactions. */
   readonly #locking = serial()
@@ -68,12 +69,13 @@ export class PostgresSharing implements Sharing {
     this.#replica = new Replica(this.#tables, copy)
     this.#lease = new Lease(settings.leaseMs)
     this.#timeoutMs = settings.timeoutMs
+    this.#replaces = settings.replace
   }
 
   /** Resolves once the server can work. */
   async open(): Promise<void> {
     this.risks = await checkSettings(this.#tables.database)
-    await this.#replica.open()
+    await this.#replica.open(this.#replaces)
     while (this.trouble) {
       try {
         if (await this.#look()) await this.#beat()

@@ -16,6 +16,9 @@ const PAGE_ROWS = 4000
 /** The largest commit that the log repeats. After a larger one, the other servers copy the store anew. */
 const LOGGED_BYTES = 128 * 1024 * 1024
 
+/** The longest wait for the statement that empties a store. */
+const EMPTYING_MS = 3_600_000
+
 /** A place in the log of a store, with the id of the commit that ends there. */
 export interface Mark {
   readonly position: number
@@ -136,6 +139,32 @@ export class Tables {
     } finally {
       transaction.destroy()
     }
+  }
+
+  /**
+   * Replaces the records, and begins the log anew at `id`, atomically. To the other servers, that is a database which
+   * has gone back in time.
+   */
+  async replace(id: string, contents: AsyncIterable<StoreStep[]>): Promise<void> {
+    const patient = new Tables({ ...this.#settings, timeoutMs: EMPTYING_MS })
+    const { transaction } = await patient.lock()
+    try {
+      await transaction.query(
+        `DELETE FROM skerry.records WHERE ${this.#own}; DELETE FROM skerry.commits WHERE ${this.#own};
+        UPDATE skerry.stores SET position = 0, id = ${literal(id)}, holder = '' WHERE ${this.#own}`,
+      )
+      for await (const steps of contents) await this.#write(transaction, pagesOf(rowsOf(steps)))
+      await transaction.end('COMMIT')
+    } finally {
+      transaction.destroy()
+      await patient.database.close()
+    }
+  }
+
+  async record(key: string): Promise<Uint8Array | undefined> {
+    const sql = `SELECT item FROM skerry.records WHERE ${this.#own} AND key = $1`
+    const [row] = await this.database.query<Pick<Row, 'item'>>(sql, [key])
+    return row && opOf(row.item).value
   }
 
   /** Begins a transaction that has the store to itself. Ends that of a server which has been silent for a lease. */
