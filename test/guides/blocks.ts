@@ -37,6 +37,7 @@ export const RUN_ELSEWHERE = [
   ['docs/coming-from/alldata.md', 'AlldataServer', 'test/events/coming-from-alldata.test.ts'],
   ['docs/coming-from/pantheon.md', 'createCluster', 'test/cluster/manual.long.test.ts'],
   ['docs/features/postgres.md', 'SELECT store', 'test/features/postgres/moving.long.test.ts'],
+  ['docs/features/postgres.md', '--postgres-replace', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/postgres.md', '--data ./office', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/redis.md', 'ACL SETUSER', 'test/features/redis/connection.long.test.ts'],
   ['docs/in-step.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],

@@ -118,5 +118,8 @@ test.each([
   expect(await hashesFrom('2', 1000)).toEqual({ upTo: 'e', found: wanted })
   expect(byHash).toBeLessThanOrEqual(mostByHash)
   const { found, upTo } = await hashesFrom('2', 5)
-  expect([found, (await hashesFrom(upTo, 1000)).found]).toEqual([wanted.slice(0, 5), wanted.slice(5)])
+  expect([found, (await hashesFrom(upTo, 1000)).found]).toEqual([
+    wanted.slice(0, 5),
+    wanted.slice(5),
+  ])
 })

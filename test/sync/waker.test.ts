@@ -12,7 +12,9 @@ async function region() {
       return loopNode(loop, `shop${n}`, { leader: 'office', keys: ['prices/*', `stock/${n}/*`] })
     }),
   )
-  onTestFinished(async () => void (await Promise.all([office, ...shops].map(({ sync }) => sync.stop()))))
+  onTestFinished(
+    async () => void (await Promise.all([office, ...shops].map(({ sync }) => sync.stop()))),
+  )
   await loop.settled()
   const reads = vi.spyOn(office.store, 'changesAfter')
   const write = async (path: string) => {

@@ -30,7 +30,7 @@ export const redisErrors = {
   },
   LEASE_LOST: {
     status: 503,
-    message: () => 
+    message: () =>
       'another server of this node keeps its links now; try again at the one whose /readyz?leads answers 200',
   },
 } as const

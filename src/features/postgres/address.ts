@@ -8,6 +8,7 @@ const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(\d*))?$/
 const FORM = 'give postgres://[user[:password]@]host[:port][,host[:port]…]/database'
 
 const ANY = /^/
+const FILE = /./
 const SECONDS = /^\d{0,6}$/
 const TLS_VERSION = ['TLSv1.2', 'TLSv1.3'] as const
 
@@ -30,11 +31,11 @@ const PARAMETERS = {
   keepalives_idle: ['', SECONDS],
   target_session_attrs: ['PGTARGETSESSIONATTRS', ['any', 'primary', 'read-write']],
   sslmode: ['PGSSLMODE', ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full']],
-  sslrootcert: ['PGSSLROOTCERT', ANY],
-  sslcert: ['PGSSLCERT', ANY],
-  sslkey: ['PGSSLKEY', ANY],
+  sslrootcert: ['PGSSLROOTCERT', FILE],
+  sslcert: ['PGSSLCERT', FILE],
+  sslkey: ['PGSSLKEY', FILE],
   sslpassword: ['', ANY],
-  sslcrl: ['PGSSLCRL', ANY],
+  sslcrl: ['PGSSLCRL', FILE],
   sslsni: ['PGSSLSNI', ['1']],
   sslnegotiation: ['PGSSLNEGOTIATION', ['postgres', 'direct']],
   ssl_min_protocol_version: ['PGSSLMINPROTOCOLVERSION', TLS_VERSION],
@@ -72,7 +73,7 @@ export function parseAddress(url: string, option: string): Address {
   const invalid = (why: string) => skerryError('OPTION_INVALID', option, 'given', why)
   const given = parametersIn(url)
   if (given === undefined) throw invalid(FORM)
-  const all = new Map([...parametersInEnvironment(), ...given].filter(([, value]) => value !== ''))
+  const all = new Map([...parametersInEnvironment(), ...given])
   for (const [name, value] of all) {
     const fault = faultOf(name, value)
     if (fault !== undefined) throw invalid(fault)
@@ -116,8 +117,9 @@ function parametersIn(url: string): [name: string, value: string][] | undefined 
 }
 
 function parametersInEnvironment(): [name: string, value: string][] {
-  const found = Object.entries(PARAMETERS).map(([name, [variable]]): [string, string] => {
-    return [name, process.env[variable] ?? '']
+  const found = Object.entries(PARAMETERS).flatMap(([name, [variable]]): [string, string][] => {
+    const value = process.env[variable]
+    return value ? [[name, value]] : []
   })
   const asksForTls = process.env['PGREQUIRESSL'] === '1' && !process.env['PGSSLMODE']
   return asksForTls ? [...found, ['sslmode', 'require']] : found

@@ -55,7 +55,9 @@ export class Database implements Queryable {
     const found = await this.has(relation)
     if (found.relation) return
     if (!found.schema && !isFirstUse)
-      throw new Error('the schema skerry is gone; restore it, or run CREATE SCHEMA skerry to begin anew')
+      throw new Error(
+        'the schema skerry is gone; restore it, or run CREATE SCHEMA skerry to begin anew',
+      )
     try {
       await this.query(`${found.schema ? '' : 'CREATE SCHEMA skerry;'}${definitions}`)
     } catch (error) {

@@ -48,7 +48,8 @@ export class PeerLedger {
   }
 
   clear(): void {
-    for (const kept of [this.#checkpoints, this.#acknowledged, this.#recentAcks, this.#indexed]) kept.clear()
+    for (const kept of [this.#checkpoints, this.#acknowledged, this.#recentAcks, this.#indexed])
+      kept.clear()
     this.#byPath = new Patterns()
   }
 

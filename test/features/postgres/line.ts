@@ -5,12 +5,20 @@ import { onTestFinished } from 'vitest'
 /** What happens to a `COMMIT`: the connection breaks before it or before its answer, or it never arrives. */
 type Fault = 'request lost' | 'answer lost' | 'stalled'
 
+/** An answer that PostgreSQL has given, and the line holds back. */
+interface Held {
+  pass(): void
+  /** Breaks this one connection. */
+  drop(): void
+}
+
 /** A line to PostgreSQL that can be cut, led to another server, or made to fail at the commit of a write. */
 export class Line {
   port: number
   url = ''
   #isCut = false
   #trap: { text: string; fault: Fault; sprung: () => void } | undefined
+  #delay: { first: string; last: string; held: (answer: Held) => void } | undefined
   readonly #sockets = new Set<Socket>()
 
   constructor(port: number) {
@@ -29,6 +37,10 @@ export class Line {
     return line
   }
 
+  get connections(): number {
+    return this.#sockets.size / 2
+  }
+
   cut(): void {
     this.#isCut = true
     for (const socket of this.#sockets) socket.destroy()
@@ -43,14 +55,29 @@ export class Line {
     return new Promise((sprung) => (this.#trap = { text, fault, sprung }))
   }
 
+  /** Holds back the answer to the next statement with `last`, on a connection that has carried `first`. */
+  holdAnswer(first: string, last = first): Promise<Held> {
+    return new Promise((held) => (this.#delay = { first, last, held }))
+  }
+
   #accept(near: Socket): void {
     if (this.#isCut) return void near.destroy()
     const far = connect({ port: this.port, host: '127.0.0.1', noDelay: true })
     const end = () => [near, far].forEach((each) => this.#sockets.delete(each.destroy()))
     for (const socket of [near, far]) this.#sockets.add(socket.on('error', end).on('close', end))
     far.pipe(near)
-    let isMarked = false
+    let [isMarked, isWatched] = [false, false]
     near.on('data', (bytes) => {
+      const delay = this.#delay
+      isWatched ||= delay !== undefined && bytes.includes(delay.first)
+      if (delay && isWatched && bytes.includes(delay.last)) {
+        this.#delay = undefined
+        const hold = (answer: Buffer) => {
+          far.pause().unshift(answer)
+          delay.held({ pass: () => far.pipe(near), drop: end })
+        }
+        far.unpipe(near).once('data', hold).resume()
+      }
       const trap = this.#trap
       isMarked ||= trap !== undefined && bytes.includes(trap.text)
       if (!trap || !isMarked || !bytes.includes('COMMIT\0')) return void far.write(bytes)

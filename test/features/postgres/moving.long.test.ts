@@ -89,6 +89,39 @@ test("a server's backup is restored into a new store", async () => {
   expect(await dataOf(await serverOn(postgres.url, { name }), 'p/*')).toEqual({ 'p/1': 1 })
 })
 
+test('a backup replaces its own store by the printed steps, beside a running server and a shop', async () => {
+  const [dir, name] = [scratchDir(), 'north']
+  const printed = PAGE.split(/^## /m).find((part) => part.startsWith('Backups'))!
+  const [backup, restore, replace] = Array.from(printed.matchAll(/^skerry (.*)$/gm), ([, line]) =>
+    line!
+      .replace(/postgres:\S+/, postgres.url)
+      .replaceAll(' ./', ` ${dir}/`)
+      .split(' '),
+  )
+  const running = await serverOn(postgres.url, { name, data: scratchDir() }, { keys: ['sales/*'] })
+  const shop = await started({ data: scratchDir(), leader: running.url })
+  await running.state.set('p/1', 'right')
+  expect(await run([...backup!, '--url', running.url])).toMatchObject({ code: 0 })
+  await running.state.batch([1, 2].map((n) => ({ op: 'set', path: `p/${n}`, data: 'wrong' })))
+  await shop.state.set('sales/1', 1)
+  await expect.poll(() => dataOf(running, 'sales/*')).toEqual({ 'sales/1': 1 })
+
+  expect(await run(restore!)).toMatchObject({ code: 0 })
+  const [data, other] = [restore!.at(-1)!, newName()]
+  await expect(serverOn(postgres.url, { name, data })).rejects.toThrow('only --postgres-replace')
+  await serverOn(postgres.url, { name: other })
+  await expect(serverOn(postgres.url, { name: other, data, replace: true })).rejects.toThrow(
+    'a store of its own',
+  )
+  const { command } = await serve(...replace!.slice(1))
+  command.kill('SIGTERM')
+  await command.ending()
+  await expect.poll(() => dataOf(running, '*/*')).toEqual({ 'p/1': 'right', 'sales/1': 1 })
+  expect(running.status().lostWrites).toContain('ahead-')
+  const again = await serverOn(postgres.url, { name, data, replace: true })
+  expect(await dataOf(again, '*/*')).toEqual({ 'p/1': 'right', 'sales/1': 1 })
+})
+
 test('a store on Redis moves in over a link', async (context) => {
   const why = whyNoRedis()
   if (why) context.skip(why)

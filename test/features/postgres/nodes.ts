@@ -1,4 +1,5 @@
 import { expect, onTestFinished } from 'vitest'
+import type { Env } from '../../../src/core/env.ts'
 import { createServer, type Server } from '../../../src/index.ts'
 import { type PostgresStoreOptions, postgresStore } from '../../../src/postgres.ts'
 import { leaseMs, timeoutMs } from './scene.ts'
@@ -6,8 +7,8 @@ import { leaseMs, timeoutMs } from './scene.ts'
 export type Options = NonNullable<Parameters<typeof createServer>[0]>
 
 /** Starts a node that ends with the test. */
-export async function started(options: Options): Promise<Server> {
-  const node = await createServer({ port: 0, ...options })
+export async function started(options: Options, time?: Env): Promise<Server> {
+  const node = await createServer({ port: 0, ...options }, time)
   onTestFinished(() => node.close())
   await node.listen()
   return node

@@ -126,6 +126,16 @@ export class PostgresServer {
     return replica
   }
 
+  /** A planned switchover: this server stops, its replica is promoted, and this one returns as a standby of that. */
+  async handOverTo(replica: PostgresServer): Promise<void> {
+    this.#process!.kill('SIGINT')
+    await once(this.#process!, 'exit')
+    await sql(replica.url, 'SELECT pg_promote()')
+    this.file('data/postgresql.auto.conf', `primary_conninfo = '${replica.url}'`)
+    this.file('data/standby.signal', '')
+    await this.start()
+  }
+
   /** Starts PgBouncer in transaction mode, and resolves to its address. */
   async pooled(): Promise<string> {
     const port = await freePort()

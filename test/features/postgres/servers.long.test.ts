@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openPostgresEngine } from '../../../src/features/postgres/store/engine.ts'
 import { resolveSettings } from '../../../src/features/postgres/store/options.ts'
-import type { Server } from '../../../src/index.ts'
+import { openStore, type Server } from '../../../src/index.ts'
+import { postgresStore } from '../../../src/postgres.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { rangeDeleteOp } from '../../../src/store/range-delete.ts'
 import { connect } from '../../../src/store/sqlite/driver.ts'
@@ -11,7 +12,7 @@ import { scratchDir } from '../../cli/command.ts'
 import { expectFoldsKept } from '../../members/fleet.ts'
 import { Line } from './line.ts'
 import { answerOf, dataOf, type Options, ready, serverOn, started } from './nodes.ts'
-import { copyStore, newName, timeoutMs, withPostgres } from './scene.ts'
+import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from './scene.ts'
 import { sql } from './server.ts'
 
 const postgres = withPostgres()
@@ -99,6 +100,36 @@ describe('servers of one store', () => {
     }
     expect((await b.state.get('stock'))!.data).toEqual({ left: 20 })
     expect(await a.state.keys('u/*')).toHaveLength(10)
+  })
+
+  test('list a later push as the newest, though the clock of its server is behind', async () => {
+    const name = newName()
+    const ahead = { ...machineEnv, now: () => machineEnv.now() + 50_000_000_000n }
+    const store = postgresStore(postgres.url, { name, leaseMs, timeoutMs })
+    const [a, b] = [await started({ store }, ahead), await serverOn(postgres.url, { name })]
+    await a.state.push('p/*', 'first')
+    await b.state.push('p/*', 'second')
+    expect((await b.state.list('p/*')).map(({ data }) => data)).toEqual(['second', 'first'])
+  })
+
+  test('show a write of another, though an earlier answer of the database is still on its way', async () => {
+    const [name, line] = [newName(), await Line.to(postgres.url)]
+    const a = await serverOn(postgres.url, { name })
+    const b = await serverOn(line.url, { name })
+    const answer = await line.holdAnswer('FROM skerry.stores s')
+    await a.state.set('p/1', 1)
+    const read = b.state.get('p/1')
+    setImmediate(() => answer.pass())
+    expect(await read).toMatchObject({ data: 1 })
+  })
+
+  test('are refused from the second on if they keep events', async () => {
+    const [name, options] = [newName(), { events: { replicationFactor: 1 } }]
+    const first = await serverOn(postgres.url, { name, data: scratchDir() }, options)
+    const second = () => serverOn(postgres.url, { name, data: scratchDir() }, options)
+    await expect(second()).rejects.toThrow('servers share no events')
+    await first.close()
+    await second()
   })
 
   test('show a large delete of another to subscribers and links', async () => {
@@ -192,6 +223,22 @@ describe('a broken line', () => {
     for (const one of [a, b]) expect(await dataOf(one, 'p/*')).toEqual({ 'p/1': 1, 'p/3': 3 })
   })
 
+  test('at a commit that the log no longer has says that the outcome is unknown', async () => {
+    const [name, line] = [newName(), await Line.to(postgres.url)]
+    const b = await serverOn(postgres.url, { name, logBytes: 1 })
+    const a = await serverOn(line.url, { name })
+    const held = line.holdAnswer('p/1', 'COMMIT\0')
+    const answer = answerOf(a, 'p/1', '1')
+    const commit = await held
+    await b.state.set('p/2', 2)
+    await expect
+      .poll(() => sql(postgres.url, `SELECT FROM skerry.commits WHERE store = '${name}'`))
+      .toEqual([])
+    commit.drop()
+    expect(await answer).toBe('503 SKERRY_WRITE_UNSETTLED')
+    expect(await dataOf(b, 'p/*')).toEqual({ 'p/1': 1, 'p/2': 2 })
+  })
+
   test('that stalls in a commit does not stop the other servers', async () => {
     const [name, line] = [newName(), await Line.to(postgres.url)]
     const b = await serverOn(postgres.url, { name, ...IMPATIENT })
@@ -210,6 +257,7 @@ describe('a broken line', () => {
     const options = { index: { 'p/*': ['n'] } }
     const a = await serverOn(line.url, { name }, options)
     await a.state.set('p/old', { n: 1 })
+    await a.state.set('price', 1)
     const [paths, { epoch }] = [watched(a, 'p/*'), a.store]
     await expect.poll(paths).toEqual(['p/old'])
     line.cut()
@@ -226,6 +274,7 @@ describe('a broken line', () => {
     ).rejects.toMatchObject({ code: 'SKERRY_WATCH_FAILED' })
     const b = await serverOn(postgres.url, { name, logBytes: 2000, ...IMPATIENT }, options)
     await b.state.delete('p/old')
+    await b.state.set('price', 2)
     await b.state.set('p/new', { n: 1, long: 'x'.repeat(5000) })
     const long = `SELECT FROM skerry.commits WHERE store = '${name}' AND length(items) > 5000`
     await expect.poll(() => sql(postgres.url, long)).toEqual([])
@@ -233,6 +282,7 @@ describe('a broken line', () => {
     await ready(a)
     await expect.poll(paths).toEqual(['p/new'])
     expect(await a.state.list('p/*', { where: { n: 1 } })).toMatchObject([{ path: 'p/new' }])
+    expect(await a.state.get('price')).toMatchObject({ data: 2 })
     expect(a.store.epoch).toBe(epoch)
   })
 })
@@ -265,6 +315,15 @@ describe('a copy', () => {
     await expect.poll(() => dataOf(again, 'p/*')).toEqual({ 'p/1': 1 })
   })
 
+  test('is refused without its database, and can then go back to it', async () => {
+    const store = { name: newName(), data: scratchDir() }
+    await (await serverOn(postgres.url, store)).close()
+    const refusal = { code: 'SKERRY_POSTGRES_COPY' }
+    await expect(started({ data: store.data })).rejects.toMatchObject(refusal)
+    await expect(openStore(store.data)).rejects.toMatchObject(refusal)
+    await ready(await serverOn(postgres.url, store))
+  })
+
   test('is never taken for another store, nor is a directory of its own overwritten', async () => {
     const [name, other, data] = [newName(), newName(), scratchDir()]
     const refused = (given: string) =>
@@ -275,7 +334,7 @@ describe('a copy', () => {
     await refused(other)
     await serverOn(postgres.url, { name: other })
     await refused(other)
-    const alone = await started({ data })
+    const alone = await started({ data, leavePostgres: true })
     await alone.state.set('p/1', 1)
     await alone.close()
     await refused(name)
@@ -312,7 +371,7 @@ test.for(['running', 'stopped', 'replaced'])(
       readdirSync(data).find((file) => file.startsWith('ahead-'))!,
     )
     expect(office.status().lostWrites).toContain(kept)
-    expect(await dataOf(await started({ data: kept }), 'p/*')).toEqual(all)
+    expect(await dataOf(await started({ data: kept, leavePostgres: true }), 'p/*')).toEqual(all)
   },
 )
 

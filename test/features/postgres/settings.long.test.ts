@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { Database } from '../../../src/features/postgres/database.ts'
 import { freePort } from '../../free-port.ts'
+import { Line } from './line.ts'
 import { answerOf, type Options, ready, serverOn, started } from './nodes.ts'
 import { newName, timeoutMs, withPostgres } from './scene.ts'
 import { sql } from './server.ts'
@@ -83,7 +84,8 @@ test('sslmode and the PG variables mean what they mean to psql', async () => {
   }
   const byMode = (mode: string) => usesTls(`${server.url}?sslmode=${mode}`)
   expect(await byMode('prefer')).toBe(false)
-  await expect(byMode('require')).rejects.toThrow('does not support SSL')
+  for (const query of ['sslmode=require', 'ssl=true'])
+    await expect(usesTls(`${server.url}?${query}`)).rejects.toThrow('does not support SSL')
 
   const made = await generate([{ name: 'commonName', value: 'other' }], {
     ...{ keyType: 'ec', algorithm: 'sha256' },
@@ -99,6 +101,26 @@ test('sslmode and the PG variables mean what they mean to psql', async () => {
   ])
   await expect(byMode('verify-full')).rejects.toThrow('self-signed')
 
+  await sql(server.url, "CREATE USER scram PASSWORD 'hush'; CREATE USER clear PASSWORD 'hush'")
+  const rules = ['host all scram all scram-sha-256', 'hostssl all clear all password']
+  server.file('data/pg_hba.conf', [...rules, 'host all postgres all trust'].join('\n'))
+  await server.set('work_mem', '5MB')
+  const as = (login: string, query = '') =>
+    usesTls(`${server.url.replace('postgres@', `${login}@`)}?${query}`)
+  const bound = 'channel_binding=require'
+  expect([await as('scram:hush', bound), await as('clear:hush', 'sslmode=allow')]).toEqual([
+    true,
+    true,
+  ])
+  for (const [login, more] of [
+    ['postgres', ''],
+    ['clear:hush', ''],
+    ['scram:hush', '&sslmode=disable'],
+  ])
+    await expect(as(login!, bound + more!)).rejects.toThrow(`${bound} needs TLS`)
+  for (const user of ['scram', 'clear']) await expect(as(user)).rejects.toThrow('none was given')
+  await expect(as('scram:wrong')).rejects.toThrow('authentication failed')
+
   onTestFinished(() => void vi.unstubAllEnvs())
   const variables = {
     PGHOST: '127.0.0.1',
@@ -110,4 +132,14 @@ test('sslmode and the PG variables mean what they mean to psql', async () => {
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
   expect(await usesTls('postgres://')).toBe(true)
   await expect(byMode('verify-full')).rejects.toThrow('does not match')
+})
+
+test('a login that fails for want of a password leaves no socket open', async () => {
+  const [user, line] = [newName(), await Line.to(postgres.server.url)]
+  await sql(postgres.url, `CREATE USER ${user} PASSWORD 'hush'`)
+  const rules = [`host all ${user} all scram-sha-256`, 'host all postgres all trust']
+  postgres.server.file('data/pg_hba.conf', rules.join('\n'))
+  await postgres.server.set('authentication_timeout', '10min')
+  await expect(open(line.url.replace('postgres@', `${user}@`))).rejects.toThrow('set PGPASSWORD')
+  await expect.poll(() => line.connections).toBe(0)
 })

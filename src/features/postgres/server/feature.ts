@@ -27,6 +27,7 @@ function assertOnlyServer(store: NodeContext['store']): void {
   let leads = false
   store.lead!((now) => (leads = now))()
   if (leads) return
-  const why = 'this store has a server already, and servers share no events; keep events on nodes of their own'
+  const why =
+    'this store has a server already, and servers share no events; keep events on nodes of their own'
   throw skerryError('OPTION_INVALID', 'events', 'given', why)
 }

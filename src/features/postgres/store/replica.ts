@@ -116,7 +116,9 @@ export class Replica {
     const [here, there] = identities.map((identity) => identity && unpackIdentity(identity).nodeId)
     if (here !== there) throw this.#mismatch('has a store of its own, and so has the database')
     if (!isWanted)
-      throw this.#mismatch('has other data of this node, which only --postgres-replace puts into the database')
+      throw this.#mismatch(
+        'has other data of this node, which only --postgres-replace puts into the database',
+      )
     if (copy.damage) throw skerryError('DATA_DIR_DAMAGED', copy.directory, copy.damage)
     await this.#tables.replace(copy.fingerprint, copy.contents())
   }

@@ -62,9 +62,12 @@ const BY_KEY =
 
 const COLUMNS = ['seq', 'pattern', 'path', 'created', 'updated', 'origin', 'data'] as const
 
+// Each removed key is looked up alone: given a list, the planner reads the whole store until its first ANALYZE.
 // The items travel as one binary value, since the driver would write an array of them as hexadecimal text.
 const WRITE = `WITH removed AS (
-    DELETE FROM skerry.records WHERE store = $1 AND key = ANY ($2::text[])
+    DELETE FROM skerry.records WHERE ctid = ANY (ARRAY(
+      SELECT (SELECT ctid FROM skerry.records WHERE store = $1 AND key = gone) FROM unnest($2::text[]) gone
+    ))
   ), written AS (
     INSERT INTO skerry.records (store, key, item, ${COLUMNS.join()})
     SELECT $1, key, substr($3::bytea, start, size), seq, pattern, path, created, updated, origin,

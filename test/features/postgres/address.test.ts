@@ -1,0 +1,59 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { parseAddress } from '../../../src/features/postgres/address.ts'
+
+function parsed(url: string, variables: Record<string, string> = {}) {
+  onTestFinished(() => void vi.unstubAllEnvs())
+  for (const name of Object.keys(process.env)) if (name.startsWith('PG')) vi.stubEnv(name, '')
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
+  return parseAddress(url, 'postgres')
+}
+
+test.each([
+  ['postgres://', {}, 'localhost:5432'],
+  ['postgresql://a:1,b,[::1]:3/db', {}, 'a:1 b:5432 ::1:3'],
+  ['postgres:///db?host=a,b&port=7', {}, 'a:7 b:7'],
+  ['postgres://%2Frun%2Fpostgresql/db', {}, '/run/postgresql:5432'],
+  ['postgres://me@/db', { PGHOST: 'a,b', PGPORT: '1,2' }, 'a:1 b:2'],
+  ['postgres://a/db', { PGHOST: 'b', PGPORT: '2' }, 'a:2'],
+])('%s with %o names the hosts %s', (url, variables, hosts) => {
+  const found = parsed(url, variables).hosts.map(({ host, port }) => `${host}:${port}`)
+  expect(found.join(' ')).toBe(hosts)
+})
+
+test('user, password and database are decoded, and a plus stays a plus', () => {
+  expect(parsed('postgres://m%40e:a:b@c,+%2F@h/d%20b?options=-c%20x=1+1')).toMatchObject({
+    ...{ user: 'm@e', password: 'a:b@c,+/', dbname: 'd b', options: '-c x=1+1' },
+  })
+})
+
+test.each([
+  ['', {}, 'prefer'],
+  ['ssl=true', {}, 'require'],
+  ['requiressl=1', {}, 'require'],
+  ['', { PGREQUIRESSL: '1' }, 'require'],
+  ['ssl=true', { PGSSLMODE: 'disable' }, 'require'],
+  ['ssl=true&sslmode=verify-full', {}, 'verify-full'],
+  ['sslrootcert=system', {}, 'verify-full'],
+])("'%s' with %o means sslmode=%s", (query, variables, mode) => {
+  expect(parsed(`postgres://h/db?${query}`, variables).sslmode).toBe(mode)
+})
+
+test.each([
+  ['h/db?sslMode=require', {}, "no parameter 'sslMode'"],
+  ['h/db?ssl=1', {}, "no parameter 'ssl'"],
+  ['h/db?sslmode', {}, 'give postgres://'],
+  ['h/db?sslmode=', {}, 'sslmode (or PGSSLMODE) is one of'],
+  ['h/db?sslmode=verify-ca', {}, 'needs sslrootcert'],
+  ['h/db?sslrootcert=system&sslmode=require', {}, 'needs sslmode=verify-full'],
+  ['h/db?sslnegotiation=direct', {}, 'needs sslmode=require'],
+  ['h/db?target_session_attrs=standby', {}, 'any, primary, read-write'],
+  ['h/db', { PGGSSENCMODE: 'require' }, 'PGGSSENCMODE'],
+  ['h/db', { PGSERVICE: 'office' }, "can't honour service"],
+  ['a,b,c/db?port=1,2', {}, 'one for each host'],
+  ['h:70000/db', {}, 'give postgres://'],
+  ['me:hush/hush@h/db', {}, 'give postgres://'],
+])('postgres://%s with %o is refused: %s', (rest, variables, why) => {
+  const parse = () => parsed(`postgres://${rest}`, variables)
+  expect(parse).toThrow(why)
+  expect(parse).not.toThrow('hush')
+})
