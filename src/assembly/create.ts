@@ -1,6 +1,5 @@
 import { skerryError } from '../core/errors.ts'
 import type { Env } from '../core/env.ts'
-import { assertNoCopy } from '../features/postgres/store/label.ts'
 import { HistoryRetention } from '../state/rules/history-retention.ts'
 import { loadValidators } from '../state/rules/schema.ts'
 import { openEngine } from '../store/sqlite.ts'
@@ -86,7 +85,7 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
   const onDisk = { reserve: true, converting }
   const engine = data === undefined ? new MemoryEngine(env) : await openEngine(data, onDisk)
   try {
-    if (data !== undefined) assertNoCopy(engine, data, options.leavePostgres)
+    if (data !== undefined) for (const one of plugins) one.checkData?.(engine, data, options)
     const opened = await LocalStore.open(engine, env, node)
     logNewFormat(options.logger, opened.earlierFormat)
     return opened

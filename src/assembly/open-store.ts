@@ -1,10 +1,10 @@
 import { skerryError } from '../core/errors.ts'
-import { assertNoCopy } from '../features/postgres/store/label.ts'
 import { machineEnv } from '../server/machine/env.ts'
 import { LocalStore } from '../store/local.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import { openEngine } from '../store/sqlite.ts'
 import type { Store } from '../store/store.ts'
+import { plugins } from './plugins.ts'
 
 /**
  * Opens a store for a key with a database of its own. Close it after the node that uses it.
@@ -24,7 +24,7 @@ export async function openStore(directory?: string): Promise<Store> {
       ? new MemoryEngine(machineEnv)
       : await openEngine(directory, { reserve: true })
   try {
-    if (directory !== undefined) assertNoCopy(engine, directory)
+    if (directory !== undefined) for (const one of plugins) one.checkData?.(engine, directory)
     return await LocalStore.open(engine, machineEnv)
   } catch (error) {
     await engine.close()

@@ -154,6 +154,8 @@ export interface Plugin {
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
+  /** Throws if a data directory must not be opened as a store of its own. Called before anything is written. */
+  checkData?(engine: StoreEngine, directory: string, options?: ResolvedOptions): void
   /** Creates the token authenticator, before the store opens. Called only if the node is configured to use tokens. */
   authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
   open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>

@@ -3,6 +3,7 @@ import type { Plugin } from '../../server/feature.ts'
 import { postgresStore } from './server/create.ts'
 import { postgresFeature } from './server/feature.ts'
 import { postgresOptions } from './server/table.ts'
+import { assertNoCopy } from './store/label.ts'
 
 export const postgres: Plugin = {
   options: postgresOptions,
@@ -16,6 +17,8 @@ export const postgres: Plugin = {
     const why = `${memory ? "'memory'" : 'another store'} is set too; leave one of them out`
     throw skerryError('OPTION_INVALID', 'postgres', 'given', why)
   },
+  checkData: (engine, directory, options) =>
+    assertNoCopy(engine, directory, options?.leavePostgres),
   open: postgresFeature,
 }
 
