@@ -404,12 +404,12 @@ export class Server {
   }
 
   #createApp(): FastifyInstance {
-    const { bodyLimitBytes } = this.#options
+    const { bodyLimitBytes, requestTimeoutMs } = this.#options
     const app = fastify({
       serverFactory: this.#serverFactory(),
       bodyLimit: bodyLimitBytes,
       return503OnClosing: false,
-      clientErrorHandler: answerClientError,
+      clientErrorHandler: (error, socket) => answerClientError(error, socket, requestTimeoutMs),
       frameworkErrors: (error, request, reply) =>
         answerFailure(failureOf(error, bodyLimitBytes), request, reply, this.#logger),
     })

@@ -1,5 +1,5 @@
 import { Random } from '../../src/sim/random.ts'
-import type { Plain } from './node.ts'
+import { IS_BY_HAND, type Plain } from './node.ts'
 import { many, SHAPES } from './shapes.ts'
 
 /** Lists setup writes. The fuzzer awaits them before it sends the burst or herd. */
@@ -272,7 +272,11 @@ export class Requests {
   #pipelined(...choices: Plain[]): Burst {
     const [method, path, body] = this.#pick(choices)
     const numbered = (at: number): Plain => [method, path.replace('#', `${at}`), body ?? '']
-    return { pipelined: Array.from({ length: 1 + this.#upTo(200) }, (_, at) => numbered(at)) }
+    return {
+      pipelined: Array.from({ length: 1 + this.#upTo(IS_BY_HAND ? 2000 : 200) }, (_, at) =>
+        numbered(at),
+      ),
+    }
   }
 
   /** Repeats an operation like {@link #pipelined}. The ids stay within the limit of subscriptions, and end with 1. */

@@ -1,5 +1,8 @@
+import { once } from 'node:events'
 import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
+import { Deferred } from '../../src/core/deferred.ts'
 import { createServer } from '../../src/index.ts'
 import { pipeline, type Plain } from '../budget/node.ts'
 import { runningNode } from './running.ts'
@@ -39,4 +42,34 @@ test('pipelined requests run in their order, and most wait in their connection',
   expect(await pipeline(url, writes)).toEqual(Array(300).fill(200))
   expect(written).toEqual([...writes.keys()])
   expect(most).toBeLessThan(150)
+})
+
+/** Pipelines a request that waits to be released, and the first bytes of another, and waits until Node finds that overdue. */
+async function overdueBehindAnother() {
+  const server = await createServer({ memory: true, port: 0, requestTimeoutMs: 2000 })
+  onTestFinished(() => server.close())
+  const release = new Deferred<string>()
+  server.app.get('/held', () => release.promise)
+  await server.listen()
+  const socket = connect(Number(new URL(server.url).port), '127.0.0.1')
+  const answers = text(socket)
+  const head = (path: string) => `GET /${path} HTTP/1.1\r\nhost: localhost\r\n`
+  socket.write(`${head('held')}\r\n${head('healthz')}\r\n${head('healthz')}`)
+  await once(server.app.server, 'clientError')
+  const statuses = answers.then((all) => all.match(/(?<=HTTP\/1\.1 )\d+/g))
+  return { socket, release, statuses, server: server.app.server }
+}
+
+test('a pipelined request does not time out while earlier ones wait', async () => {
+  const { socket, release, statuses, server } = await overdueBehindAnother()
+  socket.write('connection: close\r\n\r\n')
+  await Promise.race([once(server, 'request'), statuses])
+  release.resolve('done')
+  expect(await statuses).toEqual(['200', '200', '200'])
+})
+
+test('a pipelined request that never ends times out once the earlier ones are answered', async () => {
+  const { release, statuses } = await overdueBehindAnother()
+  release.resolve('done')
+  expect(await statuses).toEqual(['200', '200', '408'])
 })

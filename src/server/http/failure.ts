@@ -5,6 +5,7 @@ import { STATUS_CODES } from 'node:http'
 import { SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { BatchError } from '../../state/writes/batch.ts'
 import type { Logger } from '../log.ts'
+import { timeOutUnlessQueued } from './pipelined.ts'
 
 /** The `WWW-Authenticate` header of a 401. */
 const CHALLENGE = 'Bearer realm="skerry"'
@@ -85,13 +86,20 @@ const clientFailures: Record<string, () => SkerryError> = {
 }
 
 /** Answers a request that Node could not parse as HTTP. */
-export function answerClientError(error: Error & { code?: string }, socket: Socket): void {
+export function answerClientError(
+  error: Error & { code?: string },
+  socket: Socket,
+  requestTimeoutMs: number,
+): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy()
     return
   }
   const known = clientFailures[error.code ?? '']
-  answerRaw(socket, known?.() ?? skerryError('REQUEST_INVALID', error.message))
+  const answer = () => answerRaw(socket, known?.() ?? skerryError('REQUEST_INVALID', error.message))
+  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT')
+    timeOutUnlessQueued(socket, requestTimeoutMs, answer)
+  else answer()
 }
 
 /** Writes an error response directly to a socket, and closes it. */
