@@ -5,6 +5,7 @@ export type { Commitment, CommitLevel } from './core/commitment.ts'
 export type { Entry } from './core/entry.ts'
 export { jsonElements, jsonMembers } from './core/json.ts'
 export type { Env } from './core/env.ts'
+export type { FeedChange, FollowOptions } from './core/follow.ts'
 export type { StateEntry } from './core/value.ts'
 export type { Watch } from './core/watch.ts'
 export {

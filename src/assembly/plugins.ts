@@ -3,6 +3,7 @@ import { backup } from '../server/backup/plugin.ts'
 import { cluster } from '../cluster/plugin.ts'
 import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../events/plugin.ts'
+import { feed } from '../server/feed/plugin.ts'
 import { files } from '../features/files/plugin.ts'
 import { indexes } from '../features/indexes/plugin.ts'
 import { history } from '../server/history/plugin.ts'
@@ -32,6 +33,7 @@ export const plugins: readonly Plugin[] = [
   dashboard,
   app,
   history,
+  feed,
   operator,
   transfer,
   backup,

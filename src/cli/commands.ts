@@ -22,6 +22,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     },
     { names: ['count'], load: async () => (await import('./data/count.ts')).addCount },
     { names: ['watch'], load: async () => (await import('./data/watch.ts')).addWatch },
+    { names: ['follow'], load: async () => (await import('./data/follow.ts')).addFollow },
     { names: ['history'], load: async () => (await import('./data/history.ts')).addHistory },
     {
       names: ['file'],

@@ -21,6 +21,8 @@ export interface Asked {
   readonly unhurried?: boolean
   /** The number of pipelined requests ahead of this one; each extends the timeout. Default 0. */
   readonly behind?: number
+  /** How long the node is asked to wait before it answers; it extends the timeout. Default 0. */
+  readonly waitMs?: number | undefined
   readonly signal?: AbortSignal
 }
 
@@ -140,14 +142,14 @@ export class Remote {
   }
 
   async #send(method: string, target: string, asked: Asked) {
-    const { body, headers, unhurried = false, behind = 0, signal } = asked
+    const { body, headers, unhurried = false, behind = 0, waitMs = 0, signal } = asked
     const sendingMs = Math.floor((body?.length ?? 0) / SLOWEST_BYTES_PER_MS)
     const { message, from } = await request(addressAt(this.url, target), {
       method,
       headers: { ...(this.token && { authorization: `Bearer ${this.token}` }), ...headers },
       ...(body !== undefined && { body }),
       ...(signal && { signal }),
-      ...(!unhurried && { silenceMs: (this.#timeoutMs + sendingMs) * (1 + behind) }),
+      ...(!unhurried && { silenceMs: (this.#timeoutMs + sendingMs) * (1 + behind) + waitMs }),
       tls: this.tls,
     }).catch((error: Error) => {
       throw skerryError('NODE_UNREACHABLE', this.url, reasonOf(error))

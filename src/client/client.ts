@@ -1,4 +1,5 @@
 import type { Amounts } from '../core/members/members.ts'
+import type { FeedChange, FollowOptions } from '../core/follow.ts'
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'
@@ -250,6 +251,29 @@ export class Client {
     const watch = new Watch<unknown, ClientError>(shared, () => this.#unwatch(shared))
     if (listener ?? failed) watch.subscribe(listener, failed)
     return watch
+  }
+
+  /**
+   * Yields every change of a path or glob in the order of arrival at the node: each path's newest version, or its
+   * delete. With a saved cursor, a program also gets the changes made while it was down. The loop waits while there is
+   * no connection, and ends with the client.
+   * @throws ClientError; SKERRY_CURSOR_GONE if changes would be missing: empty your copy, and start over without `after`
+   * @example
+   * for await (const sale of client.follow<Sale>('sales/*', { after, saveCursor })) await book(sale)
+   */
+  async *follow<T = unknown>(
+    pattern: string,
+    options: FollowOptions = {},
+  ): AsyncGenerator<FeedChange<T>, void> {
+    this.#assertOpen()
+    assertText(pattern)
+    const { follow } = await import('./follow.ts')
+    const source = {
+      status: this.sync,
+      route: () => this.#endpoint(),
+      isClosed: () => this.#closed,
+    }
+    yield* follow(source, pattern, options) as AsyncGenerator<FeedChange<T>, void>
   }
 
   /** Keeps Vue from wrapping this object in a Proxy, through which private members can't be read. */

@@ -1,3 +1,4 @@
+import type { FeedChange, FollowOptions } from '../core/follow.ts'
 import type { Amounts as AnyAmounts } from '../core/members/members.ts'
 import type { Count, CountOptions, Found, ListOptions } from '../core/query/options.ts'
 import type { Watch } from '../core/watch.ts'
@@ -115,6 +116,10 @@ interface TypedMethods<S> {
     options?: WriteOptions,
   ): Promise<Written>
   delete<P extends string>(pattern: Known<S, P>, options?: WriteOptions): Promise<WriteOutcome>
+  follow<P extends string>(
+    pattern: Known<S, P>,
+    options?: FollowOptions,
+  ): AsyncGenerator<FeedChange<DataAt<S, P>>, void>
   batch(writes: readonly BatchWrite<S>[], options?: WriteOptions): Promise<Written[]>
   watch<P extends string>(
     pattern: Known<S, P>,

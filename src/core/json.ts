@@ -1,5 +1,6 @@
 import { messageOf, skerryError } from './errors.ts'
 import { BLANKS, isWithinLimits, LONG_RUN, runEnd, scanJson } from './json-scan.ts'
+import { piecesOf } from './text.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
 // stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
@@ -302,4 +303,11 @@ function setPart(parent: Container, name: string, value: unknown): void {
   if (Array.isArray(parent)) parent.push(value)
   else if (name !== '__proto__') parent[name] = value
   else Object.defineProperties(parent, Object.getOwnPropertyDescriptors({ [name]: value }))
+}
+
+/** Replaces the line breaks of valid JSON, which can only occur between tokens. */
+export function oneLine(json: string): string {
+  if (!json.includes('\n') && !json.includes('\r')) return json
+  // Split piece by piece, since millions of parts at once would fill the heap.
+  return Array.from(piecesOf(json, 32 * 1024), (piece) => piece.split(/[\r\n]+/).join(' ')).join('')
 }

@@ -45,6 +45,7 @@ export function syncOptions(
     directions: directionsOf(options.allKeys),
     peers,
     tombstoneTtlMs,
+    feedKeepMs: options.feedKeepMs,
     leaderWins,
     maxClockDriftMs,
     zlib: nodeZlib,

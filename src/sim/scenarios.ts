@@ -14,6 +14,7 @@ import { clone } from './scenes/clones.ts'
 import { damage } from './scenes/damage.ts'
 import { collection, fencing } from './scenes/deletes.ts'
 import { drift } from './scenes/drift.ts'
+import { following } from './scenes/following.ts'
 import { mixedLeaders } from './scenes/leaders.ts'
 import { returning } from './scenes/returning.ts'
 import { rights } from './scenes/rights.ts'
@@ -61,7 +62,7 @@ export const scenes: readonly Scene[] = [
 
 export const scenarios: ReadonlyMap<string, Scenario> = new Map(
   [
-    ...[...scenes, rights, backups].map((scene) => played(scene)),
+    ...[...scenes, rights, backups, following].map((scene) => played(scene)),
     ...pivotDefects,
     ...deletionScenarios(),
     flapping,

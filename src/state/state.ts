@@ -10,6 +10,7 @@ import {
   type Performed,
   type WriteOptions,
 } from './writes/commitment.ts'
+import { ChangeFeed } from './feed/feed.ts'
 import { Live } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { Evictor } from './expiry/evictor.ts'
@@ -57,6 +58,8 @@ export type PatchOptions = WriteOptions & {
 export class State extends Queries {
   /** Internal components for Skerry's built-in features. Not a public API: they may change in any release. */
   readonly parts: StateParts
+  /** The pages of the feed that {@link ValueState.follow} reads, with data as JSON text. */
+  readonly feed: ChangeFeed
   readonly #live: Live
   readonly #writer: Writer
   readonly #rules: Rules
@@ -83,6 +86,7 @@ export class State extends Queries {
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner, committer })
     this.#live = new Live(options, rules, search)
+    this.feed = new ChangeFeed(store, env, rules)
     this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))
     if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)
   }
@@ -305,11 +309,12 @@ export class State extends Queries {
     return this.#writer.lineOf().runAlone(() => this.parts.history.clear(pattern))
   }
 
-  /** Ends subscriptions and evictions. Reads and writes work until the store closes. */
+  /** Ends subscriptions, followers and evictions. Reads and writes work until the store closes. */
   close(): void {
     this.#unfollow()
     for (const evictor of this.#evictors) evictor.close()
     this.#live.close()
+    this.feed.close()
   }
 
   /** Performs a write, and waits until as many nodes have it as `options.commit` asks for. */

@@ -2,6 +2,12 @@ import type { Amounts } from '../core/members/members.ts'
 import { type Author, withAuthor } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import { messageOf, type SkerryError, skerryErrorFrom } from '../core/errors.ts'
+import {
+  type FeedChange,
+  type FeedRequest,
+  type FollowOptions,
+  followPages,
+} from '../core/follow.ts'
 import { jsonOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import {
@@ -15,6 +21,7 @@ import { keyAt } from '../core/query/parse.ts'
 import { withPlace } from '../core/query/target.ts'
 import { ofItem } from './writes/batch.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
+import type { TextChange } from './feed/feed.ts'
 import { valueOf } from './rules/filters.ts'
 import { Mirror } from './live/mirror.ts'
 import type { HistoryOptions, PathVersion } from './reads/history-reader.ts'
@@ -339,6 +346,28 @@ export class ValueState {
     return mirror.watch(...(given as Parameters<Mirror['watch']>))
   }
 
+  /**
+   * Yields every change of a path or glob in the order of arrival: each path's newest version, or its delete. With a
+   * saved cursor, a program also gets the changes made while it was down. The loop ends with the node.
+   * @throws SKERRY_CURSOR_GONE if changes would be missing: empty your copy, and start over without `after`
+   * @throws SKERRY_CURSOR_INVALID, SKERRY_FEED_FILTERED, SKERRY_FEED_UNAVAILABLE, SKERRY_ROUTE_CLOSED
+   * @example
+   * for await (const sale of state.follow<Sale>('sales/*', { after, saveCursor })) await book(sale)
+   */
+  follow<T = unknown>(
+    pattern: string,
+    options: FollowOptions = {},
+  ): AsyncGenerator<FeedChange<T>, void> {
+    this.#unknown.check('follow', options)
+    const { feed } = this.text
+    const ask = async (request: FeedRequest) => {
+      if (feed.isClosed) return undefined
+      const page = await feed.page(pattern, { ...request, signal: options.signal })
+      return { ...page, changes: page.changes.map((change) => changeValue<T>(change)) }
+    }
+    return followPages(ask, options)
+  }
+
   #versioned<T>(entry: Entry): VersionedEntry<T> {
     return Object.assign(valueOf(entry) as StateEntry<T>, { version: this.text.versionOf(entry) })
   }
@@ -353,6 +382,12 @@ function versionValue<T>({ entry, writer: origin, ...version }: PathVersion): Va
   const { path, created, updated, data } = entry
   const about = withAuthor({ path, ...version, created, updated, origin }, entry)
   return { ...about, deleted: data === null, data: data === null ? null : (JSON.parse(data) as T) }
+}
+
+function changeValue<T>({ entry, cursor, isDeferred }: TextChange): FeedChange<T> {
+  const about = { cursor, ...(isDeferred && { deferred: true as const }) }
+  if (entry.data === null) return { path: entry.path, deleted: true, ...about }
+  return Object.assign(valueOf(entry) as StateEntry<T>, about)
 }
 
 function jsonText(value: unknown): string {

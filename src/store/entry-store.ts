@@ -220,6 +220,10 @@ export interface EntryStore {
   readonly keepsOrder?: boolean
   /** Counts the changes that get no sequence number: lost data, and future-dated versions that become visible. */
   readonly generation?: number
+  /** No tombstone after this sequence number has been purged. Absent if the store can't tell, and so has no feed. */
+  readonly purgedSeq?: number
+  /** True while tombstones of a large delete that overlaps the pattern are yet to be written. */
+  isDeleting?(pattern: string): boolean
   /** False while the store's backend is out of reach. */
   readonly available?: boolean
   /** Disk health; absent if the store does not track it. */

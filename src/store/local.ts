@@ -1,7 +1,7 @@
-import { pack } from '../core/codec.ts'
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
+import { intersect } from '../core/path.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import { Archive, deletionsIn } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
@@ -21,7 +21,7 @@ import { Group } from './commit/group.ts'
 import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
 import { Collection, resolveInParts, takeHorizonsOver } from './tombstones/collection.ts'
-import { type Opened, openStore } from './disk/opening.ts'
+import { type Opened, openStore, packClock } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
 import { Reader, SMALL_KEY } from './reads/reader.ts'
 import { Expansions } from './deletes/expansions.ts'
@@ -66,6 +66,7 @@ export class LocalStore implements port.Store {
   #identity: identities.Identity
   #annotator: port.Annotator | undefined
   #seq: number
+  #purgedSeq: number
 
   /**
    * Opens or creates the store in `engine`, and assumes ownership of the engine.
@@ -110,6 +111,7 @@ export class LocalStore implements port.Store {
     this.#horizons = opened.horizons
     this.#withheld = opened.withheld
     this.#seq = opened.seq
+    this.#purgedSeq = opened.purgedSeq
     this.#feed = new Feed(env, opened.seq)
     const drift = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.#clock = new HybridClock(() => env.now(), opened.mark, drift)
@@ -152,6 +154,14 @@ export class LocalStore implements port.Store {
 
   get seq(): number {
     return this.#seq
+  }
+
+  get purgedSeq(): number {
+    return this.#purgedSeq
+  }
+
+  isDeleting(pattern: string): boolean {
+    return this.#ranges.pending.some((range) => intersect(range.pattern, pattern) !== undefined)
   }
 
   get durable(): boolean {
@@ -397,7 +407,10 @@ export class LocalStore implements port.Store {
       ...{ feed: this.#feed, ranges: this.#ranges, deferred: this.#deferred },
       ...{ ledger: this.#ledger, horizons: this.#horizons, withheld: this.#withheld },
       setIdentity: (identity) => (this.#identity = identity),
-      setSeq: (seq) => (this.#seq = seq),
+      setSeq: (seq, purgedSeq) => {
+        this.#seq = seq
+        this.#purgedSeq = purgedSeq
+      },
     })
     sharing.attach(follower)
   }
@@ -406,7 +419,11 @@ export class LocalStore implements port.Store {
   async #repair(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     this.generation++
-    if (loss !== undefined) this.pages.clearCache()
+    if (loss !== undefined) {
+      this.pages.clearCache()
+      // The recent changes in memory may include lost ones, and hide the versions that those had replaced.
+      this.#feed.restart(this.#seq)
+    }
     await this.#submit((group) => this.#renew(group, loss !== undefined))
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
@@ -449,9 +466,12 @@ export class LocalStore implements port.Store {
     try {
       const withheldMore = group.withheldMore
       const steps = await group.steps()
-      const clock = pack([group.seq, this.#clock.mark])
+      let purgedSeq = this.#purgedSeq
+      for (const { seq } of group.collected.values()) purgedSeq = Math.max(purgedSeq, seq)
+      const clock = packClock({ seq: group.seq, mark: this.#clock.mark, purgedSeq })
       steps.push(...this.#writeTimes.takeUnsaved(), { key: layout.CLOCK_KEY, value: clock })
       const shown = (): void => {
+        this.#purgedSeq = purgedSeq
         this.#withheld.changed(withheldMore)
         this.#digests.follow(group)
         late = this.#publish(group, bulk)

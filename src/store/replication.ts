@@ -228,6 +228,8 @@ export interface CollectionRule {
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
   readonly expired: bigint
+  /** Tombstones after this sequence number stay for the followers of the feed, even past expiry. */
+  readonly keptAfter?: number
   /** Returns true if a connected peer still needs the tombstone at `path`. Such a tombstone is kept past expiry. */
   readonly isOwed?: (path: string, seq: number) => boolean
   /** Returns true if a local delete of `path` needs a peer's acknowledgement before its tombstone is purged. */

@@ -1,5 +1,6 @@
 import { type CancelTimer, NS_PER_MS } from '../core/env.ts'
 import { messageOf } from '../core/errors.ts'
+import { FeedRetention } from '../store/feed/retention.ts'
 import type { CollectionRule } from '../store/replication.ts'
 import type { Addresses } from './addresses/addresses.ts'
 import type { SyncContext } from './link/context.ts'
@@ -7,16 +8,20 @@ import { DEFAULT_TOMBSTONE_TTL_MS, type SyncOptions } from './options.ts'
 
 const DEFAULT_INTERVAL_MS = 60_000
 
+/** The shortest interval, however briefly tombstones wait for followers. */
+const MIN_INTERVAL_MS = 500
+
 /** Limit on the batches of tombstones purged in one round; the rest waits for the next. */
 const MAX_BATCHES = 200
 
-/** Purges tombstones that no peer needs any more, periodically. */
+/** Purges tombstones that no peer and no follower of the feed needs any more, periodically. */
 export class Collector {
   /** The number of tombstones purged since startup, and the error of the last round, if any. */
   readonly status = { collected: 0, lastError: undefined as string | undefined }
   readonly #context: SyncContext
   readonly #addresses: Addresses
   readonly #options: SyncOptions
+  readonly #retention: FeedRetention
   #cancelTimer: CancelTimer = () => undefined
   #stopped = false
 
@@ -24,12 +29,15 @@ export class Collector {
     this.#context = context
     this.#addresses = addresses
     this.#options = options
+    const { feedKeepMs = 0, tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = options
+    this.#retention = new FeedRetention(context.store, feedKeepMs, tombstoneTtlMs)
   }
 
   start(): void {
     if (this.#stopped) return
     const { env, collectIntervalMs = DEFAULT_INTERVAL_MS } = this.#options
-    const delayMs = collectIntervalMs * (0.5 + env.random())
+    const neededMs = Math.max(MIN_INTERVAL_MS, this.#retention.intervalMs)
+    const delayMs = Math.min(collectIntervalMs, neededMs) * (0.5 + env.random())
     this.#cancelTimer = env.setTimer(delayMs, () => void this.#round())
   }
 
@@ -47,6 +55,7 @@ export class Collector {
         // Yield between commits, since an in-memory store commits without returning to the event loop.
         await this.#context.env.nextSlice?.(false)
       }
+      if (!this.#stopped) await this.#retention.noteArrivals()
       this.status.lastError = undefined
     } catch (error) {
       // Nothing is lost: the tombstones are still there for the next round.
@@ -58,6 +67,7 @@ export class Collector {
   async #rule(): Promise<CollectionRule> {
     const { store, known, unlinked, admitted } = this.#context
     const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = this.#options
+    const keptAfter = await this.#retention.keptAfter()
     await known.load()
     await unlinked.load()
     await this.#addresses.load()
@@ -65,6 +75,6 @@ export class Collector {
     const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
     const isOwed = (path: string, seq: number) =>
       [...admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
-    return { ...known.rule(expired, this.#addresses.nodes, others), isOwed }
+    return { ...known.rule(expired, this.#addresses.nodes, others), isOwed, keptAfter }
   }
 }

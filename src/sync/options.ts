@@ -57,6 +57,8 @@ export interface SyncOptions {
    * (30 days). The minimum is {@link MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
+  /** How long a tombstone waits for the followers of the feed, within `tombstoneTtlMs`. Default 0. */
+  readonly feedKeepMs?: number
   /**
    * Paths and globs on which the leader's data overrides a stale peer's. A peer is stale if it missed deletes and their
    * tombstones are already purged. Default: an operator decides whether to keep a stale peer's entries.

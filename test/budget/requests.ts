@@ -105,6 +105,7 @@ export class Requests {
     'GET /metrics': () => ['GET', 'metrics'],
     'GET /_skerry/status': () => ['GET', '_skerry/status'],
     'GET /_skerry/changes': () => ['GET', '_skerry/changes?key=box/*'],
+    'GET /_skerry/feed/{path}': () => ['GET', `_skerry/feed/${this.#pick([...GLOBS, '**'])}`],
     'GET /_skerry/export': () => ['GET', `_skerry/export?key=${this.#pick([...GLOBS, '**'])}`],
     'GET /_skerry/backup': () => ['GET', '_skerry/backup'],
     'POST /_skerry/import': () => ['POST', '_skerry/import', this.#lines()],

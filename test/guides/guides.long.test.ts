@@ -1,9 +1,12 @@
 import { expect, test } from 'vitest'
+import { whyMissing } from '../packages.ts'
 import { read } from '../repo/sources.ts'
 import { FILE, FLEET_GUIDES, follow, GUIDES } from './guide.ts'
 
 const TIMEOUT = { timeout: 120_000 }
-const guides = GUIDES.filter((path) => !FLEET_GUIDES.includes(path))
+const FEED_GUIDE = 'docs/guides/feed.md'
+const guides = GUIDES.filter((path) => ![...FLEET_GUIDES, FEED_GUIDE].includes(path))
+const whyNoPython = whyMissing('python3')
 
 test('there are guides', () => expect(guides.length).toBeGreaterThan(4))
 
@@ -38,3 +41,27 @@ test(
 )
 
 test.each(guides)('%s does what it says', TIMEOUT, (path) => follow(path))
+
+test(
+  `${FEED_GUIDE} does what it says, and its script starts over at another node`,
+  TIMEOUT,
+  async (context) => {
+    if (whyNoPython) context.skip(whyNoPython)
+    let table = ''
+    await follow(FEED_GUIDE, async (step, { run }) => {
+      if (step !== 8) return
+      expect((await run('cat sales.jsonl')).match(/sales\/\d/g)).toEqual([
+        'sales/2',
+        'sales/1',
+        'sales/3',
+      ])
+      await run('kill %1; wait %1')
+      await run('skerry serve --memory &')
+      await run(`skerry set sales/9 '{"cents":9}'`)
+      const select = async () =>
+        (table = await run("skerry sql --data books.sqlite --csv 'select * from sales'"))
+      await expect.poll(select).toContain('sales/9')
+    })
+    expect(table).toBe('path,cents\nsales/9,9\n')
+  },
+)

@@ -83,9 +83,14 @@ test('the right to read opens each way to read', async () => {
       ...['keys', 'browse&group=wages', 'deletes', 'deleted', 'state'].map(
         (page) => `/?api=${page}`,
       ),
-      ...['history/wages/ada', 'files/wages/ada', 'changes', 'withheld', 'export'].map(
-        (name) => `/_skerry/${name}`,
-      ),
+      ...[
+        'history/wages/ada',
+        'files/wages/ada',
+        'feed/wages/*',
+        'changes',
+        'withheld',
+        'export',
+      ].map((name) => `/_skerry/${name}`),
       ...['/_pivot/activity/wages', '/_pivot/pivot/wages/*'],
       ...[
         'get wages/ada',

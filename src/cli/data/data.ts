@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { DELETED_HEADER } from '../../core/headers.ts'
-import { jsonElements, jsonMembers } from '../../core/json.ts'
+import { jsonElements, jsonMembers, oneLine } from '../../core/json.ts'
 import { exactJson } from '../../core/query/target.ts'
 import { whereOf } from '../../core/query/words.ts'
 import { addListFlags, addWhereFlag, find, type ListFlags, type MatchFlags } from './find.ts'
@@ -107,7 +107,7 @@ async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
   const { limit, order, orderBy, collate } = flags
   const answer = await find(glob, flags, { limit, order, orderBy, collate })
   if (flags.json === true) return print(answer)
-  const lines = jsonElements(answer).map((entry) => `${pathOf(entry)}\t${lineOf(dataOf(entry))}\n`)
+  const lines = jsonElements(answer).map((entry) => `${pathOf(entry)}\t${oneLine(dataOf(entry))}\n`)
   process.stdout.write(lines.join(''))
 }
 
@@ -226,11 +226,6 @@ async function jsonArgument(argument: string): Promise<string> {
 /** Extracts an entry's `data` field as JSON text. Parsing it would round large numbers. */
 function dataOf(entry: string): string {
   return jsonMembers(entry).get('data') ?? 'null'
-}
-
-/** Removes line breaks between JSON tokens, so that an entry takes one line. */
-function lineOf(data: string): string {
-  return data.replace(/[\r\n]+/g, ' ')
 }
 
 function pathOf(entry: string): string {

@@ -67,6 +67,10 @@ export const clientErrors = {
     status: 501,
     message: () => 'the node is too old for files; update it',
   },
+  FEED_UNSUPPORTED: {
+    status: 501,
+    message: () => 'the node is too old to be followed; update it',
+  },
   FILE_DAMAGED: {
     status: 422,
     message: (file: string) => `the bytes don't have the hash ${file}; put the file again`,

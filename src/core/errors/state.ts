@@ -99,6 +99,35 @@ export const stateErrors = {
     message: () =>
       "this store keeps no history; leave out the option 'history', or keep the entries in a data directory",
   },
+  CURSOR_GONE: {
+    status: 410,
+    message: (why: string) =>
+      `the feed can't go on from this cursor: ${why}; empty your copy, and start over without a cursor`,
+  },
+  CURSOR_INVALID: {
+    status: 400,
+    message: (cursor: string, pattern: string) =>
+      `'${excerpt(cursor)}' is no cursor of '${excerpt(pattern)}'; pass one that its feed has given, or 'now', or none`,
+  },
+  FEED_PARAMETER_INVALID: {
+    status: 400,
+    message: (name: string, why: string) => `'${excerpt(name)}' can't be used like this: ${why}`,
+  },
+  FEED_FILTERED: {
+    status: 403,
+    message: (pattern: string) =>
+      `'${excerpt(pattern)}' has a read filter, which can't judge a delete; follow other paths, or a linked node without the filter`,
+  },
+  FEED_BUSY: {
+    status: 429,
+    message: (limit: number) =>
+      `${limit} requests of yours wait for the feed already; follow a wider glob with fewer`,
+  },
+  FEED_UNAVAILABLE: {
+    status: 501,
+    message: () =>
+      'a store on Redis, or one of your own, has no feed; follow a linked node that has a data directory',
+  },
   VALUE_TAKEN: {
     status: 409,
     message: (glob: string, member: string) =>

@@ -1,6 +1,5 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { assertJson, jsonKind, partsIn } from '../../core/json.ts'
-import { piecesOf } from '../../core/text.ts'
+import { assertJson, jsonKind, oneLine, partsIn } from '../../core/json.ts'
 import type { KeyGenerator } from '../log/key.ts'
 import type { Replica } from '../peers/transport.ts'
 import { assertBatchLength, BATCH_EVENTS_MAX } from '../put/batch.ts'
@@ -14,7 +13,7 @@ export interface BatchEvent extends Replica {
 export function readEvent(text: string): string {
   if (text === '') throw skerryError('JSON_INVALID', 'a body is expected')
   assertJson(text)
-  return joinLines(text)
+  return oneLine(text)
 }
 
 /** Reads a batch: a JSON array or NDJSON of `{"event":…}`, each with an optional `"key"`. */
@@ -78,13 +77,6 @@ function readItem(json: string, generateKey: KeyGenerator): Replica {
   if (key !== 'null' && jsonKind(key) !== 'string') throw new Error('its "key" is no text')
   return {
     key: (JSON.parse(key) as string | null) ?? generateKey(),
-    text: joinLines(event),
+    text: oneLine(event),
   }
-}
-
-/** Replaces the line breaks of valid JSON, which can only occur between tokens. */
-function joinLines(json: string): string {
-  if (!json.includes('\n') && !json.includes('\r')) return json
-  // Split piece by piece, since millions of parts at once would fill the heap.
-  return Array.from(piecesOf(json, 32 * 1024), (piece) => piece.split(/[\r\n]+/).join(' ')).join('')
 }

@@ -117,6 +117,14 @@ export const schemas = {
     ),
   }),
   Changes: having({ changes: listOf(having({ path: text, origin: text, deleted: flag })) }),
+  Feed: having({
+    changes: listOf({
+      ...having({ path: text, cursor: text }),
+      description: 'An entry with `created`, `updated`, `index` and `data`, or `deleted: true`.',
+    }),
+    cursor: text,
+    more: flag,
+  }),
   Cleared: having({ cleared: whole }),
   Removed: having({
     removedAt: text,

@@ -1,6 +1,7 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import type { Filters } from '../../state/rules/filters.ts'
 import { MAX_HISTORY_VERSIONS } from '../../store/archive/policy.ts'
+import { DEFAULT_FEED_KEEP_MS } from '../../store/feed/retention.ts'
 import type { StoreOpener } from '../../store/opener.ts'
 import {
   type Conflict,
@@ -173,6 +174,12 @@ const data = group('Data', {
     kind: byPath('<path=n>', whole('<n>', 0, MAX_HISTORY_VERSIONS)),
     text: 'How many [earlier versions](features/history.md) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',
     default: {},
+  },
+  feedKeepMs: {
+    kind: whole('<ms>', 0),
+    text: 'How long a delete waits for programs that [follow the feed](guides/feed.md), within `--tombstone-ttl-ms`. One that is away for longer may have to start over.',
+    default: DEFAULT_FEED_KEEP_MS,
+    unset: 'a day',
   },
   filters: {
     kind: value<Filters>('filters by path or glob', isObject),

@@ -6,6 +6,7 @@ const KNOWN = {
   list: [...MATCHING, 'orderBy', 'order', 'collate', 'limit', 'after'],
   count: [...MATCHING, 'groupBy', 'sum'],
   history: ['limit', 'before'],
+  follow: ['after', 'saveCursor', 'once', 'signal'],
 }
 
 const MAX_WARNINGS = 100

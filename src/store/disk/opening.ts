@@ -38,6 +38,7 @@ export async function openStore(
   const earlierFormat = found < FORMAT ? found : undefined
 
   const clock = readClock(time)
+  const { purgedSeq } = clock
   const { seq, mark, origin } = mayLackAny ? await rebuiltClock(engine, clock) : clock
   const known = stored && unpackIdentity(stored)
   if (engine.sharing && known && nodeId !== undefined && nodeId !== known.nodeId) {
@@ -51,42 +52,40 @@ export async function openStore(
   await engine.write([
     { key: FORMAT_KEY, value: pack(FORMAT) },
     { key: IDENTITY_KEY, value: packIdentity(identity) },
-    { key: CLOCK_KEY, value: pack([seq, mark]) },
+    { key: CLOCK_KEY, value: packClock({ seq, mark, purgedSeq }) },
   ])
   const ledger = await PeerLedger.load(engine, identity.acknowledgedTo)
   const horizons = await Horizons.load(engine)
   const withheld = await WithheldVersions.load(engine)
   const archived = (await recordsAt(engine, KIND.history, 1)).length > 0
   const moments = await recordsAt(engine, KIND.clockSample)
-  return {
-    identity,
-    seq,
-    mark,
-    ledger,
-    horizons,
-    withheld,
-    archived,
-    moments,
-    isForgetful,
-    earlierFormat,
-  }
+  const parts = { ledger, horizons, withheld, archived, moments }
+  return { identity, seq, mark, purgedSeq, ...parts, isForgetful, earlierFormat }
 }
 
 interface Clock {
   readonly seq: number
   readonly mark: bigint
+  /** The highest sequence number of any purged tombstone. */
+  readonly purgedSeq: number
   /** This node's id, if it was recovered from an entry that this node had written. */
   readonly origin?: string | undefined
 }
 
+export function packClock({ seq, mark, purgedSeq }: Clock): Uint8Array {
+  return pack([seq, mark, purgedSeq])
+}
+
 export function readClock(bytes: Uint8Array | undefined): Clock {
-  if (bytes === undefined) return { seq: 0, mark: 0n }
-  const [seq, mark] = readTuple(unpack(bytes), 'clock')
-  return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark') }
+  if (bytes === undefined) return { seq: 0, mark: 0n, purgedSeq: 0 }
+  // An earlier release, also one that shares this store, does not record its purges. So any tombstone may be gone.
+  const [seq, mark, purged = seq] = readTuple(unpack(bytes), 'clock')
+  const purgedSeq = readCount(purged, 'purged sequence')
+  return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark'), purgedSeq }
 }
 
 /** Scans all records for the highest sequence number and timestamp. Used if the saved values are lost or stale. */
-async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock): Promise<Clock> {
+async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock) {
   for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) {
     for (const { entry, from, visibleEntry, seq: numbered } of chunk) {
       if (numbered > seq) seq = numbered

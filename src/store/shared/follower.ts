@@ -23,7 +23,7 @@ export interface StoreMemory extends Pick<Opened, 'ledger' | 'horizons' | 'withh
   readonly ranges: RangeDeletes
   readonly deferred: DeferredVersions
   readonly setIdentity: (identity: Identity) => void
-  readonly setSeq: (seq: number) => void
+  readonly setSeq: (seq: number, purgedSeq: number) => void
 }
 
 /** The prefixes of the records that {@link StoreFollower.#remember} reads. */
@@ -97,8 +97,8 @@ export class StoreFollower implements Follower {
       ledger.raiseFloor(identity.acknowledgedTo)
       setIdentity(identity)
     } else if (key === CLOCK_KEY) {
-      const { seq, mark } = readClock(value)
-      setSeq(seq)
+      const { seq, mark, purgedSeq } = readClock(value)
+      setSeq(seq, purgedSeq)
       // The mark falls when a server has corrected the stamps of a fast clock.
       clock.lower(mark)
       clock.raise(mark)

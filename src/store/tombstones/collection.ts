@@ -58,6 +58,7 @@ export class Collection {
     const due: Due[] = []
     for await (const chunk of this.#parts.engine.walk({ by: 'deletion', after })) {
       for (const { entry, seq } of chunk) {
+        if (seq > (rule.keptAfter ?? Infinity)) return due
         const { path } = entry
         const stamp = stampOf(entry)
         if (stamp > rule.expired && !this.#isAcknowledged(path, seq, rule)) continue

@@ -50,6 +50,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'PATCH /*': [WRITERS],
   'DELETE /*': [DELETERS],
   'POST /_skerry/batch': [WRITERS, { body: '[{"op":"set","path":"users/a","data":1}]' }],
+  'GET /_skerry/feed/*': [READERS],
   'GET /_skerry/history/*': [READERS],
   'POST /_skerry/history/*': [DELETERS],
   'DELETE /_skerry/history/*': [OPERATORS],

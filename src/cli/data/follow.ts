@@ -1,0 +1,113 @@
+import type { Command } from 'commander'
+import { fstatSync, fsyncSync } from 'node:fs'
+import { readFile, rename, writeFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SkerryError, skerryError } from '../../core/errors.ts'
+import {
+  type FeedAnswer,
+  type FeedRequest,
+  feedTarget,
+  followPages,
+  isPassingStatus,
+  isWithoutFeed,
+  retryDelayMs,
+} from '../../core/follow.ts'
+import { jsonElements, jsonMembers, oneLine } from '../../core/json.ts'
+import { fileFailure } from '../file.ts'
+import { print } from '../output.ts'
+import { addRemoteFlags, plainPath, Remote, type RemoteFlags } from '../remote.ts'
+import { stopRequest } from '../stop.ts'
+
+interface FollowFlags extends RemoteFlags {
+  readonly cursorFile?: string
+  readonly after?: string
+  readonly once?: true
+}
+
+const STDOUT = 1
+
+export function addFollow(program: Command): void {
+  addRemoteFlags(program.command('follow'))
+    .description('print every change of a path or glob as JSON Lines, also those made meanwhile')
+    .argument('<glob>', "such as 'sales/*', or '**' for everything", plainPath)
+    .option('--cursor-file <file>', 'go on from the cursor in this file, and keep it up to date')
+    .option('--after <cursor>', "where to begin without a saved cursor; 'now' skips what is there")
+    .option('--once', 'end when all changes are printed, instead of waiting for more')
+    .action(follow)
+}
+
+async function follow(glob: string, flags: FollowFlags): Promise<void> {
+  const { cursorFile: file, once = false } = flags
+  const remote = new Remote(flags)
+  const stopped = new AbortController()
+  const { signal } = stopped
+  void stopRequest().then(() => stopped.abort())
+  const saved = file && (await savedCursor(file))
+
+  async function ask(request: FeedRequest): Promise<FeedAnswer<string> | undefined> {
+    for (let failures = 0; !signal.aborted; failures++) {
+      try {
+        const asked = { signal, waitMs: request.waitMs }
+        const page = jsonMembers(await remote.text('GET', feedTarget(glob, request), asked))
+        const cursor = JSON.parse(page.get('cursor')!) as string
+        const changes = jsonElements(page.get('changes')!)
+        return { changes, cursor, more: page.get('more') === 'true' }
+      } catch (error) {
+        if (signal.aborted) break
+        if (!(error instanceof SkerryError)) throw error
+        if (once || !isPassing(error)) throw explained(error, file)
+        if (failures === 0) process.stderr.write(`${error.message}; waiting for it\n`)
+        // It fails only by the signal, which ends the loop.
+        await sleep(retryDelayMs(failures), undefined, { signal }).catch(() => undefined)
+      }
+    }
+    return undefined
+  }
+
+  const saveCursor = async (cursor: string): Promise<void> => {
+    await flushOutput()
+    if (file !== undefined) await save(file, cursor)
+  }
+  const options = { after: saved || flags.after, once, signal, saveCursor }
+  for await (const change of followPages(ask, options)) await print(oneLine(change))
+}
+
+function isPassing({ code, status }: SkerryError): boolean {
+  return code !== 'SKERRY_NODE_FOREIGN' && isPassingStatus(status)
+}
+
+/** Puts the node's advice into the terms of the command line. */
+function explained(error: SkerryError, file: string | undefined): SkerryError {
+  const { code, status, message } = error
+  if (isWithoutFeed(error)) return skerryError('FEED_UNSUPPORTED')
+  if (code !== 'SKERRY_CURSOR_GONE' || file === undefined) return error
+  return new SkerryError(code, status, `${message}; to do so, remove ${file}`)
+}
+
+/** Reads the cursor in a file; empty if there is none yet. */
+async function savedCursor(file: string): Promise<string> {
+  try {
+    return (await readFile(file, 'utf8')).trim()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return ''
+    throw fileFailure(file, error)
+  }
+}
+
+/** Waits until the printed lines have left the process, so that no crash saves a cursor without its changes. */
+async function flushOutput(): Promise<void> {
+  const { stdout } = process
+  await new Promise<void>((resolve, reject) => {
+    stdout.write('', (error) => (error ? reject(error) : resolve()))
+  })
+  if (fstatSync(STDOUT).isFile()) fsyncSync(STDOUT)
+}
+
+async function save(file: string, cursor: string): Promise<void> {
+  try {
+    await writeFile(`${file}.new`, `${cursor}\n`, { flush: true })
+    await rename(`${file}.new`, file)
+  } catch (error) {
+    throw fileFailure(file, error)
+  }
+}

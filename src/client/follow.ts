@@ -1,0 +1,123 @@
+import {
+  type FeedAnswer,
+  type FeedChange,
+  type FeedRequest,
+  feedTarget,
+  type FollowOptions,
+  followPages,
+  isPassingStatus,
+  isWithoutFeed,
+  retryDelayMs,
+} from '../core/follow.ts'
+import { elementsIn, membersIn } from '../core/json.ts'
+import { readEntry } from '../core/value.ts'
+import { ClientError, clientError, type Refusal } from './error.ts'
+import type { Endpoint } from './files/line.ts'
+import { after } from './platform.ts'
+import type { SyncStatus } from './status.ts'
+
+/** The time for an answer beyond the wait that was asked for. It grows for a slow line, with each failure. */
+const ANSWER_MS = 60_000
+
+/** How often a refused token is tried again. The connection gets a new one when the old one expires. */
+const TOKEN_RETRIES = 4
+
+export interface FeedSource {
+  readonly status: SyncStatus
+  /** Returns the node to ask, or undefined to wait for one. Throws if there will be none. */
+  route(): Endpoint | undefined
+  isClosed(): boolean
+}
+
+/** Follows the feed over HTTP, at the node to which the client is connected. Outlasts any loss of the connection. */
+export function follow(source: FeedSource, pattern: string, options: FollowOptions) {
+  const { signal } = options
+  async function ask(request: FeedRequest): Promise<FeedAnswer<FeedChange> | undefined> {
+    for (let failures = 0, refusals = 0; !source.isClosed() && !signal?.aborted;) {
+      const endpoint = source.route()
+      const timeoutMs = (request.waitMs ?? 0) + ANSWER_MS * (1 + failures)
+      const answer =
+        endpoint && (await exchange(endpoint, feedTarget(pattern, request), timeoutMs, signal))
+      if (answer?.status === 200) return parsePage(answer.text)
+      const mayRenew = answer?.status === 401 && endpoint?.token && refusals++ < TOKEN_RETRIES
+      if (answer && !mayRenew && !isPassingStatus(answer.status)) throw errorOf(answer)
+      if (source.isClosed() || signal?.aborted) break
+      await pause(source.status, retryDelayMs(failures++), signal)
+    }
+    return undefined
+  }
+  return followPages(ask, options)
+}
+
+/** Sends one request. Resolves to undefined if the network fails, or the connection or the loop ends. */
+async function exchange(
+  endpoint: Endpoint,
+  target: string,
+  timeoutMs: number,
+  ended?: AbortSignal,
+) {
+  const { url, token } = endpoint
+  const request = new AbortController()
+  const abort = () => request.abort()
+  const cancel = after(timeoutMs, abort)
+  // Listen to a child of the connection's signal where the platform has those: Node warns of many listeners.
+  const signals = [AbortSignal.any?.([endpoint.signal]) ?? endpoint.signal, ended]
+  for (const signal of signals) signal?.addEventListener('abort', abort)
+  try {
+    const response = await fetch(url + target, {
+      headers: token ? { authorization: `Bearer ${token}` } : {},
+      ...{ cache: 'no-store' as const, signal: request.signal },
+    })
+    return { status: response.status, text: await response.text() }
+  } catch {
+    return undefined
+  } finally {
+    cancel()
+    for (const signal of signals) signal?.removeEventListener('abort', abort)
+  }
+}
+
+/** Waits before another try, but only until the connection comes or goes, or the client closes. */
+function pause(status: SyncStatus, delayMs: number, signal?: AbortSignal): Promise<void> {
+  const { online } = status.state
+  return new Promise((resolve) => {
+    const end = (): void => {
+      cancel()
+      unsubscribe()
+      signal?.removeEventListener('abort', end)
+      resolve()
+    }
+    const cancel = after(delayMs, end)
+    const unsubscribe = status.subscribe((state) => {
+      if (!online || !state.online) end()
+    })
+    signal?.addEventListener('abort', end)
+  })
+}
+
+function parsePage(text: string): FeedAnswer<FeedChange> {
+  try {
+    const { cursor, more } = JSON.parse(text) as FeedAnswer<unknown>
+    return { changes: elementsIn(membersIn(text).get('changes')!).map(parseChange), cursor, more }
+  } catch {
+    throw clientError('ANSWER_INVALID', 'it is no page of the feed')
+  }
+}
+
+/** Parses a change. `JSON.parse` alone would round its times. */
+function parseChange(text: string): FeedChange {
+  const members = membersIn(text)
+  if (members.has('deleted')) return JSON.parse(text) as FeedChange
+  const cursor = JSON.parse(members.get('cursor')!) as string
+  return { cursor, ...readEntry(text)!, ...(members.has('deferred') && { deferred: true }) }
+}
+
+function errorOf({ status, text }: { status: number; text: string }): ClientError {
+  let refusal: Refusal
+  try {
+    refusal = { ...(JSON.parse(text) as Refusal), status }
+  } catch {
+    return clientError('ANSWER_INVALID', `it has the status ${status}, and is no JSON`)
+  }
+  return isWithoutFeed(refusal) ? clientError('FEED_UNSUPPORTED') : new ClientError(refusal)
+}

@@ -1,0 +1,39 @@
+import { crc32OfAscii } from '../../core/crc32.ts'
+import { skerryError } from '../../core/errors.ts'
+
+/** A follower's place in the feed. The node keeps nothing else about a follower. */
+export interface Cursor {
+  /** A checksum of the node's id. It only chooses the reason of a refusal. */
+  readonly node: string
+  readonly epoch: string
+  readonly run: string
+  /**
+   * The store's sequence number when the page was read. A store that goes back before it may show a version again that
+   * the follower has passed over as replaced.
+   */
+  readonly head: number
+  /** The store's sequence number when the follower began. It needs no earlier tombstone. */
+  readonly began: number
+  /** The follower has all changes up to this sequence number. */
+  readonly seq: number
+}
+
+export function checksum(text: string): string {
+  return crc32OfAscii(encodeURIComponent(text))!.toString(36)
+}
+
+/** Writes a cursor in characters that URLs and shells leave alone. Its checksum ties it to the pattern. */
+export function cursorText(pattern: string, cursor: Cursor): string {
+  const { node, epoch, run, head, began, seq } = cursor
+  const fields = [node, epoch, run, head, began, seq].join('.')
+  return `${fields}.${checksum(`${pattern} ${fields}`)}`
+}
+
+/** @throws SKERRY_CURSOR_INVALID if the text is no whole cursor of this pattern */
+export function parseCursor(pattern: string, text: string): Cursor {
+  const fields = /^(\w+)\.(\w+)\.(\w+)\.(\d{1,15})\.(\d{1,15})\.(\d{1,15})\.\w+$/.exec(text) ?? []
+  const [, node = '', epoch = '', run = '', head, began, seq] = fields
+  const cursor = { node, epoch, run, head: Number(head), began: Number(began), seq: Number(seq) }
+  if (node !== '' && cursorText(pattern, cursor) === text) return cursor
+  throw skerryError('CURSOR_INVALID', text, pattern)
+}

@@ -1,0 +1,178 @@
+import { cp } from 'node:fs/promises'
+import fc from 'fast-check'
+import { expect, onTestFinished, test } from 'vitest'
+import type { Client, ClientError } from '../../src/client.ts'
+import { createServer, restoreBackup, type Server } from '../../src/index.ts'
+import { Cutter } from '../browser/cutter.ts'
+import { scratchDir } from '../cli/command.ts'
+import { connected } from '../client/connected.ts'
+import { HOUR_MS, SkippingClock } from '../feed/scene.ts'
+import { freePort } from '../free-port.ts'
+import { runningNode } from '../server/running.ts'
+
+// Followers keep copies of an office, and are stopped and started at random. Meanwhile a shop and a till deliver late,
+// globs are deleted, entries expire, days pass, and the office is restarted and restored. A follower that has caught up
+// must have the office's data. It may get a 410 on the way, but only after a restore or a day's absence.
+
+const SEED = Number(process.env['MODEL_SEED'] ?? 1)
+const RUNS = Number(process.env['MODEL_RUNS'] ?? 2)
+
+const GLOBS = ['sales/*', 'carts/*']
+
+class Follower {
+  /** True if the office was restored since the follower last caught up. */
+  missedRestore = false
+  hoursBehind = 0
+  readonly #glob: string
+  readonly #copy = new Map<string, unknown>()
+  #cursor: string | undefined
+  #running: { stop: AbortController; ended: Promise<void> } | undefined
+
+  constructor(glob: string) {
+    this.#glob = glob
+  }
+
+  start(client: Client): void {
+    const stop = new AbortController()
+    this.#running ??= { stop, ended: this.#follow(client, { signal: stop.signal }) }
+  }
+
+  async stop(): Promise<void> {
+    this.#running?.stop.abort()
+    await this.#running?.ended
+    this.#running = undefined
+  }
+
+  /** Handles some changes, and dies before it has saved its cursor. */
+  async crash(client: Client, after: number): Promise<void> {
+    await this.stop()
+    await this.#follow(client, { once: true }, after)
+  }
+
+  async expectInStep(client: Client, office: Server): Promise<void> {
+    await this.stop()
+    for (let seq; seq !== office.store.seq;) {
+      seq = office.store.seq
+      await this.#follow(client, { once: true })
+      const entries = await office.state.list(this.#glob)
+      // Late deliveries and expiries may still arrive.
+      if (seq !== office.store.seq || office.store.isDeleting!(this.#glob)) seq = undefined
+      else expect(this.#copy).toEqual(new Map(entries.map(({ path, data }) => [path, data])))
+    }
+    this.missedRestore = false
+    this.hoursBehind = 0
+  }
+
+  async #follow(client: Client, how: object, most = Infinity): Promise<void> {
+    const saveCursor = (cursor: string) => (this.#cursor = cursor)
+    try {
+      for await (const change of client.follow(this.#glob, {
+        ...how,
+        after: this.#cursor,
+        saveCursor,
+      })) {
+        if (change.deleted) this.#copy.delete(change.path)
+        else this.#copy.set(change.path, change.data)
+        if (most-- === 0) return
+      }
+    } catch (error) {
+      expect((error as ClientError).code).toBe('SKERRY_CURSOR_GONE')
+      expect(this.missedRestore || this.hoursBehind >= 24, String(error)).toBe(true)
+      this.#copy.clear()
+      this.#cursor = undefined
+      await this.#follow(client, how, most)
+    }
+  }
+}
+
+const KINDS = [
+  ...'set set set set delete delete cart cart shop shop shop shopDelete till deleteAll'.split(' '),
+  ...'cut mend hours hours days restart backup restore'.split(' '),
+  ...'start start stop crash check check'.split(' '),
+]
+
+const programs = fc.array(fc.record({ kind: fc.constantFrom(...KINDS), n: fc.nat(99) }), {
+  minLength: 70,
+  maxLength: 70,
+})
+
+test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
+  "a follower that is stopped and started ends with the node's data, and gets a 410 only with cause, seed %i",
+  async (seed) => {
+    const [clock, port, dir] = [new SkippingClock(), await freePort(), scratchDir()]
+    const filters = { 'carts/*': { ttlMs: 2 * HOUR_MS } }
+    let [data, directories] = [`${dir}/0`, 0]
+    let office!: Server
+    const open = async () => {
+      office = await createServer({ id: 'office', port, data, filters }, clock.env)
+      await office.listen()
+    }
+    await open()
+    onTestFinished(() => office.close())
+    const line = await Cutter.open(port)
+    const shop = await runningNode({ id: 'shop', leader: `http://${line.host}` }, clock.env)
+    const client = connected(office.url)
+    const followers = [...GLOBS, '*/*'].map((glob) => new Follower(glob))
+    onTestFinished(async () => void (await Promise.all(followers.map((each) => each.stop()))))
+
+    /** Fills a new directory with what the office held at the last backup. */
+    let restore: ((into: string) => Promise<unknown>) | undefined
+    const pass = async (hours: number) => {
+      for (const follower of followers) follower.hoursBehind += hours + 0.1
+      await clock.collect(90_000, 2)
+      await clock.collect(hours * HOUR_MS, 2)
+    }
+    const restart = async (meanwhile?: () => Promise<unknown>) => {
+      await office.close()
+      await meanwhile?.()
+      await open()
+    }
+    const steps: Record<string, (n: number) => unknown> = {
+      set: (n) => office.state.set(`sales/${n % 6}`, n),
+      delete: (n) => office.state.delete(`sales/${n % 6}`),
+      cart: (n) => office.state.set(`carts/${n % 4}`, n),
+      shop: (n) => shop.state.set(`sales/${n % 8}`, -n),
+      shopDelete: (n) => shop.state.delete(`sales/${n % 8}`),
+      till: (n) => {
+        const stamp = office.store.time() - BigInt(n) * 3_600_000_000_000n
+        const sale = { kind: 'set', path: `sales/till-${n % 3}`, data: `${n}`, stamp } as const
+        return office.state.text.deliver(`${n}`.padStart(32, '0'), [sale])
+      },
+      async deleteAll(n) {
+        // So many entries are deleted by one record, and their tombstones follow later.
+        const paths = Array.from({ length: n < 30 ? 600 : 0 }, (_, at) => `sales/bulk-${at}`)
+        await office.state.batch(
+          paths.concat('sales/0').map((path) => ({ op: 'set', path, data: n })),
+        )
+        await followers[0]!.crash(client, 300)
+        await office.state.delete('sales/*')
+      },
+      cut: () => line.cut(),
+      mend: () => (line.mend(), pass(1)),
+      hours: (n) => pass(1 + (n % 5)),
+      days: () => pass(30),
+      restart: () => restart(),
+      async backup(n) {
+        const copy = `${dir}/${++directories}`
+        if (n % 2) await office.backupTo(copy)
+        else await restart(() => cp(data, copy, { recursive: true }))
+        restore = (into) =>
+          n % 2 ? restoreBackup(copy, into) : cp(copy, into, { recursive: true })
+      },
+      async restore() {
+        if (restore === undefined) return steps['backup']!(1)
+        for (const follower of followers) follower.missedRestore = true
+        return restart(() => restore!((data = `${dir}/${++directories}`)))
+      },
+      start: (n) => followers[n % 3]!.start(client),
+      stop: (n) => followers[n % 3]!.stop(),
+      crash: (n) => followers[n % 3]!.crash(client, n % 4),
+      check: (n) => followers[n % 3]!.expectInStep(client, office),
+    }
+
+    const [program] = fc.sample(programs, { seed, numRuns: 1, unbiased: true })
+    for (const { kind, n } of program!) await steps[kind]!(n)
+    await steps['mend']!(0)
+    for (const follower of followers) await follower.expectInStep(client, office)
+  },
+)
