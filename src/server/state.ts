@@ -28,6 +28,7 @@ export function stateOn(
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
     maxWatchBytes: getHeapStatistics().heap_size_limit / 4,
     filters,
+    history: options.askedHistory,
     merge: options.merge,
     static: options.static,
     readOnly: pulledKeys(options.allKeys),

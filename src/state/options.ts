@@ -2,12 +2,14 @@ import type { Committer } from '../core/commitment.ts'
 import type { Env } from '../core/env.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import type { HistoryStore } from '../store/history.ts'
+import type { Store } from '../store/store.ts'
+import type { HistoryCounts } from './rules/history-retention.ts'
 import type { Filters } from './rules/filters.ts'
 import type { HookFailure } from './hooks.ts'
 import type { SecondaryIndexes } from './indexes.ts'
 
 export interface StateOptions {
-  readonly store: EntryStore & HistoryStore
+  readonly store: EntryStore & HistoryStore & Partial<Pick<Store, 'notes' | 'saveNotes'>>
   readonly env: Env
   /** Secondary indexes. Default: queries scan, and no member is unique. */
   readonly indexes?: SecondaryIndexes | undefined
@@ -17,6 +19,8 @@ export interface StateOptions {
   readonly maxWatchedCharacters?: number
   /** The limit on the overhead of all watches, in bytes. Watched entries don't count. Default: no limit. */
   readonly maxWatchBytes?: number
+  /** The history that the operator has asked for. Only there do readers see the past. Default none. */
+  readonly history?: HistoryCounts
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
   /** Paths and globs where a patch is refused if the entry is too large to merge. Default none. */

@@ -18,10 +18,16 @@ import type { StateOptions } from './options.ts'
 import { queryOf, type Range } from './reads/range.ts'
 import { Queries } from './reads/queries.ts'
 import { Search } from './reads/search.ts'
-import { type HistoryOptions, HistoryReader, type PathVersions } from './reads/history-reader.ts'
+import {
+  type HistoryOptions,
+  HistoryReader,
+  type PathVersions,
+  type Viewer,
+} from './reads/history-reader.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
 import type { Subscriber, Subscription } from './live/subscription.ts'
-import { Versions } from './writes/version.ts'
+import { countsSetBack, undoing } from './writes/revert.ts'
+import { type Condition, Versions } from './writes/version.ts'
 import { reached, Writer } from './writes/writer.ts'
 import {
   type Matching,
@@ -38,6 +44,15 @@ export interface StateParts extends Pick<StateOptions, 'store' | 'env'> {
   readonly versions: Versions
   readonly search: Search
   readonly history: HistoryReader
+}
+
+/** A restore of an earlier version, or the undoing of the change that made it. */
+export interface Reversion extends Condition {
+  readonly how: 'restore' | 'undo'
+  readonly path: string
+  readonly version: string
+  readonly by?: WriteRequest['by']
+  readonly viewer?: Viewer | undefined
 }
 
 export type PatchOptions = WriteOptions & {
@@ -82,7 +97,7 @@ export class State extends Queries {
     const uniqueness = options.indexes?.uniqueness
     const parts = { store, env, uniqueness, rules, versions: new Versions(env.hash) }
     const planner = new Planner({ ...parts, search, maxDataCharacters, merge: options.merge })
-    this.parts = { ...parts, search, history: new HistoryReader(store, rules, parts.versions) }
+    this.parts = { ...parts, search, history: new HistoryReader(options, rules, parts.versions) }
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner, committer })
     this.#live = new Live(options, rules, search)
@@ -278,22 +293,67 @@ export class State extends Queries {
   }
 
   /** Reads a page of the current and earlier versions of a path, newest first. */
-  history(path: string, options: HistoryOptions = {}): Promise<PathVersions> {
-    return this.parts.history.read(path, options)
+  history(path: string, options: HistoryOptions = {}, viewer?: Viewer): Promise<PathVersions> {
+    return this.parts.history.read(path, options, viewer)
   }
 
   /** Writes the data of an earlier version again, as {@link State.set} does. */
   async restore(path: string, version: string, options: WriteOptions = {}): Promise<Entry> {
-    const { commit, commitTimeoutMs, from, ...rest } = options
-    const find = async () => ({
-      ...rest,
-      op: 'set' as const,
-      path,
-      data: await this.versionData(path, version),
-    })
+    const [condition, commit] = split(options)
     return entryOf(
-      await reached(await this.#writer.performFound(find, { commit, commitTimeoutMs, from })),
+      await reached(await this.revert({ ...condition, how: 'restore', path, version }, commit)),
     )
+  }
+
+  /** Takes back the change that made a version, and leaves all that happened since. */
+  async undo(path: string, version: string, options: WriteOptions = {}): Promise<Entry> {
+    const [condition, commit] = split(options)
+    return entryOf(
+      await reached(await this.revert({ ...condition, how: 'undo', path, version }, commit)),
+    )
+  }
+
+  /** Performs a restore or an undo, and resolves once it is durable on this node. Also names the counts that it set back. */
+  async revert(
+    reversion: Reversion,
+    options: CommitOptions = {},
+  ): Promise<Performed<WriteResult> & { readonly counts: string[] }> {
+    const { how, path, version, by, viewer, ...condition } = reversion
+    let counts: string[] = []
+    const find = async () => {
+      const found = await this.planRevert({ how, path, version, viewer })
+      counts = found.counts
+      return found.writes.map((write, at) => ({ ...write, ...(at === 0 && condition), by }))
+    }
+    const done = await this.#writer.performFound(
+      { op: 'set', path, data: `${how} ${version}`, by },
+      find,
+      options,
+    )
+    return { ...done, counts: done.isRepeat ? [] : counts }
+  }
+
+  /** Finds the writes of a restore or an undo, and the counts that they would set back. Writes nothing. */
+  async planRevert({
+    how,
+    path,
+    version,
+    viewer,
+  }: Reversion): Promise<{ writes: WriteRequest[]; counts: string[] }> {
+    const { history } = this.parts
+    if (how === 'undo')
+      return {
+        writes: await undoing(path, version, history.stored(path, version, viewer)),
+        counts: [],
+      }
+    const data = await history.dataOf(path, version, viewer)
+    return { writes: [{ op: 'set', path, data }], counts: await this.countsSetBack(path, data) }
+  }
+
+  /** Names the counts of an entry to which a `set` of this data would give another value. */
+  async countsSetBack(path: string, data: string): Promise<string[]> {
+    const stored = await this.parts.store.read(path)
+    return stored?.members === undefined ? [] : countsSetBack(stored, await this.get(path), data)
   }
 
   /**
@@ -319,8 +379,8 @@ export class State extends Queries {
 
   /** Performs a write, and waits until as many nodes have it as `options.commit` asks for. */
   async #write(request: WriteRequest, options: WriteOptions): Promise<WriteResult> {
-    const { commit, commitTimeoutMs, from, ...rest } = options
-    return reached(await this.perform({ ...rest, ...request }, { commit, commitTimeoutMs, from }))
+    const [rest, commit] = split(options)
+    return reached(await this.perform({ ...rest, ...request }, commit))
   }
 
   #follow({ store, env }: StateOptions): void {
@@ -335,6 +395,17 @@ export class State extends Queries {
       for (const evictor of this.#evictors) evictor.follow(commit)
     })
   }
+}
+
+/** Parts the conditions of a write from the options of its request. */
+function split({
+  commit,
+  commitTimeoutMs,
+  idempotencyKey,
+  from,
+  ...rest
+}: WriteOptions): [Condition, CommitOptions] {
+  return [rest, { commit, commitTimeoutMs, idempotencyKey, from }]
 }
 
 function entryOf(result: WriteResult): Entry {

@@ -277,7 +277,7 @@ export class ValueState {
 
   /**
    * Restores an earlier version of an entry by writing its data again. As for any write, filters, schema, conditions
-   * and commit levels apply.
+   * and commit levels apply. It sets counts back too; {@link ValueState.undo} does not.
    * @returns the entry as written
    * @throws SKERRY_VERSION_UNKNOWN if the version is not kept, or hidden; SKERRY_VERSION_DELETED if it is a delete
    * @throws what {@link ValueState.history} and {@link ValueState.set} throw
@@ -288,6 +288,20 @@ export class ValueState {
     options: WriteOptions = {},
   ): Promise<VersionedEntry<T>> {
     return this.#versioned<T>(await this.text.restore(path, version, options))
+  }
+
+  /**
+   * Takes back the change that made a version. Other members, and all additions since, stay as they are.
+   * @returns the entry as written
+   * @throws SKERRY_UNDO_IMPOSSIBLE if one of its members has changed again, or the version before it is not kept
+   * @throws what {@link ValueState.restore} throws
+   */
+  async undo<T = unknown>(
+    path: string,
+    version: string,
+    options: WriteOptions = {},
+  ): Promise<VersionedEntry<T>> {
+    return this.#versioned<T>(await this.text.undo(path, version, options))
   }
 
   /**

@@ -51,6 +51,11 @@ export interface Write {
   readonly idempotencyKey?: string | undefined
   /** True if a write filter may change the amounts, so that the first use of the key may show others. */
   readonly isFiltered?: boolean | undefined
+  /**
+   * Makes this write stand for its whole request, in which it comes first and stores nothing. If its idempotency key was
+   * used with this digest of the request before, none of the writes is made.
+   */
+  readonly requestDigest?: string | undefined
   /** Makes such a repeat fail, and with it the other writes of its request. */
   readonly refusesRetry?: boolean | undefined
   /**

@@ -286,6 +286,25 @@ test('in Chromium: what a path held before is shown exactly, and can be restored
   expect(visitor.complaints).toEqual([])
 })
 
+test('in Chromium: a change is undone in one click, and a restore asks before it sets a count back', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({ history: { 'stock/*': 10 } })
+  await state.set('stock/lamp', { price: 18, left: 100 })
+  await state.patch('stock/lamp', { price: 180 })
+  await state.add('stock/lamp', { left: -9 })
+  const data = async () => (await state.get('stock/lamp'))?.data
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  await dashboard.button('Undo this change').click()
+  await expect.poll(data).toEqual({ price: 18, left: 91 })
+  await expect.poll(() => dashboard.button('Undo this change').count()).toBe(2)
+  await dashboard.button('Restore').last().click()
+  await dashboard.shows('This sets back the count left')
+  expect(await data()).toEqual({ price: 18, left: 91 })
+  await dashboard.button('Set back').click()
+  await expect.poll(data).toEqual({ price: 18, left: 100 })
+  expect(visitor.complaints).toEqual([])
+})
+
 test('in Chromium: links, lag and members of a cluster are shown', async (context) => {
   const visitor = await Visitor.open(context)
   const leader = await builtNode({ id: 'the-leader', cluster: { name: 'isles' }, events: {} })

@@ -1,20 +1,14 @@
 import { expect, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
-import { OPERATIONS } from '../../src/server/sockets/operations.ts'
 import { runningNode } from '../server/running.ts'
 import { withhold } from '../server/withheld.ts'
 import { Caller, tokenFileOf } from './caller.ts'
+import { COUNTED, FOUND, QUERIES, waysThatTell } from './reading.ts'
 
 // Each way to read asks for the right and the filters. The ways come from the routes, pages and messages of the node.
 
 /** Stands in data and paths that no request names. Counts and times of changes tell of entries too; the count of withheld versions is status. */
 const LEAK = /CLASSIFIED|^(1\n\{"result":)?\{"(count|lastEntry)":[1-9](?!.*withheld)/
-
-const TARGETS = ['wages', 'wages/ada', 'wages/*', '*/*']
-const QUERIES = ['', '?limit=5', '?where=level:1', '?where=level:1&limit=5&orderBy=level', '?count']
-const FOUND = 'wages/*\n{"where":{"level":1},"limit":5}'
-const COUNTED = 'wages/*\n{"count":true}'
-const PAGE_QUERIES = ['', '&filter=wages', '&filter=wages/*', '&group=wages', '&path=wages/ada']
 
 const NEWS = { verbs: ['read'], paths: ['news/*'] }
 const CALLERS = {
@@ -48,33 +42,7 @@ async function office(options: ServerOptions = {}): Promise<Server> {
   return node
 }
 
-/** The ways on which the caller learns of the wages. */
-async function leaks(node: Server, name: string): Promise<string[]> {
-  const caller = new Caller(node, name)
-  const answers = new Map<string, string>()
-  const pages =
-    /is one of ([\w, -]+)/.exec(await caller.ask('GET', '/?api'))?.[1]!.split(', ') ?? []
-  const targets = [
-    ...[...node.routes.keys].filter((route) => route.startsWith('GET ')).flatMap(targetsOf),
-    ...pages.flatMap((page) => PAGE_QUERIES.map((query) => `/?api=${page}${query}`)),
-  ]
-  for (const target of targets) answers.set(target, await caller.ask('GET', target))
-  for (const target of targetsOf('GET /*'))
-    answers.set(`socket ${target}`, (await caller.open(target)).first)
-  for (const path of [...TARGETS, FOUND, COUNTED]) {
-    // Nothing answers an unwatch.
-    for (const op of OPERATIONS)
-      if (op !== 'unwatch') answers.set(`${op} ${path}`, await caller.tell(op, path))
-  }
-  return [...answers].filter(([, answer]) => LEAK.test(answer)).map(([way]) => way)
-}
-
-function targetsOf(route: string): string[] {
-  const url = route.slice('GET '.length).replace(/:\w+/, 'a')
-  if (!url.endsWith('*')) return [url, `${url}?key=wages/*`]
-  const queries = url === '/*' ? QUERIES : ['']
-  return TARGETS.flatMap((path) => queries.map((query) => url.slice(0, -1) + path + query))
-}
+const leaks = (node: Server, name: string) => waysThatTell(node, name, LEAK)
 
 test('the right to read opens each way to read', async () => {
   expect(await leaks(await office(), 'operator')).toEqual(

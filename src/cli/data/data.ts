@@ -61,6 +61,7 @@ function addWrites(program: Command): void {
       .option(...JSON_FLAG)
       .option('--commit <level>', 'wait until so many nodes have it: ONE, QUORUM or ALL')
       .option('--commit-timeout-ms <ms>', 'how long to wait for that; by default 5000')
+      .option('--idempotency-key <key>', 'write once, however often it is run with this key')
   const value = ['<json>', 'the data as JSON; - reads it from stdin'] as const
   command('set', 'create or overwrite an entry', 'such as settings')
     .argument(...value)
@@ -80,7 +81,6 @@ function addWrites(program: Command): void {
     'such as stock/lamp',
   )
     .argument('<json>', 'the amounts by member, such as {"left":-1}; - for stdin')
-    .option('--idempotency-key <key>', 'count once, however often it is run with this key')
     .action(add)
   addWhereFlag(
     command(
@@ -125,16 +125,19 @@ const patch = sending('PATCH', (body) =>
 )
 
 async function add(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const { idempotencyKey: key = randomUUID() } = flags
-  if (!/^[!-~]{1,255}$/.test(key))
-    throw skerryError(
-      'OPTION_INVALID',
-      '--idempotency-key',
-      key,
-      'use 1 to 255 ASCII signs, without blanks',
-    )
-  const headers = { 'content-type': 'application/add+json', 'idempotency-key': key }
-  await write('PATCH', path, flags, { body: await jsonArgument(json), headers })
+  const { idempotencyKey = randomUUID() } = flags
+  await sending('PATCH', () => 'application/add+json')(path, json, { ...flags, idempotencyKey })
+}
+
+function keyHeader({ idempotencyKey: key }: WriteFlags): Record<string, string> {
+  if (key === undefined) return {}
+  if (/^[!-~]{1,255}$/.test(key)) return { 'idempotency-key': key }
+  throw skerryError(
+    'OPTION_INVALID',
+    '--idempotency-key',
+    key,
+    'use 1 to 255 ASCII signs, without blanks',
+  )
 }
 
 async function push(glob: string, json: string, flags: WriteFlags): Promise<void> {
@@ -157,7 +160,8 @@ async function remove(path: string, flags: WriteFlags & MatchFlags): Promise<voi
     commit: flags.commit,
     timeoutMs: flags.commitTimeoutMs,
   })
-  const asked = { body, headers: { 'content-type': 'application/json' }, unhurried: true }
+  const headers = { 'content-type': 'application/json', ...keyHeader(flags) }
+  const asked = { body, headers, unhurried: true }
   const answer = await new Remote(flags).text('POST', target, asked).catch((error: SkerryError) => {
     throw error.code === 'SKERRY_BATCH_INVALID' ? skerryError('FIND_UNSUPPORTED') : error
   })
@@ -176,10 +180,14 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
   const target = withQuery(targetOf(path), { commit, timeoutMs })
   const unhurried = commit !== undefined
   const failed = (error: unknown): never => {
-    throw withDoubt(error, asked.headers?.['idempotency-key'])
+    throw withDoubt(error, flags.idempotencyKey)
   }
   const response = await new Remote(flags)
-    .ask(method, target, { ...asked, unhurried })
+    .ask(method, target, {
+      ...asked,
+      headers: { ...asked.headers, ...keyHeader(flags) },
+      unhurried,
+    })
     .catch(failed)
   const answer = await response.text().catch(failed)
   const { index, committed, missing } = answer === '' ? {} : (JSON.parse(answer) as WriteAnswer)

@@ -1,7 +1,9 @@
 import type { Command } from 'commander'
-import { skerryError } from '../../core/errors.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
+import { naming } from '../../core/errors/excerpt.ts'
 import { jsonElements, jsonMembers } from '../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
+import { canAsk, confirm, YES_FLAG } from '../confirm.ts'
 import { count, print } from '../output.ts'
 import {
   addRemoteFlags,
@@ -15,14 +17,20 @@ import { table } from '../table.ts'
 
 interface HistoryFlags extends RemoteFlags, ChangesFlags {
   readonly before?: string
+  readonly undo?: string
   readonly restore?: string
+  readonly yes?: true
   readonly clear?: true
 }
 
 const SHOWN_CHARACTERS = 60
 
+const ADVICE =
+  'A restore drops the additions since that version; --undo takes back one change and keeps them.'
+
 /** Pairs of a flag and the flags that it can't be combined with. */
 const CONFLICTS = [
+  ['undo', ['clear', 'restore', 'before', 'limit', 'origin', 'by', 'since']],
   ['clear', ['restore', 'before', 'limit', 'origin', 'by', 'since']],
   ['restore', ['before', 'limit', 'origin', 'by', 'since']],
   ['before', ['origin', 'by', 'since']],
@@ -30,7 +38,9 @@ const CONFLICTS = [
 
 export function addHistory(program: Command): void {
   addRemoteFlags(program.command('history'))
-    .description('show what a path held before, newest first, or write one version again')
+    .description(
+      'show what a path held before, newest first; undo a change, or write a version again',
+    )
     .argument(
       '[path]',
       'such as docs/plan; a glob or none with --origin, --by or --since',
@@ -41,7 +51,9 @@ export function addHistory(program: Command): void {
     .option('--since <time>', 'what was written since, as 24h, 7d or 2026-01-31')
     .option('--limit <n>', 'at most so many versions; by default 100')
     .option('--before <place>', 'go on where a page ended')
-    .option('--restore <version>', 'write the data of this version again')
+    .option('--undo <version>', 'take back just the change that made this version')
+    .option('--restore <version>', 'write all data of this version again, its counts too')
+    .option(...YES_FLAG)
     .option('--clear', 'delete the earlier versions of the path, or of all that a glob matches')
     .option('--json', 'print what the node answers, as it is')
     .addHelpText(
@@ -68,10 +80,19 @@ async function history(path: string | undefined, flags: HistoryFlags): Promise<v
 }
 
 async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote): Promise<void> {
-  const { limit, before, restore, clear, json } = flags
+  const { limit, before, undo, restore, clear, json } = flags
   const target = `/_skerry/history${targetOf(path)}`
-  if (restore !== undefined) {
-    const answer = await remote.text('POST', target, { body: JSON.stringify({ restore }) })
+  if ((undo ?? restore) !== undefined) {
+    const asked = { body: JSON.stringify({ undo, restore }) }
+    const isAsked = restore !== undefined && canAsk(flags)
+    const preview = isAsked
+      ? await remote.text('POST', `${target}?dryRun=true`, asked).catch(withoutPreview)
+      : '{}'
+    if (countsIn(preview))
+      await confirm(`This sets back ${countsIn(preview)}. ${ADVICE} Restore all the same?`)
+    const answer = await remote.text('POST', target, asked)
+    if (countsIn(answer) && !countsIn(preview))
+      process.stderr.write(`This has set back ${countsIn(answer)}. ${ADVICE}\n`)
     return print(json === true ? answer : path)
   }
   if (clear === true) {
@@ -96,6 +117,19 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
   const additions = jsonElements(jsonMembers(answer).get('additions') ?? '[]').map(additionRow)
   if (additions.length > 0)
     await print(['', ...table([['added', 'to', 'written', 'by'], ...additions])].join('\n'))
+}
+
+/** Names the counts that a restore sets back; empty if there are none. */
+function countsIn(answer: string): string {
+  const { counts = [] } = JSON.parse(answer) as { counts?: string[] }
+  const names = naming(counts.map((name) => JSON.stringify(name)))
+  return counts.length === 0 ? '' : `the ${counts.length === 1 ? 'count' : 'counts'} ${names}`
+}
+
+/** A node of an earlier release refuses a dry run. */
+function withoutPreview(error: unknown): string {
+  if (error instanceof SkerryError && error.code === 'SKERRY_CONDITION_INVALID') return '{}'
+  throw error
 }
 
 function additionRow(text: string): string[] {

@@ -77,4 +77,8 @@ export const commandErrors = {
     status: 500,
     message: (why: string) => `the demo did not show what it should: ${why}`,
   },
+  NOT_CONFIRMED: {
+    status: 400,
+    message: () => 'nothing was written, since the answer was not yes',
+  },
 } as const

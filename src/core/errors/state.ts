@@ -94,6 +94,11 @@ export const stateErrors = {
     message: (path: string, version: string) =>
       `version '${excerpt(version)}' deleted '${excerpt(path)}', so it has nothing to write; delete the entry instead`,
   },
+  UNDO_IMPOSSIBLE: {
+    status: 409,
+    message: (path: string, why: string) =>
+      `this change of '${excerpt(path)}' can't be taken back: ${why}; nothing was written`,
+  },
   HISTORY_UNAVAILABLE: {
     status: 501,
     message: () =>
@@ -135,12 +140,12 @@ export const stateErrors = {
   },
   ALREADY_WRITTEN: {
     status: 409,
-    message: () => 'a batch with this Idempotency-Key was written before; do not send it again',
+    message: () => 'a request with this Idempotency-Key was written before; do not send it again',
   },
   IDEMPOTENCY_KEY_REUSED: {
     status: 422,
     message: (path: string) =>
-      `another addition to '${path}' has this Idempotency-Key; use a new key for each addition`,
+      `another write to '${excerpt(path)}' has this Idempotency-Key; use a new key for each write`,
   },
   INDEX_UNAVAILABLE: {
     status: 503,

@@ -29,11 +29,12 @@ export {
   wholeStamp,
 } from './entries.ts'
 export { additionsIn, doubtfulCounts, lastWriteIn, memberChangesIn, newEditIn } from './reading.ts'
-export { countedKeys, type Stamped } from './rule/writes.ts'
+export { countedKeys, lastAssignment, type Stamped } from './rule/writes.ts'
 
 // Read JSON member by member.
+export { amountOf, amountText } from './rule/amount.ts'
 export { isSame, leavesOf } from './rule/changes.ts'
-export { dotted, isObject, MemberTree, valuesOf } from './rule/tree.ts'
+export { dotted, isObject, keyOf, MemberTree, namesOf, valuesOf, wayTo } from './rule/tree.ts'
 
 // Store or send a ledger in parts, or for an earlier release.
 export { pagesIn, withoutPages } from './encoding/head.ts'

@@ -27,6 +27,8 @@ interface Conflict {
   /** True if only some JSON members were in conflict. Winner and loser then show only those members. */
   readonly partial: boolean
   readonly restorable: boolean
+  /** The counts that a restore would set back. */
+  readonly counts?: readonly string[]
 }
 
 /** Lists the conflicts between concurrent writes, each with the winning and the overruled value. */
@@ -47,7 +49,7 @@ export function Conflicts(props: ListProps) {
       </p>
       {error && <Failure error={error} />}
       <ul class="rows">
-        {value?.conflicts.map(({ atMs, path, winner, loser, restorable }, at) => (
+        {value?.conflicts.map(({ atMs, path, winner, loser, restorable, counts = [] }, at) => (
           <li key={`${atMs} ${path} ${loser.atMs}`}>
             <PathLink {...{ path, place, words }} />
             <span class="who">
@@ -58,6 +60,7 @@ export function Conflicts(props: ListProps) {
               <Restore
                 path={path}
                 label={`Restore the overruled value of ${path}`}
+                counts={() => Promise.resolve(counts)}
                 restore={() => restore(session, value.conflicts[at]!).then(reload)}
               />
             )}

@@ -14,7 +14,7 @@ import { Failure, Pill } from '../parts.tsx'
 import { useRights } from '../rights.ts'
 import { encodePath, type Session } from '../session.ts'
 import { bytes, dayAndTime, momentMs } from '../time.ts'
-import { restoreVersion } from './restore.tsx'
+import { countsSetBack, restoreVersion, undoVersion } from './restore.tsx'
 import { Value } from './value.tsx'
 import { type Version, versionsOf } from './versions.ts'
 
@@ -85,6 +85,8 @@ function useHistory(
     loaded,
     current: isShown ? newest : undefined,
     loadOlder: () => setPages(pages + 1),
+    undo: (version: string) => undoVersion(session, path, version).then(reload),
+    counts: (version: string) => countsSetBack(session, path, version),
     restore: (version: string) =>
       restoreVersion(session, path, version, entry?.version).then(reload),
   }

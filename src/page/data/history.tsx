@@ -15,11 +15,14 @@ export interface HistoryProps {
   readonly path: string
   readonly loaded: Loaded<Versions | undefined>
   readonly loadOlder: () => void
+  readonly undo: (version: string) => Promise<void>
   readonly restore: (version: string) => Promise<void>
+  /** Finds the counts that the restore of a version would set back. */
+  readonly counts: (version: string) => Promise<readonly string[]>
 }
 
 /** Lists the versions of a path, each with its change, author and time. */
-export function History({ path, loaded: { value, error }, loadOlder, restore }: HistoryProps) {
+export function History({ path, loaded: { value, error }, loadOlder, ...actions }: HistoryProps) {
   const { versions = [], additions = [], hasOlder = false } = value ?? {}
   if (error?.code === 'SKERRY_HISTORY_UNAVAILABLE' || (!error && versions.length === 0)) return null
   return (
@@ -31,7 +34,7 @@ export function History({ path, loaded: { value, error }, loadOlder, restore }: 
           <Line
             key={`${one.version} ${one.kind}`}
             base={baseOf(one, versions.slice(at + 1))}
-            {...{ one, path, restore }}
+            {...{ one, path, ...actions }}
           />
         ))}
       </ol>
@@ -88,12 +91,20 @@ function signaturesOf(one: Version, base: Version | undefined): string {
   )
 }
 
-interface LineProps extends Pick<HistoryProps, 'path' | 'restore'> {
+/** True if a version has changed something that an undo can take back. That is no addition, and no lost write. */
+function canUndo(one: Version, base: Version | undefined): boolean {
+  if (one.kind === 'overruled' || !base?.data || one.data === base.data) return false
+  if (one.data === null) return one.kind === 'current'
+  const fresh = [...one.memberChanges].filter(([change]) => !base.memberChanges.has(change))
+  return fresh.length === 0 || fresh.some(([, { isAddition }]) => !isAddition)
+}
+
+interface LineProps extends Pick<HistoryProps, 'path' | 'undo' | 'restore' | 'counts'> {
   readonly one: Version
   readonly base: Version | undefined
 }
 
-function Line({ one, base, path, restore }: LineProps) {
+function Line({ one, base, path, undo, restore, counts }: LineProps) {
   const { version, kind, atMs, data, isFirst } = one
   const [open, setOpen] = useState(false)
   return (
@@ -118,9 +129,17 @@ function Line({ one, base, path, restore }: LineProps) {
       >
         {signaturesOf(one, base)}
       </button>
+      {canUndo(one, base) && (
+        <Restore path={path} label="Undo this change" title="Undo" restore={() => undo(version)} />
+      )}
       {kind === 'current' && <span class="restore quiet">current</span>}
       {kind !== 'current' && data !== null && (
-        <Restore path={path} label="Restore" restore={() => restore(version)} />
+        <Restore
+          path={path}
+          label="Restore"
+          restore={() => restore(version)}
+          counts={() => counts(version)}
+        />
       )}
       {open && (
         <div class="whole">

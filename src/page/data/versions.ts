@@ -17,7 +17,7 @@ export interface Version extends Written {
    * The author and time of each JSON field's last change. The keys serve only to recognise the same change in other
    * versions.
    */
-  readonly memberChanges: ReadonlyMap<string, Written>
+  readonly memberChanges: ReadonlyMap<string, Written & { readonly isAddition: boolean }>
 }
 
 /** An addition to the count `name`. */
@@ -65,8 +65,12 @@ function versionIn(json: string): Version {
     kind: JSON.parse(members.get('kind')!) as string,
     isFirst: members.get('updated') === '0',
     data: members.get('deleted') === 'true' ? null : members.get('data')!,
-    memberChanges: new Map(changes.map((change) => [change, writtenIn(membersOf(change))])),
+    memberChanges: new Map(changes.map((change) => [change, changeIn(membersOf(change))])),
   }
+}
+
+function changeIn(members: ReadonlyMap<string, string>) {
+  return { ...writtenIn(members), isAddition: members.get('change') === '"added"' }
 }
 
 function additionIn(json: string): Addition {

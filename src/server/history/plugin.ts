@@ -10,11 +10,12 @@ export const operations: Record<string, Operation> = {
     query: ['limit', 'before'],
   },
   'POST /_skerry/history/*': {
-    summary: 'Takes `{"restore":"<version>"}`, and writes that data again. Answers `{"index"}`.',
-    answers: { 200: ref('Index'), 202: ref('Short') },
-    errors: [404, 408, 409, 412, 413, 415, 501],
-    query: ['commit', 'timeoutMs'],
-    headers: ['If-Match', 'If-None-Match'],
+    summary:
+      'Takes `{"undo":"<version>"}` and takes back that change, or `{"restore":"<version>"}` and writes that data again. Answers `{"index"}`, with the `counts` that it sets back.',
+    answers: { 200: ref('Reverted'), 202: ref('Short') },
+    errors: [404, 408, 409, 412, 413, 415, 422, 501],
+    query: ['commit', 'timeoutMs', 'dryRun'],
+    headers: ['If-Match', 'If-None-Match', 'Idempotency-Key'],
     body: JSON_BODY,
   },
   'DELETE /_skerry/history/*': {

@@ -11,7 +11,7 @@ import type {
   PathVersion,
   PathVersions,
 } from '../../state/reads/history-reader.ts'
-import type { State } from '../../state/state.ts'
+import type { Reversion, State } from '../../state/state.ts'
 import type { Verb } from '../access/access.ts'
 import { clientOf } from '../access/client.ts'
 import { type Access, OPERATORS, writerIn } from '../access/policy.ts'
@@ -34,7 +34,8 @@ const LONG_PAGE = 4 * 1024 * 1024
  * The routes of history:
  *
  * - `GET /_skerry/history/{path}?limit=&before=` lists the versions of a path, newest first
- * - `POST /_skerry/history/{path}` `{"restore":"<version>"}` writes the data of a version again
+ * - `POST /_skerry/history/{path}` `{"restore":"<version>"}` writes the data of a version again, and
+ *   `{"undo":"<version>"}` takes back just its change
  * - `DELETE /_skerry/history/{path or glob}` clears the history; for operators
  */
 export function historyRoutes(app: FastifyInstance, state: State): void {
@@ -44,7 +45,9 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
     const range = rangeOf(targetQuery(request.raw.url!))
     const page = async (): Promise<string[]> => {
       await machineEnv.nextSlice?.(false)
-      const pieces = reply.raw.destroyed ? [] : pagePieces(path, await state.history(path, range))
+      const pieces = reply.raw.destroyed
+        ? []
+        : pagePieces(path, await state.history(path, range, request.principal))
       await app.capacity.hold(reply, lengthOf(pieces))
       return pieces
     }
@@ -55,34 +58,44 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
   })
   // Restoring shows a version and writes it, so it takes both rights.
   const restoring = { config: { access: onPath('write', 'read') } }
-  app.post('/_skerry/history/*', restoring, (request, reply) => restore(state, request, reply))
+  app.post('/_skerry/history/*', restoring, (request, reply) => revert(state, request, reply))
   // The right to delete must not include erasing the record of the delete.
   app.delete('/_skerry/history/*', { config: { access: OPERATORS } }, async (request) => {
     return { cleared: await state.clearHistory(pathOf(request)) }
   })
 }
 
-async function restore(
-  state: State,
-  request: FastifyRequest,
-  reply: FastifyReply,
-): Promise<string> {
+async function revert(state: State, request: FastifyRequest, reply: FastifyReply): Promise<string> {
   const path = pathOf(request)
   if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one of them')
-  const version = versionIn(bodyText(request.body as Buffer | undefined))
-  const asked = { ...conditionOf(request.headers), op: 'set' as const, path }
-  const commit = commitAskedBy(request)
+  const asked: Reversion = {
+    ...conditionOf(request.headers),
+    ...reversionIn(bodyText(request.body as Buffer | undefined)),
+    ...{ path, by: writerIn(request), viewer: request.principal },
+  }
+  const answer = (counts: readonly string[], short?: object) => {
+    void reply.header('content-type', JSON_TYPE)
+    return JSON.stringify({
+      index: lastSegment(path),
+      ...(counts.length > 0 && { counts }),
+      ...short,
+    })
+  }
+  const [isDry, commit] = [isDryRun(targetQuery(request.raw.url!)), commitAskedBy(request)]
   const { capacity, initialConfig } = reply.server
   // The size of the version is not known before it is found.
   const release = await capacity.reserve(reply, initialConfig.bodyLimit!)
-  const done = await state
-    .versionData(path, version)
-    .then((data) => state.perform({ ...asked, data, by: writerIn(request) }, commit))
-    .finally(release)
+  if (isDry) return answer((await state.planRevert(asked).finally(release)).counts)
+  const done = await state.revert(asked, commit).finally(release)
   const { entry } = done.result as { entry: Parameters<State['versionOf']>[0] }
-  const short = await commitShortfall(reply, done)
-  void reply.header('content-type', JSON_TYPE).header('etag', etagOf(state.versionOf(entry)))
-  return JSON.stringify({ index: lastSegment(path), ...short })
+  void reply.header('etag', etagOf(state.versionOf(entry)))
+  return answer(done.counts, await commitShortfall(reply, done))
+}
+
+function isDryRun(query: URLSearchParams): boolean {
+  const text = single(query, 'dryRun') ?? 'false'
+  if (['', 'true', 'false'].includes(text)) return text !== 'false'
+  throw skerryError('REQUEST_INVALID', "'dryRun' takes true or false")
 }
 
 function onPath(...verbs: readonly Verb[]): Access {
@@ -94,15 +107,19 @@ function pathOf({ raw }: FastifyRequest): string {
 }
 
 /**
- * Parses the body `{"restore":"<version>"}`.
+ * Parses the body `{"restore":"<version>"}` or `{"undo":"<version>"}`.
  * @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID
  */
-function versionIn(body: string): string {
+function reversionIn(body: string): Pick<Reversion, 'how' | 'version'> {
   scanRequest(body)
   const members = splitMembers(body)
-  const version: unknown = JSON.parse(members.get('restore') ?? 'null')
-  if (members.size === 1 && typeof version === 'string') return version
-  throw skerryError('REQUEST_INVALID', 'send {"restore":"<version>"}, nothing else')
+  const how = members.has('undo') ? 'undo' : 'restore'
+  const version: unknown = JSON.parse(members.get(how) ?? 'null')
+  if (members.size === 1 && typeof version === 'string') return { how, version }
+  throw skerryError(
+    'REQUEST_INVALID',
+    'send {"restore":"<version>"} or {"undo":"<version>"}, nothing else',
+  )
 }
 
 /**

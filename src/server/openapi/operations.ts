@@ -1,7 +1,8 @@
 import { JSON_BODY, listOf, type Operation, ref } from '../operation.ts'
 
 const COMMIT = ['commit', 'timeoutMs']
-const CONDITIONS = ['If-Match', 'If-None-Match']
+const KEY = 'Idempotency-Key'
+const HEADERS = ['If-Match', 'If-None-Match', KEY]
 
 const state: Record<string, Operation> = {
   'GET /*': {
@@ -32,9 +33,9 @@ const state: Record<string, Operation> = {
   'POST /*': {
     summary: 'Creates or overwrites an entry, or pushes a new one to a glob.',
     answers: { 200: ref('Index'), 202: ref('Short') },
-    errors: [408, 412, 413, 415],
+    errors: [408, 412, 413, 415, 422],
     query: COMMIT,
-    headers: CONDITIONS,
+    headers: HEADERS,
     body: JSON_BODY,
   },
   'PATCH /*': {
@@ -42,7 +43,7 @@ const state: Record<string, Operation> = {
     answers: { 200: ref('Index'), 202: ref('Short') },
     errors: [404, 408, 409, 412, 413, 415, 422],
     query: COMMIT,
-    headers: [...CONDITIONS, 'Idempotency-Key'],
+    headers: HEADERS,
     body: [
       ...JSON_BODY,
       'application/json-patch+json',
@@ -53,9 +54,9 @@ const state: Record<string, Operation> = {
   'DELETE /*': {
     summary: 'Deletes an entry, or those that a glob and `where` match.',
     answers: { 202: ref('Short'), 204: null },
-    errors: [404, 412, 413],
+    errors: [404, 409, 412, 413, 422],
     query: ['where', ...COMMIT],
-    headers: CONDITIONS,
+    headers: HEADERS,
     responseHeaders: { 'Skerry-Deleted': 'The number of entries that were deleted.' },
   },
   'POST /_skerry/batch': {
@@ -63,6 +64,7 @@ const state: Record<string, Operation> = {
     answers: { 200: listOf(ref('BatchResult')), 202: ref('ShortBatch') },
     errors: [404, 408, 409, 412, 413, 415, 422],
     query: COMMIT,
+    headers: [KEY],
     body: JSON_BODY,
   },
 }

@@ -29,6 +29,10 @@ export const schemas = {
     description: 'Has `sum` and `groups` too, if they were asked for; see docs/queries.md.',
   },
   Index: { ...having({ index: text }), additionalProperties: false },
+  Reverted: {
+    ...having({ index: text, counts: listOf(text) }),
+    required: ['index'],
+  },
   Short: {
     ...having({ index: text, committed: listOf(text), missing: listOf(text) }),
     description:

@@ -49,6 +49,8 @@ export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'lea
   readonly keys: readonly string[]
   readonly allKeys: readonly ResolvedKey[]
   readonly leader: string | undefined
+  /** The option `history` as it was given, without what the node keeps for its own needs. */
+  readonly askedHistory: HistoryCounts
 }
 
 /**
@@ -90,6 +92,7 @@ export function combineOptions(options: AllOptions): ResolvedOptions {
     tls: tls && ca !== undefined ? { ...tls, ca, requestClientCertificate: true } : tls,
     filters: filtersOf(options),
     history: historyOf(allKeys, options),
+    askedHistory: options.history,
   })
 }
 

@@ -15,7 +15,6 @@ import { writerIn } from '../access/policy.ts'
 import { redactedBatchError } from '../access/redaction.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
-import { idempotencyKeyOf } from './conditions.ts'
 
 /** The JSON fields that a write in a batch request may have, for each kind of write (`op`). */
 const MEMBERS: Readonly<Record<string, readonly string[]>> = {
@@ -45,19 +44,12 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   })
 }
 
-/** Applies `Idempotency-Key` to a batch with additions, and `Prefer: skip-unchanged` to each `set`. */
+/** Applies `Prefer: skip-unchanged` to each `set`. */
 function withHeaders(writes: WriteRequest[], headers: IncomingHttpHeaders): WriteRequest[] {
-  const adds = writes.some((write) => write.op === 'patch' && write.form === 'add')
-  const key = adds && idempotencyKeyOf(headers)
-  // A repeated push would bring back an entry that was deleted since.
-  const refusesRetry = writes.some(({ op }) => op === 'push')
-  const skipsUnchanged = headers['prefer']?.includes('skip-unchanged') === true
-  for (const [item, write] of writes.entries()) {
-    if (key && (write.op === 'patch' || write.op === 'push'))
-      Object.assign(write, { idempotencyKey: `${key}\n${item}`, refusesRetry })
-    if (skipsUnchanged && write.op === 'set') Object.assign(write, { skipsUnchanged })
-  }
-  return writes
+  if (headers['prefer']?.includes('skip-unchanged') !== true) return writes
+  return writes.map((write) =>
+    write.op === 'set' ? Object.assign(write, { skipsUnchanged: true }) : write,
+  )
 }
 
 /**

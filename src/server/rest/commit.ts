@@ -6,18 +6,23 @@ import { isTypoOf } from '../../state/writes/narrowing.ts'
 import { connectionOf } from '../access/client.ts'
 import { redactedCommitment } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
+import { idempotencyKeyOf } from './conditions.ts'
 
 const WHOLE = /^\d{1,9}$/
 
 const PARAMETERS = ['commit', 'timeoutMs']
 
 /**
- * Reads from a request's URL how many nodes must confirm its write, and how long to wait for them. Adds the connection.
+ * Reads from a request's URL how many nodes must confirm its write, and how long to wait for them. Adds its
+ * `Idempotency-Key` and the connection.
  * @throws SKERRY_COMMIT_INVALID
  */
 export function commitAskedBy(request: FastifyRequest): CommitOptions {
   const [url, from] = [request.raw.url!, connectionOf(request)]
-  return url.includes('?') ? { ...commitOf(targetQuery(url)), from } : { from }
+  const idempotencyKey = idempotencyKeyOf(request.headers)
+  return url.includes('?')
+    ? { ...commitOf(targetQuery(url)), idempotencyKey, from }
+    : { idempotencyKey, from }
 }
 
 /**
@@ -52,12 +57,13 @@ function single(query: URLSearchParams, name: string): string | undefined {
 /**
  * Waits for a write to reach its commit level, such as QUORUM, and returns undefined on success. Otherwise sets HTTP
  * status 202, and returns which nodes have the write and which lack it. Node names are anonymised unless the caller may
- * see them.
+ * see them. Also marks the answer to a repeat.
  */
 export async function commitShortfall(
   reply: FastifyReply,
-  { commitment }: Performed<unknown>,
+  { commitment, isRepeat }: Performed<unknown>,
 ): Promise<Pick<Commitment, 'committed' | 'missing'> | undefined> {
+  if (isRepeat) void reply.header('idempotent-replayed', 'true')
   const found = await commitment
   if (found === undefined || found.reached) return undefined
   void reply.code(202)

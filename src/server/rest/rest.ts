@@ -21,7 +21,7 @@ import { assertMayTest, batchRoute } from './batch.ts'
 import { readBodiesAsJson, bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
-import { conditionOf, etagOf, idempotencyKeyOf } from './conditions.ts'
+import { conditionOf, etagOf } from './conditions.ts'
 import { charactersOf, listJson, listPieces } from './lists.ts'
 import { nextLink } from './paging.ts'
 import { countOf, hintsHeader, isReadable, rangeOf } from './query.ts'
@@ -193,15 +193,13 @@ async function patch(state: State, request: FastifyRequest, reply: FastifyReply)
   const form = FORMS[type.trim().toLowerCase()] ?? 'merge'
   const data = bodyText(request.body as Buffer | undefined)
   assertMayTest(request.principal, { path, data, form })
-  const [by, idempotencyKey] = [writerIn(request), idempotencyKeyOf(request.headers)]
   const asked = {
     ...conditionOf(request.headers),
     op: 'patch' as const,
     path,
     data,
     form,
-    by,
-    idempotencyKey,
+    by: writerIn(request),
   }
   return written(state, reply, await performed(state, request, asked))
 }
@@ -214,7 +212,7 @@ function written(
   const { entry } = done.result as { entry: Entry }
   const index = lastSegment(entry.path)
   void reply.header('content-type', JSON_TYPE).header('etag', etagOf(state.versionOf(entry)))
-  if (done.commitment === undefined) return JSON.stringify({ index })
+  if (done.commitment === undefined && !done.isRepeat) return JSON.stringify({ index })
   return commitShortfall(reply, done).then((short) => JSON.stringify({ index, ...short }))
 }
 
@@ -237,7 +235,7 @@ async function remove(
   const asked = { ...conditionOf(request.headers), op: 'delete' as const, path, where, by }
   const done = await performed(state, request, asked)
   const { deleted } = done.result as { deleted: number }
-  if (deleted === 0 && !isGlob(path)) throw skerryError('NOT_FOUND', path)
+  if (deleted === 0 && !isGlob(path) && !done.isRepeat) throw skerryError('NOT_FOUND', path)
   void reply.header(DELETED_HEADER, deleted)
   const short = await commitShortfall(reply, done)
   if (short === undefined) return reply.code(204).send()

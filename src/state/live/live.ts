@@ -76,7 +76,7 @@ export class Live {
   /** The views without subscribers, each with the timer that drops it. */
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
-  readonly #versionSuffix: string
+  readonly #versionSecret: string
   /** True if live queries have fallen too far behind the commits. They then ignore commits and reload later. */
   #isOverrun = false
   #lastVersion = 0n
@@ -91,8 +91,8 @@ export class Live {
     this.#store = store
     this.#rules = rules
     this.#env = env
-    // The suffix keeps versions of other runs and nodes from matching. The servers of one store share its run.
-    this.#versionSuffix = env.hash(store.catchUp ? `${env.random()}` : store.run).slice(0, 8)
+    // The servers of one store share its run.
+    this.#versionSecret = store.catchUp ? `${store.run} ${env.random()}` : store.run
     this.#unwatch = store.watch(this.#commit)
   }
 
@@ -442,11 +442,15 @@ export class Live {
     for (const subscription of view.subscriptions) subscription.end(reason)
   }
 
-  /** Returns the version for the next message to subscribers: an increasing time, and an id of this process. */
+  /**
+   * Returns the version for the next message to subscribers: an increasing time, and its signature. So a version of
+   * another run never matches, and nobody can make up an earlier one to have withdrawn values replayed.
+   */
   #nextVersion(): string {
     const now = this.#env.now()
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n
-    return this.#lastVersion.toString(16).padStart(16, '0') + this.#versionSuffix
+    const time = this.#lastVersion.toString(16).padStart(16, '0')
+    return time + this.#env.hash(this.#versionSecret + time).slice(0, 8)
   }
 }
 

@@ -1,4 +1,6 @@
-import { compare, type Entry } from '../../core/entry.ts'
+import { pack, readStamp, unpack } from '../../core/codec.ts'
+import { countsOf } from '../../core/differences.ts'
+import { compare, type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { type Author, withAuthor } from '../../core/author.ts'
 import {
@@ -9,9 +11,9 @@ import {
   type Stamped,
 } from '../../core/members/members.ts'
 import { assertPattern, isGlob } from '../../core/path.ts'
-import type { EntryStore } from '../../store/entry-store.ts'
-import type { HistoryStore } from '../../store/history.ts'
-import type { HistoryPage } from '../../store/store.ts'
+import type { HistoryPage, Note } from '../../store/store.ts'
+import type { StateOptions } from '../options.ts'
+import { HistoryRetention } from '../rules/history-retention.ts'
 import type { Rules } from '../rules/rules.ts'
 
 export interface HistoryOptions {
@@ -19,6 +21,11 @@ export interface HistoryOptions {
   readonly limit?: number
   /** The cursor for paging: `next` of the previous page. Default: start at the newest version. */
   readonly before?: number
+}
+
+/** A caller over the network. Without one, the node's own process asks, which sees all. */
+export interface Viewer {
+  may(verb: 'admin', pattern: string): boolean
 }
 
 /** Names versions and their writers, as the answers to writes do. */
@@ -78,24 +85,38 @@ export interface PathVersions {
 const DEFAULT_PAGE = 100
 const MAX_HISTORY_PAGE = 1000
 
+const NOTES_AT_ONCE = 1000
+
 const VERSION = /^[0-9a-f]{24}$/
 
-/** Reads earlier versions of paths, through the read filters. */
+/**
+ * Reads earlier versions of paths, through the read filters. A node also keeps some of the past for its own needs: the
+ * last version of a pulled key, and the additions of a count. Only an admin sees that where no history was asked for.
+ */
 export class HistoryReader {
-  readonly #store: EntryStore & HistoryStore
+  readonly #store: StateOptions['store']
   readonly #rules: Rules
   readonly #versions: Versions
+  readonly #asked: HistoryRetention
+  readonly #hash: (text: string) => string
   /** The stored version of each one that a read filter has changed. */
   readonly #stored = new WeakMap<Entry, Entry>()
   readonly #clearHooks: ((pattern: string) => Promise<void>)[] = []
 
-  constructor(store: EntryStore & HistoryStore, rules: Rules, versions: Versions) {
+  constructor({ store, env, history = {} }: StateOptions, rules: Rules, versions: Versions) {
+    this.#asked = new HistoryRetention(history, {})
+    this.#hash = env.hash
     this.#store = store
     this.#rules = rules
     this.#versions = versions
   }
 
-  async read(path: string, options: HistoryOptions = {}): Promise<PathVersions> {
+  /** True if the viewer may see replaced values of a path, and who added what. */
+  showsPast(path: string, viewer: Viewer | undefined): boolean {
+    return viewer === undefined || this.#asked.versions(path) > 0 || viewer.may('admin', path)
+  }
+
+  async read(path: string, options: HistoryOptions = {}, viewer?: Viewer): Promise<PathVersions> {
     const { limit = DEFAULT_PAGE, before } = options
     assertPattern(path)
     if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one of them')
@@ -106,13 +127,25 @@ export class HistoryReader {
     if (store.history === undefined) throw skerryError('HISTORY_UNAVAILABLE')
     if (rules.delaysReads) await rules.beforeRead(path)
     const range = before === undefined ? { limit } : { limit, before }
-    const page = await store.history(path, range)
+    const kept = await store.history(path, range)
+    const showsPast = this.showsPast(path, viewer)
+    const page: HistoryPage = showsPast ? kept : { current: kept.current, versions: [] }
     const versions = await this.#shown(path, page, before === undefined)
     if (versions === undefined) return { versions: [] }
-    const additions =
+    if (!showsPast)
+      return {
+        versions: versions.map(({ members: _, ...rest }) =>
+          this.#unnamed(rest, stampOf(rest.entry)),
+        ),
+      }
+    const cleared = versions.some(({ entry }) => this.#isMerged(entry))
+      ? await this.#clearedAt(path)
+      : 0n
+    const additions = (
       versions[0]?.kind === 'current' ? this.#additions(versions[0].entry, limit) : []
+    ).filter(({ updated }) => updated > cleared)
     return {
-      versions,
+      versions: versions.map((version) => this.#unnamed(version, cleared)),
       ...(additions.length > 0 && { additions }),
       ...(page.next !== undefined && { next: page.next }),
     }
@@ -122,22 +155,31 @@ export class HistoryReader {
    * The JSON text that was stored in a version.
    * @throws SKERRY_VERSION_UNKNOWN, SKERRY_VERSION_DELETED
    */
-  async dataOf(path: string, version: string): Promise<string> {
-    if (!VERSION.test(version)) throw skerryError('VERSION_UNKNOWN', path, version)
+  async dataOf(path: string, version: string, viewer?: Viewer): Promise<string> {
     let deleted = false
+    for await (const { entry, version: id } of this.stored(path, version, viewer)) {
+      if (id !== version) continue
+      // An eviction has the same version id as the entry that it deleted.
+      if (entry.data !== null) return entry.data
+      deleted = true
+    }
+    throw skerryError(deleted ? 'VERSION_DELETED' : 'VERSION_UNKNOWN', path, version)
+  }
+
+  /**
+   * Yields the versions that a viewer sees, newest first, but with their entries as stored.
+   * @throws SKERRY_VERSION_UNKNOWN if `sought` is no version id
+   */
+  async *stored(path: string, sought: string, viewer?: Viewer): AsyncGenerator<PathVersion> {
+    if (!VERSION.test(sought)) throw skerryError('VERSION_UNKNOWN', path, sought)
     let before: number | undefined
     do {
       const options = { limit: MAX_HISTORY_PAGE, ...(before !== undefined && { before }) }
-      const page = await this.read(path, options)
-      for (const { entry } of page.versions.filter((each) => each.version === version)) {
-        // An eviction has the same version id as the entry that it deleted.
-        const { data } = this.#stored.get(entry) ?? entry
-        if (data !== null) return data
-        deleted = true
-      }
+      const page = await this.read(path, options, viewer)
+      for (const each of page.versions)
+        yield { ...each, entry: this.#stored.get(each.entry) ?? each.entry }
       before = page.next
     } while (before !== undefined)
-    throw skerryError(deleted ? 'VERSION_DELETED' : 'VERSION_UNKNOWN', path, version)
   }
 
   /** Registers a callback to run when history is cleared, so that a feature can delete its copies of old values. */
@@ -149,8 +191,49 @@ export class HistoryReader {
     assertPattern(pattern)
     if (this.#store.clearHistory === undefined) throw skerryError('HISTORY_UNAVAILABLE')
     const count = await this.#store.clearHistory(pattern)
+    await this.#clearAdditions(pattern)
     for (const clear of this.#clearHooks) await clear(pattern)
     return count
+  }
+
+  /** Hides the additions and removed members so far. They stay in their entries, since a late stocktake is counted by them. */
+  async #clearAdditions(pattern: string): Promise<void> {
+    const notes: Note[] = []
+    const save = () => this.#store.saveNotes?.(notes.splice(0), 'any server')
+    await this.#store.visit(pattern, (entry) => {
+      if (this.#isMerged(entry))
+        notes.push({ name: this.#noteOf(entry.path), value: pack(stampOf(entry)) })
+      return notes.length === NOTES_AT_ONCE ? save() : undefined
+    })
+    if (notes.length > 0) await save()
+  }
+
+  /** Returns the stamp up to which the additions of a path were cleared; 0 if they never were. */
+  async #clearedAt(path: string): Promise<bigint> {
+    const [note] = (await this.#store.notes?.(this.#noteOf(path))) ?? []
+    return note === undefined ? 0n : readStamp(unpack(note.value), 'stamp')
+  }
+
+  #noteOf(path: string): string {
+    return `additions cleared ${this.#hash(path)}`
+  }
+
+  #isMerged(shown: Entry): boolean {
+    return (this.#stored.get(shown) ?? shown).members !== undefined
+  }
+
+  /** Leaves out of a version what was added or removed up to a stamp. If its writer may have added, names only the node. */
+  #unnamed(version: PathVersion, upTo: bigint): PathVersion {
+    const { entry, members: all = [], ...rest } = version
+    if (upTo === 0n) return version
+    const stored = this.#stored.get(entry) ?? entry
+    const members = all.filter(({ change, updated }) => change === 'set' || updated > upTo)
+    const shown = { ...rest, entry, ...(members.length > 0 && { members }) }
+    if (stampOf(entry) > upTo || countsOf(stored).length === 0) return shown
+    const { path, created, updated, origin, data, via } = entry
+    const unsigned = { path, created, updated, origin, data }
+    this.#stored.set(unsigned, stored)
+    return { ...shown, entry: unsigned, writer: via ?? rest.writer }
   }
 
   /**

@@ -27,6 +27,8 @@ export interface CommitOptions {
   readonly commit?: CommitLevel | undefined
   /** The timeout for reaching the consistency level in `commit`, in ms, from 1 to 60,000. Default 5,000. */
   readonly commitTimeoutMs?: number | undefined
+  /** Makes the write take effect once, however often it is repeated under this key within 30 days. Default none. */
+  readonly idempotencyKey?: string | undefined
   /** The client's connection. Its writes keep their order, and closing it ends their wait. Default: this process. */
   readonly from?: Connection | undefined
 }
@@ -36,6 +38,8 @@ export type WriteOptions = Condition & CommitOptions
 /** The result of a write, once durable on this node. `commitment` waits for acknowledgements by other nodes. */
 export interface Performed<T> {
   readonly result: T
+  /** Set if nothing was written, because the request was made under its idempotency key before. */
+  readonly isRepeat?: true
   /** Resolves once enough nodes acknowledge, or on timeout; never rejects. Undefined without a commit level. */
   readonly commitment: Promise<Commitment> | undefined
 }
@@ -68,6 +72,8 @@ export class CommitError extends SkerryError {
 export function commitAsked(options: CommitOptions): CommitAsked | undefined {
   const { commit, commitTimeoutMs, from } = options
   assertHonoured(namesIn(options), ['commit', 'commitTimeoutMs', 'from'])
+  if (options.idempotencyKey !== undefined && typeof options.idempotencyKey !== 'string')
+    throw skerryError('REQUEST_INVALID', 'an idempotency key is a text')
   // A list has a time under this name.
   if (from !== undefined && from?.caller === undefined) throw unhonoured('from', [])
   if (commit === undefined) {

@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import type { Written } from '../../store/store.ts'
+import type { Write, Written } from '../../store/store.ts'
 import type { Uniqueness } from '../indexes.ts'
 import { itemWrite, MAX_BATCH_WRITES, ofItem } from './batch.ts'
 import type { DeliveryItem, DeliveryResult } from './client-write.ts'
@@ -16,6 +16,7 @@ import {
 } from './commitment.ts'
 import { deliver, requestOf } from './delivery.ts'
 import { Line } from './line.ts'
+import { allWithKey, plannedOnce, withKey } from './once.ts'
 import type { Rules } from '../rules/rules.ts'
 import {
   isGlobDelete,
@@ -56,22 +57,39 @@ export class Writer {
   perform(request: WriteRequest, options: CommitOptions): Promise<Performed<WriteResult>> {
     const { planner } = this.#parts
     const { from } = options
-    const plan = () => planner.plan(request, from?.caller)
+    const plan = () => this.#plan(request, options)
     const line = this.lineOf(from)
     if (!isGlobDelete(request)) return line.run((pass) => this.#write(plan, options, pass))
     return line.runAlone(async () => {
-      const deleting = commitAsked(options) ? undefined : planner.deleteAll(request)
+      const isPlain = !commitAsked(options) && options.idempotencyKey === undefined
+      const deleting = isPlain ? planner.deleteAll(request) : undefined
       if (deleting) return { result: { deleted: await deleting }, commitment: undefined }
       return this.#withListing(from, () => this.#write(plan, options))
     })
   }
 
-  /** Performs the write that `find` makes from what the earlier writes have stored. */
+  /**
+   * Performs the writes that `find` makes from what the earlier writes have stored, and returns the last result.
+   * @param asked stands for them where a repeat is told by its idempotency key, since that may find others
+   */
   performFound(
-    find: () => Promise<WriteRequest>,
+    asked: WriteRequest,
+    find: () => Promise<readonly WriteRequest[]>,
     options: CommitOptions,
   ): Promise<Performed<WriteResult>> {
-    const plan = async () => this.#parts.planner.plan(await find(), options.from?.caller)
+    const { planner, env } = this.#parts
+    const plan = async (): Promise<Plan> => {
+      const plans: Plan[] = []
+      for (const request of await find())
+        plans.push(await planner.plan(request, options.from?.caller))
+      const { writes, result } = joined(plans, (_item, write) => write)
+      return plannedOnce(
+        { writes, result: (written) => result(written).at(-1)! },
+        [asked],
+        options,
+        env.hash,
+      )
+    }
     return this.lineOf(options.from).runAlone(() => this.#write(plan, options))
   }
 
@@ -80,8 +98,11 @@ export class Writer {
     requests: readonly WriteRequest[],
     options: CommitOptions,
   ): Promise<Performed<WriteResult[]>> {
-    const { from } = options
-    const plan = () => this.#planAll(requests, from?.caller)
+    const { from, idempotencyKey } = options
+    const plan = async () => {
+      const all = await this.#planAll(allWithKey(requests, idempotencyKey), from?.caller)
+      return plannedOnce(all, requests, options, this.#parts.env.hash)
+    }
     const line = this.lineOf(from)
     if (!requests.some(isGlobDelete)) return line.run((pass) => this.#write(plan, options, pass))
     return line.runAlone(() => this.#withListing(from, () => this.#write(plan, options)))
@@ -115,13 +136,14 @@ export class Writer {
         throw ofItem(item, error)
       }
     }
-    return {
-      writes: plans.flatMap(({ writes }, item) => writes.map((write) => itemWrite(item, write))),
-      result(written) {
-        let at = 0
-        return plans.map((plan) => plan.result(written.slice(at, (at += plan.writes.length))))
-      },
-    }
+    return joined(plans, itemWrite)
+  }
+
+  #plan(request: WriteRequest, options: CommitOptions): Plan | Promise<Plan> {
+    const { planner, env } = this.#parts
+    const plan = planner.plan(withKey(request, options.idempotencyKey), options.from?.caller)
+    const once = (planned: Plan) => plannedOnce(planned, [request], options, env.hash)
+    return plan instanceof Promise ? plan.then(once) : once(plan)
   }
 
   async #withListing<T>(from: Connection | undefined, write: () => Promise<T>): Promise<T> {
@@ -155,7 +177,18 @@ export class Writer {
     const result = plan.result(written)
     for (const { entry, changed, isRetry } of written)
       if (changed && !isRetry && entry!.data !== null) rules.afterWrite(entry!.path)
-    return { result, commitment }
+    return written[0]?.isRetry ? { result, commitment, isRepeat: true } : { result, commitment }
+  }
+}
+
+/** Makes one plan of several. `wrap` gets each write with the number of its plan. */
+function joined(plans: readonly Plan[], wrap: (item: number, write: Write) => Write) {
+  return {
+    writes: plans.flatMap(({ writes }, item) => writes.map((write) => wrap(item, write))),
+    result: (written: readonly Written[]): WriteResult[] => {
+      let at = 0
+      return plans.map((plan) => plan.result(written.slice(at, (at += plan.writes.length))))
+    },
   }
 }
 

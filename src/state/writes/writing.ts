@@ -393,7 +393,7 @@ function writtenEntry([written]: readonly Written[]): WriteResult {
 }
 
 function countDeleted(written: readonly Written[]): WriteResult {
-  return { deleted: written.filter(({ changed }) => changed).length }
+  return { deleted: written.filter(({ changed, isRetry }) => changed && !isRetry).length }
 }
 
 const WRONG_TARGET = {

@@ -1,6 +1,6 @@
-import { compareVersions, type Entry, sizeOf, stampOf } from '../../core/entry.ts'
+import { compareVersions, type Entry, sizeOf, stampOf, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { matches } from '../../core/path.ts'
+import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
 import { joinEntries, lossOf, restampedMembers, wholeStamp } from '../../core/members/members.ts'
 import { conflictsOf } from '../archive/conflict.ts'
@@ -8,21 +8,14 @@ import { deliveredEntry, editedEntry, reassertedEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
 import type { GroupContext } from './group-context.ts'
 import { IdempotencyKeys } from './idempotency.ts'
+import { lostVersion } from './lost-write.ts'
 import { authorName, isRange } from '../entry-store.ts'
 import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
 import { type StoredVersion, JOINED, visible } from '../stored-version.ts'
 import { nameInKey, overruledKey } from '../layout.ts'
 import { coveredBy, deletedBy, type RangeDelete, rangeDeleteOp } from '../range-delete.ts'
 import type { Beaten, Merged, MergeSource, StoredConflict } from '../replication.ts'
-import {
-  type Decided,
-  type Hand,
-  left,
-  mint,
-  restamped,
-  tombstoneOf,
-  versionOf,
-} from './outcome.ts'
+import { type Decided, left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
 import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { noteKey } from '../layout.ts'
@@ -115,6 +108,11 @@ export class Group extends Staging {
     const written: Written[] = []
     for (const write of writes) {
       if (written.length > 0 && this.slice.isOver) await this.slice.next()
+      if (write.requestDigest !== undefined) {
+        if (await this.#keys.isRepeatedRequest(write)) return this.#repeated(writes)
+        written.push(left(undefined))
+        continue
+      }
       if (isRange(write)) this.#deleteExpansion(write)
       // An eviction may be skipped under load, since the next sweep repeats it.
       if (isRange(write) || (write.inferred && this.#isOverloaded)) {
@@ -178,7 +176,24 @@ export class Group extends Staging {
       if (written.changed) this.#keys.note(write, written.entry!)
       return written
     }
-    if (!write.refusesRetry) return { ...left(held), changed: true, isRetry: true }
+    if (write.refusesRetry) this.#refuseRetry(write)
+    return { ...left(held), changed: true, isRetry: true }
+  }
+
+  /** Answers a request that was made before with what its paths hold now. */
+  #repeated(writes: readonly Write[]): Written[] {
+    if (writes[0]!.refusesRetry) this.#refuseRetry(writes[0]!)
+    return writes.map(({ path, expansion }) => {
+      const isOne = typeof path === 'string' && expansion === undefined && !isGlob(path)
+      const held = isOne ? this.held(path) : undefined
+      this.#assertRoom()
+      // The tombstone of an entry that was deleted since may be gone too.
+      const entry = held?.entry ?? tombstone(path as string, 0n, '')
+      return { entry, seq: held?.seq ?? 0, changed: held !== undefined, isRetry: true }
+    })
+  }
+
+  #refuseRetry(write: Write): never {
     // A refusal does not wait for this commit, so it vouches only for earlier ones.
     if (!this.#keys.isUnderWay(write)) throw skerryError('ALREADY_WRITTEN')
     throw skerryError('WRITE_FAILED', 'another with its Idempotency-Key is under way; try again')
@@ -226,11 +241,17 @@ export class Group extends Staging {
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
     const [outcome, entry] = deliveredEntry(held, delivery, hand, this.#context)
-    if (entry === undefined)
-      return outcome === 'overruled' ? this.#recordLate(delivery, hand, held!) : outcome
-    if (entry.data !== null && delivery.admit && delivery.admit(entry) === undefined) return 'left'
-    this.#putDelivered(entry, held)
-    this.#annotate(entry, held?.entry)
+    if (entry?.data && delivery.admit && delivery.admit(entry) === undefined) return 'left'
+    const { archive } = this.#context
+    const loser =
+      held &&
+      archive?.keeps(path) &&
+      lostVersion({ delivery, hand, held, outcome }, archive, this.history)
+    if (entry !== undefined) {
+      this.#putDelivered(entry, held)
+      this.#annotate(entry, held?.entry)
+    }
+    if (loser) this.#recordLoser(loser, this.held(path)!)
     return outcome
   }
 
@@ -259,14 +280,6 @@ export class Group extends Staging {
   #putDelivered(entry: Entry, held: StoredVersion | undefined): void {
     this.#context.clock.observe(stampOf(entry))
     this.#put(entry, '', held)
-  }
-
-  /** Handles an offline client's write that lost to a newer version. The write goes only into the path's history. */
-  #recordLate({ path, lost }: Delivery, hand: Hand, held: StoredVersion): 'overruled' {
-    if (lost === undefined || !this.#context.archive?.keeps(path)) return 'overruled'
-    const data = lost(visible(held))
-    if (data !== undefined) this.#recordLoser(versionOf(path, undefined, data, hand), held)
-    return 'overruled'
   }
 
   /** Merges entries from a peer. The last writer wins, per entry or per JSON member. */

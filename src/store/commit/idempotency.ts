@@ -28,7 +28,7 @@ interface Use extends KeyedAddition {
   readonly checksum?: number
 }
 
-/** The idempotency keys of additions, as one group commit sees them. */
+/** The idempotency keys of additions and of whole requests, as one group commit sees them. */
 export class IdempotencyKeys {
   readonly #group: Staging
   readonly #context: GroupContext
@@ -57,6 +57,20 @@ export class IdempotencyKeys {
       : !write.isFiltered && row?.amounts.some(([key, amount]) => asked.get(key) !== amount)
     if (differs) throw skerryError('IDEMPOTENCY_KEY_REUSED', seen.path)
     return (use ?? row) !== undefined
+  }
+
+  /**
+   * True if a whole request was made under this key before. Otherwise notes the key.
+   * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if that was another request
+   */
+  async isRepeatedRequest(write: Write): Promise<boolean> {
+    await this.load(write)
+    const [id, checksum] = [keyId(write, this.#context), crc32OfAscii(write.requestDigest!)!]
+    const use = this.#useOf(id)
+    if (use === undefined) this.#keep({ id, serial: this.#context.clock.time(), checksum })
+    else if (use.checksum !== checksum)
+      throw skerryError('IDEMPOTENCY_KEY_REUSED', write.path as string)
+    return use !== undefined
   }
 
   /** True if the first use of a write's key is in this commit, and so not durable yet. */

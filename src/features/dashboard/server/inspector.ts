@@ -6,7 +6,7 @@ import { TimeSlice } from '../../../core/time-slice.ts'
 import type { EntryStore } from '../../../store/entry-store.ts'
 import type { Deletion } from '../../../store/history.ts'
 import { feedPages } from '../../../store/reading.ts'
-import type { PathVersion } from '../../../state/reads/history-reader.ts'
+import type { PathVersion, Viewer } from '../../../state/reads/history-reader.ts'
 import type { StateParts } from '../../../state/state.ts'
 import { PathIndex } from './path-index.ts'
 import type { SortedPaths } from './sorted-paths.ts'
@@ -93,7 +93,7 @@ export class Inspector {
   }
 
   /** Lists the deleted paths that the read filters allow, newest first. */
-  async *deletions(isAsked: (path: string) => boolean): AsyncGenerator<Deletion> {
+  async *deletions(isAsked: (path: string) => boolean, viewer?: Viewer): AsyncGenerator<Deletion> {
     const { rules, store, env } = this.#parts
     rules.assertOpen(EVERYTHING, 'read')
     const newest = new BTree<Deletion, undefined>(undefined, newestFirst)
@@ -107,15 +107,19 @@ export class Inspector {
     for (const deletion of newest.keys()) {
       if (slice.isOver) await slice.next()
       // An entry that was hidden from readers stays hidden when it is deleted.
-      if (!this.isFiltered(deletion.path) || (await this.explain(deletion)).last) yield deletion
+      if (!this.isFiltered(deletion.path) || (await this.explain(deletion, viewer)).last)
+        yield deletion
     }
   }
 
   /** Finds who deleted a path, and the last version before the delete if the history still has it. */
-  async explain({ path, tombstone }: Deletion): Promise<{ writer: string; last?: PathVersion }> {
+  async explain(
+    { path, tombstone }: Deletion,
+    viewer?: Viewer,
+  ): Promise<{ writer: string; last?: PathVersion }> {
     const keepsHistory = this.#parts.store.history !== undefined
     const { versions = [] } = keepsHistory
-      ? await this.history.read(path, { limit: VERSIONS_BEFORE })
+      ? await this.history.read(path, { limit: VERSIONS_BEFORE }, viewer)
       : {}
     const deleter = tombstone ?? versions.find(({ entry }) => isTombstone(entry))?.entry
     const last = versions.find(({ entry }) => !isTombstone(entry))
@@ -123,11 +127,15 @@ export class Inspector {
   }
 
   /** Lists up to `limit` deleted paths that pass `isAsked`, newest first, each with who deleted it. */
-  async deletes(limit: number, isAsked: (path: string) => boolean): Promise<DeletedPath[]> {
+  async deletes(
+    limit: number,
+    isAsked: (path: string) => boolean,
+    viewer?: Viewer,
+  ): Promise<DeletedPath[]> {
     const found: DeletedPath[] = []
-    for await (const deletion of this.deletions(isAsked)) {
+    for await (const deletion of this.deletions(isAsked, viewer)) {
       if (found.length === limit) break
-      const { writer, last } = await this.explain(deletion)
+      const { writer, last } = await this.explain(deletion, viewer)
       found.push({ path: deletion.path, deleted: deletion.stamp, writer, version: last?.version })
     }
     return found

@@ -42,6 +42,7 @@ export async function referenceAt(
   state: State,
   path: string,
   file?: string,
+  viewer?: Principal,
 ): Promise<FileReference | undefined> {
   const isAsked = (hash: string) => hash === (file ?? hash)
   const within = (data: string | null | undefined) =>
@@ -51,7 +52,7 @@ export async function referenceAt(
   let found = within((await state.get(path))?.data)
   let before: number | undefined = Number.MAX_SAFE_INTEGER
   while (found === undefined && file !== undefined && before !== undefined) {
-    const { versions, next } = await state.history(path, { before })
+    const { versions, next } = await state.history(path, { before }, viewer)
     for (const { entry } of versions) found ??= within(entry.data)
     before = next
   }

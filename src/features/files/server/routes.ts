@@ -74,7 +74,12 @@ export function fileRoutes(app: FastifyInstance, state: State, files: () => File
       files().parts,
     ]
     const waitMs = Math.min(WAIT_MS, countOf('waitMs', query.get('waitMs') ?? `${WAIT_MS}`))
-    const reference = await referenceAt(state, path, query.get('file') ?? undefined)
+    const reference = await referenceAt(
+      state,
+      path,
+      query.get('file') ?? undefined,
+      request.principal,
+    )
     if (reference === undefined) throw skerryError('FILE_UNKNOWN', path)
     const size = await files().fetch(path, reference.$file, waitMs)
     if (size !== undefined) return send(reply, volume, { ...reference, size })

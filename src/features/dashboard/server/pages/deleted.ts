@@ -35,16 +35,19 @@ export async function deletedPage(
   const bursts = new Set<Burst>()
   const entries = []
   let [held, total] = [0, 0]
-  for await (const deletion of inspector.deletions((path) => principal.may('read', path))) {
+  for await (const deletion of inspector.deletions(
+    (path) => principal.may('read', path),
+    principal,
+  )) {
     const { path } = deletion
     const deletedMs = msOf(deletion.stamp)
     const burst = joinBurst(latestBursts, groupOf(path), deletedMs)
     held++
     if (deletedMs < fromMs || deletedMs > toMs || !matcher.covers(path)) continue
-    const explained = matcher.needsValues ? await inspector.explain(deletion) : undefined
+    const explained = matcher.needsValues ? await inspector.explain(deletion, principal) : undefined
     if (explained && !matcher.accepts(path, explained.last?.entry.data ?? '{}')) continue
     if (!isOnPage(search, total++)) continue
-    const { writer: by, last } = explained ?? (await inspector.explain(deletion))
+    const { writer: by, last } = explained ?? (await inspector.explain(deletion, principal))
     if (last) bursts.add(burst)
     const kept = last && { version: last.version, ...previewOf(last.entry, matcher) }
     entries.push({ path, deletedMs, by, ...kept })
@@ -72,7 +75,11 @@ export async function deletesPage(
   _query: URLSearchParams,
   principal: Principal,
 ) {
-  const deletes = await inspector.deletes(MAX_DELETES, (path) => principal.may('read', path))
+  const deletes = await inspector.deletes(
+    MAX_DELETES,
+    (path) => principal.may('read', path),
+    principal,
+  )
   return deletes.map(({ path, deleted, writer, version }) => {
     return { path, deletedMs: msOf(deleted), by: writer, version }
   })

@@ -49,11 +49,11 @@ export async function differencesPage(
         continue
       const here = inspector.shown(change.entry)
       if (!here || !matcher.accepts(path, here.data ?? '{}') || !isOnPage(search, total++)) continue
-      const there = versionAtEndOfLink(await versionsOf(source, path), peer)
+      const there = versionAtEndOfLink(await versionsOf(source, path, principal), peer)
       differences.push({
         path,
-        here: sideOf(inspector, here),
-        there: there && sideOf(inspector, there),
+        here: sideOf(inspector, here, principal),
+        there: there && sideOf(inspector, there, principal),
       })
     }
     after = upTo
@@ -75,7 +75,7 @@ export async function copiesPage(
   const change = isHidden ? undefined : await store.placed(path)
   if (change === undefined) return { copies: [] }
   const positions = source.positions().filter(({ key }) => matches(key, path))
-  const versions = await versionsOf(source, path)
+  const versions = await versionsOf(source, path, principal)
   const peers = source
     .status()
     .sync.peers.filter((one) => !one.forgotten && (one.durable || one.linked))
@@ -86,7 +86,7 @@ export async function copiesPage(
     if (shared.length === 0 && change.from !== node) return { node, state: 'unshared' }
     if (!lacks(shared, change)) return { node, state: 'has' }
     const there = compared++ < MAX_COMPARED_PEERS ? versionAtEndOfLink(versions, peer) : undefined
-    return { node, state: 'lacks', there: there && sideOf(inspector, there) }
+    return { node, state: 'lacks', there: there && sideOf(inspector, there, principal) }
   })
   return { copies }
 }
@@ -102,8 +102,9 @@ function lacks(
 async function versionsOf(
   { state, store }: PagesSource,
   path: string,
+  principal: Principal,
 ): Promise<readonly PathVersion[]> {
-  return store.history === undefined ? [] : (await state.history(path)).versions
+  return store.history === undefined ? [] : (await state.history(path, {}, principal)).versions
 }
 
 /** Finds the version that an entry had when a peer disconnected. Returns undefined if the history no longer has it. */

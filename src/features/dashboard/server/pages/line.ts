@@ -1,5 +1,6 @@
 import { type Entry, stampOf } from '../../../../core/entry.ts'
 import { NS_PER_MS } from '../../../../core/env.ts'
+import type { Viewer } from '../../../../state/reads/history-reader.ts'
 import type { Inspector } from '../inspector.ts'
 import { MAX_VALUE_CHARACTERS } from '../journal/conflicts.ts'
 import type { Matcher } from './matcher.ts'
@@ -19,8 +20,10 @@ export function previewOf({ path, data }: Entry, matcher: Matcher) {
 }
 
 /** Describes an entry version for a side-by-side diff. `text` is null if deleted, and undefined if too long. */
-export function sideOf(inspector: Inspector, entry: Entry) {
-  const { data, by, via } = entry
+export function sideOf(inspector: Inspector, entry: Entry, viewer: Viewer) {
+  const { path, data, via } = entry
+  // The last writer of a merged entry may be somebody who added to it.
+  const by = entry.members && !inspector.history.showsPast(path, viewer) ? undefined : entry.by
   const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined
   return { atMs: msOf(stampOf(entry)), origin: inspector.originOf(entry), by, via, text }
 }

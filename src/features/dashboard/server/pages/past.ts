@@ -64,7 +64,7 @@ export async function conflictsPage(
     if (slice.isOver) await slice.next()
     const { path } = logged
     if (!principal.may('read', path) || !matcher.covers(path)) continue
-    const conflict = await shownConflict(source, logged)
+    const conflict = await shownConflict(source, logged, principal)
     if (conflict === undefined) continue
     const sides = [conflict.winner, conflict.loser]
     if (!sides.some(({ text }) => matcher.accepts(path, text ?? '{}'))) continue
@@ -74,7 +74,11 @@ export async function conflictsPage(
 }
 
 /** Prepares a logged write conflict for display. Returns undefined if a read filter hides one of its versions. */
-async function shownConflict({ state, inspector }: PagesSource, logged: LoggedConflict) {
+async function shownConflict(
+  { state, inspector }: PagesSource,
+  logged: LoggedConflict,
+  principal: Principal,
+) {
   const { atMs, path, members } = logged
   const winner = inspector.shown(entryOf(path, logged.winner))
   const loser = inspector.shown(entryOf(path, logged.loser))
@@ -83,16 +87,21 @@ async function shownConflict({ state, inspector }: PagesSource, logged: LoggedCo
   if (current === undefined && inspector.isFiltered(path)) return undefined
   const present = current === undefined ? null : current.data!
   const isSmall = (present?.length ?? 0) <= MAX_VALUE_CHARACTERS
+  const showsPast = inspector.history.showsPast(path, principal)
   const side = (entry: Entry, { data, origin }: LoggedVersion) => {
-    if (data === undefined) return { ...sideOf(inspector, entry), origin, text: undefined }
+    const written = { ...sideOf(inspector, entry, principal), origin, text: undefined }
+    if (data === undefined) return written
     const text = only(members, entry.data)
-    return {
-      ...sideOf(inspector, entry),
-      origin,
-      text,
-      stands: isSmall && text === only(members, present),
-    }
+    const stands = isSmall && text === only(members, present)
+    return { ...written, ...((stands || showsPast) && { text }), stands }
   }
+  // Writing a filtered value back would erase the members that the filter hides.
+  const restorable =
+    showsPast &&
+    loser.data !== null &&
+    loser.data === logged.loser.data &&
+    (members === undefined || (present !== null && winner.data !== null))
+  const counts = restorable ? await state.countsSetBack(path, loser.data) : []
   return {
     atMs,
     path,
@@ -100,11 +109,8 @@ async function shownConflict({ state, inspector }: PagesSource, logged: LoggedCo
     loser: side(loser, logged.loser),
     partial: members !== undefined,
     current: current && state.versionOf(current),
-    // Writing a filtered value back would erase the members that the filter hides.
-    restorable:
-      loser.data !== null &&
-      loser.data === logged.loser.data &&
-      (members === undefined || (present !== null && winner.data !== null)),
+    restorable,
+    ...(counts.length > 0 && members === undefined && { counts }),
   }
 }
 

@@ -1,0 +1,60 @@
+import type { Entry } from './entry.ts'
+import {
+  countedKeys,
+  isObject,
+  isSame,
+  keyOf,
+  MAX_MEMBER_DEPTH,
+  namesOf,
+  valuesOf,
+  versionIn,
+  wayTo,
+} from './members/members.ts'
+
+/** A member that differs between two values. A text is undefined where the member is missing. */
+export interface Difference {
+  /** The member's key, as `core/members` writes it; undefined for the whole value. */
+  readonly key: string | undefined
+  readonly before: string | undefined
+  readonly after: string | undefined
+}
+
+/** Lists the innermost members that differ between two JSON texts. An array is compared whole. */
+export function differencesOf(before: string, after: string): Difference[] {
+  const found: Difference[] = []
+  const longer = before.length > after.length ? before : after
+  const visit = (one: Difference, depth: number): void => {
+    if (one.before === one.after) return
+    if (!isObject(one.before) || !isObject(one.after) || depth === MAX_MEMBER_DEPTH) {
+      if (!isSame(one.before, one.after, longer)) found.push(one)
+      return
+    }
+    const [olds, values] = [valuesOf(one.before), valuesOf(one.after)]
+    for (const name of new Set([...olds.keys(), ...values.keys()]))
+      visit(
+        { key: keyOf(name, one.key), before: olds.get(name), after: values.get(name) },
+        depth + 1,
+      )
+  }
+  visit({ key: undefined, before, after }, 0)
+  return found
+}
+
+/** Lists the keys of an entry's counts: the members that were added to since they were last set. */
+export function countsOf(entry: Entry | undefined): string[] {
+  return entry?.members === undefined || entry.data === null ? [] : countedKeys(versionIn(entry))
+}
+
+/** True if the member with this key is `outer`, or lies inside it. */
+export function isWithin(key: string, outer: string | undefined): boolean {
+  return outer === undefined || wayTo(key).includes(outer)
+}
+
+/** Writes an operation of a JSON Patch on the member with this key. */
+export function operationOn(op: string, key: string | undefined, value?: string): string {
+  const names = key === undefined ? [] : namesOf(key)
+  const pointer = names
+    .map((name) => `/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`)
+    .join('')
+  return `{"op":"${op}","path":${JSON.stringify(pointer)}${value === undefined ? '' : `,"value":${value}`}}`
+}

@@ -1,0 +1,132 @@
+import { countsOf, type Difference, differencesOf, operationOn } from '../../core/differences.ts'
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { naming } from '../../core/errors/excerpt.ts'
+import {
+  amountOf,
+  amountText,
+  dotted,
+  isSame,
+  lastAssignment,
+  MemberTree,
+  versionIn,
+} from '../../core/members/members.ts'
+import type { PathVersion } from '../reads/history-reader.ts'
+import type { WriteRequest } from './writing.ts'
+
+/** Names the counts of an entry to which a write of `data` would give another value, as far as `shown` has them. */
+export function countsSetBack(
+  stored: Entry | undefined,
+  shown: Entry | undefined,
+  data: string,
+): string[] {
+  const counts = countsOf(stored)
+  if (counts.length === 0) return []
+  const [now, visible, next] = [stored!.data, shown?.data, data].map((text) => new MemberTree(text))
+  return counts
+    .filter((key) => visible!.get(key) !== undefined && !isSame(now!.get(key), next!.get(key)))
+    .map(dotted)
+}
+
+/**
+ * Makes the writes that take back the change of one version, and leave all that happened since.
+ * @param history the versions of the path as stored, newest first
+ * @throws SKERRY_VERSION_UNKNOWN, SKERRY_UNDO_IMPOSSIBLE
+ */
+export async function undoing(
+  path: string,
+  version: string,
+  history: AsyncIterable<PathVersion>,
+): Promise<WriteRequest[]> {
+  const refuse = (why: string): never => {
+    throw skerryError('UNDO_IMPOSSIBLE', path, why)
+  }
+  const { current, change, base } = await versionsAround(version, history)
+  if (change === undefined) throw skerryError('VERSION_UNKNOWN', path, version)
+  if (change.kind === 'overruled') refuse('it lost to another write, so nothing of it stands')
+  if (change.entry.data !== null && (change.entry.updated === 0n || base?.data === null))
+    refuse('it made the entry, so delete that instead')
+  if (!base?.data) return refuse('the version before it is not kept')
+  const now = current?.entry.data ?? undefined
+  const whole = { op: 'set', path, data: base.data, skipsUnchanged: true } as const
+  if (change.entry.data === null) {
+    if (now === undefined) return [{ ...whole, ifNoneMatch: '*' }]
+    return now === base.data
+      ? [{ ...whole, ifMatch: current!.version }]
+      : refuse('it was written again since')
+  }
+  if (now === undefined) return refuse('it was deleted since')
+  const differences = differencesOf(base.data, change.entry.data)
+  if (differences.length === 1 && differences[0]!.key === undefined) {
+    const isUnchanged = isSame(now, change.entry.data, now) || isSame(now, base.data, now)
+    return isUnchanged ? [{ ...whole, ifMatch: current!.version }] : refuse('it has changed since')
+  }
+  const { operations, amounts } = takenBack(
+    differences,
+    [base, change.entry, current!.entry],
+    refuse,
+  )
+  const patch = { op: 'patch', path } as const
+  const writes: WriteRequest[] = []
+  if (operations.length > 0)
+    writes.push({ ...patch, form: 'json-patch', data: `[${operations.join()}]` })
+  // Nothing in the entry shows that the amounts were added already, so the key keeps a second undo from adding them again.
+  if (amounts !== '{}')
+    writes.push({ ...patch, form: 'add', data: amounts, idempotencyKey: `undo\n${version}` })
+  // A change that is undone already gets an empty patch, so that it is answered as any write.
+  return writes.length > 0 ? writes : [{ ...patch, form: 'json-patch', data: '[]' }]
+}
+
+/** Finds the current version, the one that is sought, and the one before that which its writer has seen. */
+async function versionsAround(sought: string, history: AsyncIterable<PathVersion>) {
+  let [current, change]: (PathVersion | undefined)[] = []
+  for await (const each of history) {
+    if (each.kind === 'current') current = each
+    if (change !== undefined && each.kind !== 'overruled')
+      return { current, change, base: each.entry }
+    if (each.version === sought) change ??= each
+  }
+  return { current, change, base: undefined }
+}
+
+/** Decides for each changed member how it gets its earlier value: by a JSON Patch, or for a count by an addition. */
+function takenBack(
+  differences: readonly Difference[],
+  [base, change, current]: readonly [Entry, Entry, Entry],
+  refuse: (why: string) => never,
+): { operations: string[]; amounts: string } {
+  const [ofBase, ofChange, ofCurrent] = [base, change, current].map((entry) => {
+    const version = versionIn(entry)
+    return {
+      setAt: (key: string) => lastAssignment(version, key).stamp,
+      counts: new Set(countsOf(entry)),
+    }
+  })
+  const set = differences.filter(({ key }) => ofChange!.setAt(key!) !== ofBase!.setAt(key!))
+  if (set.length === 0 && differences.length > 0)
+    refuse('it only added to counts, so add the opposite instead')
+  const [values, amounts] = [new MemberTree(current.data), new MemberTree('{}')]
+  const [operations, changed]: [string[], string[]] = [[], []]
+  for (const { key: given, before, after } of set) {
+    const key = given!
+    const now = values.get(key)
+    if (ofChange!.counts.has(key))
+      refuse(`it both set and added to '${dotted(key)}', so set that anew`)
+    const [from, to] = [after, before].map((text) => text && amountOf(text))
+    const isCount = ofBase!.counts.has(key) || ofCurrent!.counts.has(key)
+    if (
+      isCount &&
+      ofCurrent!.setAt(key) === ofChange!.setAt(key) &&
+      typeof from === 'bigint' &&
+      typeof to === 'bigint'
+    )
+      amounts.set(key, amountText(to - from))
+    else if (isSame(now, after, current.data!)) {
+      // The test keeps a write that comes in between from being overwritten.
+      if (now !== undefined) operations.push(operationOn('test', key, now))
+      operations.push(operationOn(before === undefined ? 'remove' : 'add', key, before))
+    } else if (!isSame(now, before, current.data!)) changed.push(dotted(key))
+  }
+  if (changed.length > 0) refuse(`${naming(changed)} changed again since, so undo that first`)
+  return { operations, amounts: amounts.text }
+}
