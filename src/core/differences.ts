@@ -8,7 +8,6 @@ import {
   namesOf,
   valuesOf,
   versionIn,
-  wayTo,
 } from './members/members.ts'
 
 /** A member that differs between two values. A text is undefined where the member is missing. */
@@ -43,11 +42,6 @@ export function differencesOf(before: string, after: string): Difference[] {
 /** Lists the keys of an entry's counts: the members that were added to since they were last set. */
 export function countsOf(entry: Entry | undefined): string[] {
   return entry?.members === undefined || entry.data === null ? [] : countedKeys(versionIn(entry))
-}
-
-/** True if the member with this key is `outer`, or lies inside it. */
-export function isWithin(key: string, outer: string | undefined): boolean {
-  return outer === undefined || wayTo(key).includes(outer)
 }
 
 /** Writes an operation of a JSON Patch on the member with this key. */

@@ -109,6 +109,7 @@ export class Requests {
     'GET /_skerry/export': () => ['GET', `_skerry/export?key=${this.#pick([...GLOBS, '**'])}`],
     'GET /_skerry/backup': () => ['GET', '_skerry/backup'],
     'POST /_skerry/import': () => ['POST', '_skerry/import', this.#lines()],
+    'POST /_skerry/compare': () => ['POST', '_skerry/compare', this.#wideBatch()],
     'POST /_skerry/withheld': () => {
       return [
         'POST',

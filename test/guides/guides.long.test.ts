@@ -34,7 +34,7 @@ test(
     })
     expect(said).toEqual([
       expect.stringContaining('"data":{"name":"Ada"}'),
-      'columns: id (text), name (text), zip (text)\n1 record imported\n',
+      'columns: id (text), name (text), zip (text)\nthe import adds 1 entry, changes 0 and leaves 0\n1 record imported\n',
       '{"id":"mia@example.org","name":"Zoë","zip":"01067"}\n',
     ])
   },

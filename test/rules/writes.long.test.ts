@@ -70,6 +70,10 @@ const WAYS: Readonly<Record<string, Way>> = {
       [`deliver: batch with ${op}`, delivery(op, true)],
     ]),
   ),
+  'POST /_skerry/history/*: undo': async ({ node, caller }) => {
+    const { version } = (await node.state.text.history(PATH)).versions[0]!
+    return caller.ask('POST', `/_skerry/history/${PATH}`, `{"undo":"${version}"}`)
+  },
   'POST /_skerry/history/*: restore': async ({ node, caller }) => {
     const { version } = (await node.state.text.history(PATH)).versions.at(-1)!
     return caller.ask('POST', `/_skerry/history/${PATH}`, `{"restore":"${version}"}`)
@@ -79,7 +83,7 @@ const WAYS: Readonly<Record<string, Way>> = {
 /** Reads, sign-in, reports on settings, uploads of files, and routes of operators and peers. */
 const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
-  /^POST \/_skerry\/(files|sign-in)$/,
+  /^POST \/_skerry\/(files|sign-in|compare)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
   /^POST \/_skerry\/(import|forget|leader|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
 ]
@@ -141,6 +145,31 @@ describe('each way to write', () => {
     }
   })
 
+  test('leaves what it does not name, or says that it went', async () => {
+    const prepare = await shop({ history: { '**': 5 } })
+    for (const [name, write] of ways()) {
+      const writing = await prepare()
+      const { state } = writing.node
+      await state.clearHistory(PATH)
+      for (const path of ['stock/pot', 'other/tea']) await state.set(path, { note: 'stays' })
+      await state.set(PATH, { count: 7, note: 'stays' })
+      await state.add(PATH, { sold: 2 })
+      await state.patch(PATH, { count: 0 })
+      const answer = await write(writing)
+      const [own, beside, apart] = await Promise.all(
+        [PATH, 'stock/pot', 'other/tea'].map(async (path) => (await state.get(path))?.data),
+      )
+      const stays = { note: 'stays' }
+      expect
+        .soft([beside, apart], name)
+        .toEqual([name.endsWith(': glob delete') ? undefined : stays, stays])
+      // A set, a delete and this JSON Patch name the whole entry.
+      if (name.endsWith('restore')) expect.soft(answer, name).toContain('"counts":["sold"]')
+      else if (!/(set|delete|JSON Patch)$/.test(name))
+        expect.soft(own, name).toEqual({ ...stays, sold: 2, count: name.endsWith('push') ? 0 : 7 })
+    }
+  })
+
   test('needs its own right on its own path', async () => {
     const prepare = await shop()
     for (const [name] of ways())
@@ -191,7 +220,7 @@ describe('each way to write', () => {
   test('keeps the limits of data', async () => {
     const prepare = await shop()
     const data = `{${'"count":1,'.repeat(100_000)}"count":2}`
-    for (const [name] of ways(/(delete|restore)$/))
+    for (const [name] of ways(/(delete|restore|undo)$/))
       await expectRefusal(name, { ...(await prepare()), data }, 'DATA_TOO_COMPLEX')
   })
 

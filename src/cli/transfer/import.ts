@@ -3,6 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { Bookmark } from './import/bookmark.ts'
 import { batchesOf } from './import/batches.ts'
 import { ImportRequests } from './import/requests.ts'
+import { YES_FLAG } from '../confirm.ts'
 import { count } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
@@ -14,22 +15,27 @@ interface RecordFlags {
   readonly sheet?: string
   readonly columns?: readonly string[]
   readonly number?: readonly string[]
+  readonly boolean?: readonly string[]
   readonly decimal?: string
   readonly delimiter?: string
   readonly skipLines?: readonly string[]
   readonly allRows?: true
   readonly dryRun?: true
+  readonly update?: true
+  readonly stocktake?: readonly string[]
 }
 
 interface ImportFlags extends RemoteFlags, RecordFlags {
   readonly key?: readonly string[]
   readonly into?: string
+  readonly yes?: true
 }
 
 const RECORD_FLAGS = {
   ...{ id: '--id', encoding: '--encoding', sheet: '--sheet', columns: '--columns' },
   ...{ number: '--number', decimal: '--decimal', allRows: '--all-rows', dryRun: '--dry-run' },
-  ...{ delimiter: '--delimiter', skipLines: '--skip-lines' },
+  ...{ delimiter: '--delimiter', skipLines: '--skip-lines', boolean: '--boolean' },
+  ...{ update: '--update', stocktake: '--stocktake' },
 } as const satisfies Record<keyof RecordFlags, string>
 
 const DECIMAL_SEPARATORS = ['.', ',']
@@ -44,6 +50,8 @@ export function addImport(program: Command): void {
       "take JSON, CSV, TSV or .xlsx of your own, one entry a record, such as 'users/*'; " +
         "'*' takes a json-server file",
     )
+    .option('--update', 'with --into: change only the members that differ, and leave counts alone')
+    .option('--stocktake <names>', 'with --update: set these counts too', list)
     .option('--id <field>', 'with --into: the field with the id; by default id, else a fresh index')
     .option(
       '--columns <names>',
@@ -51,6 +59,7 @@ export function addImport(program: Command): void {
       list,
     )
     .option('--number <names>', 'of a table: make numbers of these fields', list)
+    .option('--boolean <names>', 'of a table: make truth values of these fields', list)
     .addOption(
       new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(
         DECIMAL_SEPARATORS,
@@ -65,12 +74,13 @@ export function addImport(program: Command): void {
     )
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
     .option('--encoding <name>', 'how the text is written, such as windows-1250', encodingNamed)
-    .option('--dry-run', 'with --into: check the file and print the entries, write nothing')
+    .option('--dry-run', 'with --into: check the file and show what it would do, write nothing')
+    .option(...YES_FLAG)
     .action(importFrom)
 }
 
 async function importFrom(file: string, flags: ImportFlags): Promise<void> {
-  const { into, key, dryRun } = flags
+  const { into, key, update, stocktake } = flags
   if (into === undefined) {
     for (const [name, flag] of Object.entries(RECORD_FLAGS)) {
       const value = flags[name as keyof RecordFlags]
@@ -82,8 +92,11 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   if (key !== undefined) {
     throw skerryError('OPTION_INVALID', '--key', key, 'it does not go with --into')
   }
+  if (stocktake !== undefined && !update) {
+    throw skerryError('OPTION_INVALID', '--stocktake', stocktake, 'it goes with --update')
+  }
   const { importRecords } = await import('./import/records.ts')
-  await importRecords(file, { ...flags, into }, dryRun ? undefined : new Remote(flags))
+  await importRecords(file, { ...flags, into }, new Remote(flags))
 }
 
 function list(text: string, before: readonly string[] = []): readonly string[] {

@@ -34,7 +34,7 @@ export { countedKeys, lastAssignment, type Stamped } from './rule/writes.ts'
 // Read JSON member by member.
 export { amountOf, amountText } from './rule/amount.ts'
 export { isSame, leavesOf } from './rule/changes.ts'
-export { dotted, isObject, keyOf, MemberTree, namesOf, valuesOf, wayTo } from './rule/tree.ts'
+export { dotted, isObject, keyOf, MemberTree, namesOf, valuesOf } from './rule/tree.ts'
 
 // Store or send a ledger in parts, or for an earlier release.
 export { pagesIn, withoutPages } from './encoding/head.ts'

@@ -1,6 +1,6 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
 import type { Plugin } from '../../server/feature.ts'
-import { NDJSON, type Operation, ref } from '../../server/operation.ts'
+import { JSON_BODY, listOf, NDJSON, type Operation, ref } from '../../server/operation.ts'
 import { pulledKeys } from '../../server/options/keys.ts'
 import { skerryError } from '../../core/errors.ts'
 import { serial } from '../../core/serial.ts'
@@ -18,6 +18,13 @@ export const operations: Record<string, Operation> = {
     errors: [408, 409, 413, 415],
     query: ['key'],
     body: [NDJSON],
+  },
+  'POST /_skerry/compare': {
+    summary:
+      'Takes a batch of `set`, writes nothing, and tells for each the members that it would have `changed` or `removed`, and the `counts` of its entry; `null` if there is none. A long answer ends early.',
+    answers: { 200: listOf({}) },
+    errors: [408, 413, 415],
+    body: JSON_BODY,
   },
 }
 
@@ -44,6 +51,7 @@ declare module '../../server/feature.ts' {
 export const transfer: Plugin = {
   async open({ store, options, env }) {
     const { transferRoutes } = await import('./server/routes.ts')
+    const { compareRoute } = await import('./server/compare.ts')
     const { Imports } = await import('./parts.ts')
     const { runReport } = await import('../../store/sqlite/report.ts')
     const readOnly = pulledKeys(options.allKeys)
@@ -64,7 +72,10 @@ export const transfer: Plugin = {
         },
       },
       operations,
-      routes: (app) => transferRoutes(app, store, readOnly, imports),
+      routes(app, { state }) {
+        transferRoutes(app, store, readOnly, imports)
+        compareRoute(app, state.text)
+      },
       stop: () => imports.close(),
     }
   },

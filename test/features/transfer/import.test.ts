@@ -53,7 +53,7 @@ test('a table of a spreadsheet is imported with text as text, whatever stands be
   for (const [into, delimiter] of Object.entries({ comma: ',', semicolon: ';', tab: '\t' })) {
     const text = `\ufeff${rows.map((row) => row.join(delimiter)).join('\r\n')}\r\n${delimiter}\r\n`
     expect(await imported('a.csv', text, '--into', `${into}/*`)).toBe(
-      'columns: id (text), zip (text), note (text)\n2 records imported\n',
+      'columns: id (text), zip (text), note (text)\nthe import adds 2 entries, changes 0 and leaves 0\n2 records imported\n',
     )
     expect(await held(`${into}/*`)).toEqual({
       [`${into}/1`]: '{"id":"1","zip":"01067","note":"two\\r\\nlines, \\"quoted\\""}',
@@ -81,13 +81,13 @@ test('records of JSON keep the digits of their numbers, and go where their ids s
   await imported('e.json', '{"ada":{"n":1},"bob":{"n":2}}', '--into', 'x/*')
   expect(await held('x/*')).toEqual({ 'x/ada': '{"n":1}', 'x/bob': '{"n":2}' })
   const fresh = await imported('f.json', '[{"n":1},{"n":1}]', '--into', 'fresh/*')
-  expect(fresh).toBe('2 records imported, 2 of them without an id, under fresh indexes\n')
+  expect(fresh).toContain('2 records imported, 2 of them without an id, under fresh indexes\n')
   expect(Object.values(await held('fresh/*'))).toEqual(['{"n":1}', '{"n":1}'])
 })
 
 test('a json-server file becomes collections and entries', async () => {
   const text = '{"posts":[{"id":1,"t":"a"},{"id":"b"}],"profile":{"name":"typicode"},"tags":["x"]}'
-  expect(await imported('db.json', text, '--into', '*')).toBe('4 records imported\n')
+  expect(await imported('db.json', text, '--into', '*')).toContain('\n4 records imported\n')
   expect(await held('posts/*')).toEqual({ 'posts/1': '{"id":1,"t":"a"}', 'posts/b': '{"id":"b"}' })
   expect(await held('*')).toEqual({ profile: '{"name":"typicode"}', tags: '["x"]' })
 })
@@ -138,7 +138,7 @@ test('a dry run prints the entries and writes nothing', async () => {
   const said = await imported('a.csv', 'id,n\n1,2\n', '--into', 'dry/*', '--dry-run')
   expect(said).toBe(
     'columns: id (text), n (text)\nthese look like numbers, but stay text without --number: n\n' +
-      'dry/1\t{"id":"1","n":"2"}\n1 record can be imported; nothing was written\n',
+      'dry/1\t{"id":"1","n":"2"}\nthe import adds 1 entry, changes 0 and leaves 0\n1 record can be imported; nothing was written\n',
   )
   expect(await held('dry/*')).toEqual({})
 })

@@ -1,11 +1,21 @@
 import { Command } from 'commander'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { addImport } from '../../../src/cli/transfer/import.ts'
+import { createServer, type Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 
 // Tables as spreadsheets and people save them. A dry run shows what would be imported.
+
+let node: Server
+
+beforeAll(async () => {
+  node = await createServer({ memory: true, port: 0 })
+  await node.listen()
+})
+
+afterAll(() => node.close())
 
 /** The records that a file holds, by id, and what is said of it. */
 async function read(name: string, content: string | Buffer, ...flags: string[]) {
@@ -20,7 +30,7 @@ async function read(name: string, content: string | Buffer, ...flags: string[]) 
   const program = new Command().exitOverride().configureOutput({ outputError: () => undefined })
   addImport(program)
   program.commands[0]!.exitOverride().configureOutput({ outputError: () => undefined })
-  const args = ['import', file, '--into', 'x/*', '--dry-run', ...flags]
+  const args = ['import', file, '--into', 'x/*', '--dry-run', '--url', node.url, ...flags]
   await program
     .parseAsync(args, { from: 'user' })
     .catch((error: Error) => said.push(error.message.replaceAll(file, name)))

@@ -1,38 +1,49 @@
 import { skerryError } from '../../../core/errors.ts'
-import type { Heading } from '../headings.ts'
+import type { ColumnType } from '../headings.ts'
 
 export interface Fields {
-  /** The columns to import, in order. The suffix `:number` marks a numeric one. Default: all columns, as text. */
+  /** The columns to import, in order. The suffixes `:number` and `:boolean` give a type. Default: all columns, as text. */
   readonly columns?: readonly string[] | undefined
   readonly number?: readonly string[] | undefined
+  readonly boolean?: readonly string[] | undefined
+  /** The counts that an update sets. A column of text among them is read as numbers. */
+  readonly stocktake?: readonly string[] | undefined
 }
 
-export interface Column extends Heading {
+export interface Column {
   readonly at: number
+  readonly name: string
+  readonly type: ColumnType | 'boolean'
 }
 
-const NUMBER = /:number$/
+const TYPED = /^(.*):(number|boolean)$/s
 
 /**
- * Selects columns by the names in the header.
+ * Selects columns by the names in the header, and gives them their types.
  * @throws SKERRY_OPTION_INVALID for an unknown name
  */
-export function chosenColumns(all: readonly Column[], { columns, number = [] }: Fields): Column[] {
+export function chosenColumns(all: readonly Column[], fields: Fields): Column[] {
   const names = all.map(({ name }) => name)
-  const named = (flag: string, name: string): Column => {
+  const find = (name: string): Column | undefined => {
     const alike = all.filter((each) => each.name.toLowerCase() === name.toLowerCase())
-    const found = alike.length === 1 ? alike[0] : all[names.indexOf(name)]
+    return alike.length === 1 ? alike[0] : all[names.indexOf(name)]
+  }
+  const named = (flag: string, name: string): Column => {
+    const found = find(name)
     if (found !== undefined) return found
     throw skerryError('OPTION_INVALID', flag, name, `the header has ${names.join(', ')}`)
   }
-  const numbers = new Set(number.map((name) => named('--number', name)))
-  const chosen = columns?.map((text) => {
-    // The column's real name may end in `:number`.
-    const column = named('--columns', names.includes(text) ? text : text.replace(NUMBER, ''))
-    if (!names.includes(text) && NUMBER.test(text)) numbers.add(column)
+  const types = new Map<Column, Column['type']>()
+  for (const column of fields.stocktake?.map(find) ?? [])
+    if (column?.type === 'text') types.set(column, 'number')
+  for (const type of ['number', 'boolean'] as const)
+    for (const name of fields[type] ?? []) types.set(named(`--${type}`, name), type)
+  const chosen = fields.columns?.map((text) => {
+    // The column's real name may end like a type.
+    const [, name = text, type] = (names.includes(text) ? undefined : TYPED.exec(text)) ?? []
+    const column = named('--columns', name)
+    if (type !== undefined) types.set(column, type as Column['type'])
     return column
   })
-  return (chosen ?? all).map((column) =>
-    numbers.has(column) ? { ...column, type: 'number' } : column,
-  )
+  return (chosen ?? all).map((column) => ({ ...column, type: types.get(column) ?? column.type }))
 }

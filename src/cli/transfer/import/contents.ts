@@ -18,6 +18,7 @@ export interface ReadOptions extends Omit<TableOptions, 'favoursPoint'> {
 const FLAGS = [
   ['columns', '--columns', 'a table'],
   ['number', '--number', 'a table'],
+  ['boolean', '--boolean', 'a table'],
   ['decimal', '--decimal', 'a table'],
   ['allRows', '--all-rows', 'a table'],
   ['skipLines', '--skip-lines', 'a table'],

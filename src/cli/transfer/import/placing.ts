@@ -9,6 +9,9 @@ export interface PathRecord {
   /** The path to import the record to, or a glob such as `users/*` to store it under a generated id. */
   readonly path: string
   readonly data: string
+  /** The members that an update leaves alone: those of empty cells, and the id, which only finds the entry. */
+  readonly silent?: readonly string[]
+  readonly isTableRow?: boolean
 }
 
 export interface RecordOptions extends ReadOptions {
@@ -16,6 +19,8 @@ export interface RecordOptions extends ReadOptions {
   readonly into: string
   /** The name of the field that holds each record's id. Default: `id`, for records that have that field. */
   readonly id?: string | undefined
+  /** True patches the members that differ. Default: each record replaces its entry. */
+  readonly update?: true | undefined
 }
 
 /** Leading and trailing blanks and invisible characters, as left by copying from a web page. */
@@ -65,7 +70,19 @@ class PathAssigner {
     return rows.map((row) => {
       const id = this.#idOf(row)
       const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
-      return { line: row.line, path, data: row.data }
+      const { line, data, key, empty } = row
+      if (!this.#options.update) return { line, path, data }
+      const { id: field = key === undefined ? 'id' : undefined } = this.#options
+      const ids = isRecord(data)
+        ? [...membersIn(data).keys()].filter((name) => name.toLowerCase() === field?.toLowerCase())
+        : []
+      return {
+        line,
+        path,
+        data,
+        silent: [...ids, ...(empty ?? [])],
+        isTableRow: empty !== undefined,
+      }
     })
   }
 

@@ -1,8 +1,11 @@
 import { SkerryError, skerryError } from '../../../core/errors.ts'
 import { assertWritable } from '../../../core/path.ts'
+import type { Comparison } from '../../../features/transfer/comparison.ts'
+import { canAsk, confirm } from '../../confirm.ts'
 import { count, print } from '../../output.ts'
 import { Progress } from '../../progress.ts'
 import type { Remote } from '../../remote.ts'
+import { type Compared, type Effects, type RecordWrite, replacing, updating } from './effects.ts'
 import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
 
@@ -13,15 +16,22 @@ const MAX_BYTES = 256 * 1024 * 1024
 const BATCH_RECORDS = 1000
 const BATCH_CHARACTERS = 1024 * 1024
 
+/** The refusals of a request that its halves may not meet. */
+const TOO_HEAVY = /^SKERRY_(BATCH|WRITE)_TOO_HEAVY$/
+
+interface ImportOptions extends Omit<RecordOptions, 'note'> {
+  readonly dryRun?: true | undefined
+  readonly yes?: true | undefined
+}
+
 /**
- * Imports the records of a user's file.
- * @param remote undefined for a dry run, which only prints them
- * @throws SKERRY_FILE_INVALID before any write; or the node's refusal, with the count already written
+ * Imports the records of a user's file. Says first what that does, and asks on a terminal if it takes something away.
+ * @throws SKERRY_FILE_INVALID, SKERRY_NOT_CONFIRMED before any write; or the node's refusal, with the count already written
  */
 export async function importRecords(
   file: string,
-  options: Omit<RecordOptions, 'note'>,
-  remote: Remote | undefined,
+  options: ImportOptions,
+  remote: Remote,
 ): Promise<void> {
   const { into } = options
   if (!into.endsWith('*')) {
@@ -33,51 +43,116 @@ export async function importRecords(
   const bytes = await allBytes(file, MAX_BYTES)
   const records = await pathRecords(bytes, file, { ...options, note })
   process.stderr.write(notes.join(''))
-  const counted = count(records.length, 'record')
-  if (remote === undefined) {
-    for (const { path, data } of records) await print(`${path}\t${data.replace(/[\r\n]+/g, ' ')}`)
-    process.stderr.write(`${counted} can be imported; nothing was written\n`)
+  const { writes, sentences, takesAway } = await effectsOf(records, file, options, remote)
+  const [counted, said] = [count(records.length, 'record'), `${sentences.join('\n')}\n`]
+  if (options.dryRun) {
+    for (const { path, data } of writes) await print(`${path}\t${data.replace(/[\r\n]+/g, ' ')}`)
+    process.stderr.write(`${said}${counted} can be imported; nothing was written\n`)
     return
   }
-  await writeAll(records, file, remote)
-  const fresh = records.filter(({ path }) => path.endsWith('*')).length
+  process.stderr.write(said)
+  if (takesAway && canAsk(options)) await confirm('Import all the same?')
+  await writeAll(writes, file, remote)
+  const fresh = records.filter(isFresh).length
   const added = fresh === 0 ? '' : `, ${fresh} of them without an id, under fresh indexes`
   process.stderr.write(`${counted} imported${added}\n`)
 }
 
-async function writeAll(
+async function effectsOf(
   records: readonly PathRecord[],
+  file: string,
+  { update, stocktake = [] }: ImportOptions,
+  remote: Remote,
+): Promise<Effects> {
+  let compared: Compared
+  try {
+    compared = await compare(records, remote)
+  } catch (error) {
+    if (!(error instanceof SkerryError)) throw error
+    // A node of an earlier release takes the route for a path.
+    const isOld = error.code.startsWith('SKERRY_PATH_')
+    if (update)
+      throw isOld
+        ? skerryError('OPTION_INVALID', '--update', true, 'the node is too old for it')
+        : error
+    // A token may write without the right to read, and a dry run needs no node.
+    const why = isOld ? 'the node is too old to tell' : error.message
+    return {
+      writes: records,
+      sentences: [`it is not known what the import replaces: ${why}`],
+      takesAway: true,
+    }
+  }
+  return update ? updating(records, compared, stocktake, file) : replacing(records, compared)
+}
+
+async function compare(records: readonly PathRecord[], remote: Remote): Promise<Compared> {
+  const compared = new Map<PathRecord, Comparison>()
+  const progress = new Progress('records compared', records.length)
+  let done = 0
+  try {
+    for (const batch of batchesOf(records.filter((record) => !isFresh(record)))) {
+      for (let rest = batch; rest.length > 0;) {
+        const answer: unknown = JSON.parse(await post(remote, '/_skerry/compare', rest))
+        if (!Array.isArray(answer) || answer.length === 0)
+          throw skerryError('ANSWER_INVALID', 'it compares no record')
+        for (const [at, each] of (answer as (Comparison | null)[]).entries())
+          if (each) compared.set(rest[at]!, each)
+        rest = rest.slice(answer.length)
+        progress.reach((done += answer.length))
+      }
+    }
+  } finally {
+    progress.end()
+  }
+  return compared
+}
+
+async function writeAll(
+  writes: readonly RecordWrite[],
   file: string,
   remote: Remote,
 ): Promise<void> {
-  const progress = new Progress('records', records.length)
+  const progress = new Progress('records', writes.length)
   let done = 0
-  try {
-    for (const batch of batchesOf(records)) {
-      await write(batch, remote).catch((error: unknown) => {
-        throw stoppedAt(error, { file, batch, done })
-      })
-      done += batch.length
-      progress.reach(done)
+  async function write(batch: readonly RecordWrite[]): Promise<void> {
+    try {
+      await post(remote, '/_skerry/batch', batch)
+    } catch (error) {
+      // The cost of a write depends on its entry, which only the node knows.
+      const isHeavy = error instanceof SkerryError && TOO_HEAVY.test(error.code)
+      if (!isHeavy || batch.length === 1) throw stoppedAt(error, { file, batch, done })
+      await write(batch.slice(0, batch.length >> 1))
+      return write(batch.slice(batch.length >> 1))
     }
+    progress.reach((done += batch.length))
+  }
+  try {
+    for (const batch of batchesOf(writes)) await write(batch)
   } finally {
     progress.end()
   }
 }
 
-async function write(batch: readonly PathRecord[], remote: Remote): Promise<void> {
-  const body = `[${batch.map(writeOf).join()}]`
+function post(remote: Remote, route: string, batch: readonly RecordWrite[]): Promise<string> {
   const headers = { 'content-type': 'application/json', prefer: 'skip-unchanged' }
-  await remote.text('POST', '/_skerry/batch', { body, headers })
+  return remote.text('POST', route, { body: `[${batch.map(writeJson).join()}]`, headers })
 }
 
-function writeOf({ path, data }: PathRecord): string {
-  const op = path.endsWith('*') ? 'push' : 'set'
-  return `{"op":"${op}","path":${JSON.stringify(path)},"data":${data}}`
+function writeJson(write: RecordWrite): string {
+  const members = `"path":${JSON.stringify(write.path)},"data":${write.data}`
+  if (write.isPatch) return `{"op":"patch",${members},"form":"json-patch"}`
+  if (isFresh(write)) return `{"op":"push",${members}}`
+  return `{"op":"set",${members}${write.onlyCreates ? ',"ifNoneMatch":"*"' : ''}}`
 }
 
-function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathRecord[]> {
-  let batch: PathRecord[] = []
+/** True for a record without an id, which gets a fresh index. */
+function isFresh({ path }: RecordWrite): boolean {
+  return path.endsWith('*')
+}
+
+function* batchesOf<T extends RecordWrite>(records: readonly T[]): Generator<readonly T[]> {
+  let batch: T[] = []
   let characters = 0
   for (const record of records) {
     const size = record.path.length + record.data.length
@@ -96,7 +171,7 @@ function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathReco
 /** Extends an import error's message to say which input lines were written, were not, or may have been. */
 function stoppedAt(
   error: unknown,
-  { file, batch, done }: { file: string; batch: readonly PathRecord[]; done: number },
+  { file, batch, done }: { file: string; batch: readonly RecordWrite[]; done: number },
 ): unknown {
   if (!(error instanceof SkerryError)) return error
   const lines = `lines ${batch[0]!.line} to ${batch.at(-1)!.line} of ${file}`

@@ -7,6 +7,8 @@ export interface Row {
   readonly data: string
   /** The id that the file gives the record: its name in a JSON object, or the last segment of an exported path. */
   readonly key?: string
+  /** For a row of a table: the columns whose cell is empty. */
+  readonly empty?: readonly string[] | undefined
 }
 
 export interface TableLine {

@@ -1,7 +1,13 @@
 import type { Column } from './columns.ts'
 import type { TableLine } from './row.ts'
 
-const TYPE_NAMES = { text: 'text', optional: 'text', number: 'number', json: 'JSON' }
+const TYPE_NAMES = {
+  text: 'text',
+  optional: 'text',
+  number: 'number',
+  boolean: 'truth value',
+  json: 'JSON',
+}
 
 /** Says how a table was read: what may surprise in its cells, then its columns with their types. */
 export function summaryOf(records: readonly TableLine[], columns: readonly Column[]): string[] {
@@ -36,4 +42,10 @@ export function looksNumeric(records: readonly TableLine[], { at, type }: Column
     return !/^0\d/.test(text) && (isTyped || sheetCells?.[at]?.number !== undefined)
   }
   return type === 'text' && filled.length > 0 && filled.every(isNumber)
+}
+
+/** True if a column of text holds only `true` and `false`. */
+export function looksBoolean(records: readonly TableLine[], { at, type }: Column): boolean {
+  const isTruth = ({ cells }: TableLine) => /^\s*(true|false)?\s*$/i.test(cells[at] ?? '')
+  return type === 'text' && records.every(isTruth) && records.some(({ cells }) => cells[at]?.trim())
 }

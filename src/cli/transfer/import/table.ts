@@ -6,7 +6,7 @@ import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'
 import { assertNoSqlEntries, isJson } from './printouts.ts'
 import { type TableLine, lineFault, type Row } from './row.ts'
-import { looksNumeric, summaryOf } from './summary.ts'
+import { looksBoolean, looksNumeric, summaryOf } from './summary.ts'
 
 export interface TableOptions extends Fields, LayoutOptions, Decimals {}
 
@@ -28,7 +28,8 @@ export function tableRows(lines: readonly TableLine[], file: string, options: Ta
     const members = present.map(
       (each) => [each.name, valueOf(record, each, numbers, file)] as const,
     )
-    return { line: record.line, data: joinMembers(new Map(members)) }
+    const empty = columns.flatMap(({ at, name }) => (record.cells[at]?.trim() ? [] : name))
+    return { line: record.line, data: joinMembers(new Map(members)), empty }
   })
   for (const text of summaryOf(records, columns)) options.note(text)
   if (isOurs) return exportedRows(rows, records, header, file)
@@ -44,6 +45,11 @@ export function tableRows(lines: readonly TableLine[], file: string, options: Ta
     const names = numeric.map(({ name }) => name).join(', ')
     options.note(`these look like numbers, but stay text without --number: ${names}`)
   }
+  const truths = columns.filter((each) => looksBoolean(records, each)).map(({ name }) => name)
+  if (truths.length > 0)
+    options.note(
+      `these look like truth values, but stay text without --boolean: ${truths.join(', ')}`,
+    )
   return rows
 }
 
@@ -61,7 +67,17 @@ function valueOf(
     throw lineFault(file, record.line, why)
   }
   if (type === 'number') return cell?.number ?? numbers.read(text, name, record.line)
+  if (type === 'boolean') return truthIn(text, name, record.line, file)
   return type === 'json' ? jsonIn(text, name, record.line, file) : JSON.stringify(text)
+}
+
+/** Reads a truth value as spreadsheets and databases write it; `null` for an empty cell. */
+function truthIn(cell: string, name: string, line: number, file: string): string {
+  const text = cell.trim()
+  if (text === '') return 'null'
+  if (/^(true|t|yes|y|1|wahr|ja|vrai|oui|verdadero|sí)$/i.test(text)) return 'true'
+  if (/^(false|f|no|n|0|falsch|nein|faux|non|falso)$/i.test(text)) return 'false'
+  throw lineFault(file, line, `'${cell}' in '${name}' is no truth value; write true or false`)
 }
 
 function jsonIn(text: string, name: string, line: number, file: string): string {
@@ -80,13 +96,13 @@ function exportedRows(
 ): Row[] {
   const [pathAt, dataAt] = [header.cells.indexOf(PATH_HEADING), header.cells.indexOf(DATA_HEADING)]
   const parents = new Set<string>()
-  return rows.map(({ line, data: members }, at) => {
+  return rows.map(({ line, data: members, empty }, at) => {
     const { [pathAt]: path, [dataAt]: whole } = records[at]!.cells
     if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
     const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : members
-    if (!path) return { line, data }
+    if (!path) return { line, data, empty }
     parents.add(path.slice(0, path.lastIndexOf('/') + 1))
-    if (parents.size === 1) return { line, data, key: lastSegment(path) }
+    if (parents.size === 1) return { line, data, empty, key: lastSegment(path) }
     const globs = Array.from(parents, (parent) => `${parent}*`).join(' and ')
     throw lineFault(
       file,

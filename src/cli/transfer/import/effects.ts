@@ -1,0 +1,179 @@
+import { operationOn } from '../../../core/differences.ts'
+import { naming } from '../../../core/errors/excerpt.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { jsonKind } from '../../../core/json.ts'
+import { keyOf, MemberTree } from '../../../core/members/members.ts'
+import type { Comparison, Names } from '../../../features/transfer/comparison.ts'
+import { count } from '../../output.ts'
+import type { PathRecord } from './placing.ts'
+import { lineFault } from './row.ts'
+
+/** The write of one record. */
+export interface RecordWrite {
+  readonly line: number
+  readonly path: string
+  /** The record, or with `isPatch` a JSON Patch. */
+  readonly data: string
+  readonly isPatch?: true
+  /** True if an entry that somebody makes meanwhile must not be replaced. */
+  readonly onlyCreates?: true
+}
+
+/** What an import does to the entries that are there. */
+export interface Effects {
+  readonly writes: readonly RecordWrite[]
+  readonly sentences: readonly string[]
+  /** True if it takes away a member, or sets a count back. */
+  readonly takesAway: boolean
+}
+
+/** The comparison of each record with its entry; none for a new one. */
+export type Compared = ReadonlyMap<PathRecord, Comparison>
+
+/** The flag that makes a cell fit a member of this type. */
+const TYPE_FLAGS: Readonly<Record<string, string>> = { number: '--number', boolean: '--boolean' }
+
+/** Finds what an import does that replaces each entry by its record. */
+export function replacing(records: readonly PathRecord[], compared: Compared): Effects {
+  const [removed, setBack] = [new Members(), new Members()]
+  let changes = 0
+  for (const { changed, removed: lacking, counts } of compared.values()) {
+    const touched = [...changed.map(({ names }) => names), ...lacking]
+    if (touched.length > 0) changes++
+    for (const names of lacking) removed.add(names)
+    for (const names of counts)
+      if (touched.some((outer) => isWithin(names, outer))) setBack.add(names)
+  }
+  const losses = [...removed.told('removes the member'), ...setBack.told('sets back the count')]
+  const advice = losses.length > 0 ? ['with --update, other members and all counts would stay'] : []
+  return {
+    writes: records,
+    sentences: [totals(records, compared, changes), ...losses, ...advice],
+    takesAway: losses.length > 0,
+  }
+}
+
+/**
+ * Finds the patches of the members that differ. A column is a count if it is one in any entry, since an entry does not
+ * show that between a stocktake and the next sale.
+ * @param stocktake the dotted names of the counts to set
+ * @throws SKERRY_FILE_INVALID if a cell would turn a value into text, SKERRY_OPTION_INVALID for an unknown stocktake
+ */
+export function updating(
+  records: readonly PathRecord[],
+  compared: Compared,
+  stocktake: readonly string[],
+  file: string,
+): Effects {
+  const counts = [
+    ...new Map(
+      [...compared.values()].flatMap((each) => each.counts.map((names) => [keyAt(names), names])),
+    ).values(),
+  ]
+  const taken = stocktake.map((name) => stocktakeIn(name, records))
+  const isTaken = (names: Names) => taken.some((outer) => isWithin(names, outer))
+  const [spared, removed, set] = [new Members(), new Members(), new Members()]
+  const writes: RecordWrite[] = []
+  for (const record of records) {
+    const { line, path, data, silent = [], isTableRow } = record
+    const comparison = compared.get(record)
+    if (comparison === undefined) {
+      writes.push({ line, path, data, onlyCreates: true })
+      continue
+    }
+    const tree = new MemberTree(data)
+    const valueAt = (names: Names) => (names.length === 0 ? data : tree.get(keyAt(names)!))
+    // A stocktake also holds where it confirms the number: sales from before it no longer count.
+    const confirmed = counts
+      .filter(
+        (names) =>
+          isTaken(names) && !comparison.changed.some((each) => isWithin(names, each.names)),
+      )
+      .map((names) => ({ names, was: undefined }))
+    const operations: string[] = []
+    for (const { names, was } of [...comparison.changed, ...confirmed]) {
+      const value = valueAt(names)
+      if (value === undefined || silent.includes(names[0]!)) continue
+      const isCount = counts.some((inner) => isWithin(inner, names))
+      if (isCount && was !== undefined && !isTaken(names)) {
+        spared.add(names)
+        continue
+      }
+      if (isTableRow && jsonKind(value) === 'string' && was && was !== 'string' && was !== 'null') {
+        const advice = TYPE_FLAGS[was]
+          ? `say ${TYPE_FLAGS[was]} ${names[0]}`
+          : 'leave the column out by --columns'
+        throw lineFault(file, line, `${quoted(names)} of '${path}' would become a text; ${advice}`)
+      }
+      if (isTaken(names)) set.add(names)
+      for (const inner of comparison.removed) if (isWithin(inner, names)) removed.add(inner)
+      operations.push(operationOn('add', keyAt(names), value))
+    }
+    if (operations.length > 0)
+      writes.push({ line, path, data: `[${operations.join()}]`, isPatch: true })
+  }
+  const losses = removed.told('removes the member')
+  return {
+    writes,
+    sentences: [
+      totals(records, compared, writes.filter(({ isPatch }) => isPatch).length),
+      ...set.told('takes stock of the count'),
+      ...spared.told('leaves alone the count').map((text) => `${text}; --stocktake would set that`),
+      ...losses,
+    ],
+    takesAway: losses.length > 0,
+  }
+}
+
+/** Finds the member that `--stocktake` names. Case does not matter in the name of a column, as with other flags. */
+function stocktakeIn(name: string, records: readonly PathRecord[]): Names {
+  for (const { data } of records) {
+    const [tree, columns] = [
+      new MemberTree(data),
+      Object.keys((JSON.parse(data) as object | null) ?? {}),
+    ]
+    const column = columns.includes(name)
+      ? name
+      : columns.find((each) => each.toLowerCase() === name.toLowerCase())
+    if (column !== undefined) return [column]
+    if (tree.get(keyAt(name.split('.'))!) !== undefined) return name.split('.')
+  }
+  throw skerryError('OPTION_INVALID', '--stocktake', name, 'no record has this member')
+}
+
+function totals(records: readonly PathRecord[], compared: Compared, changes: number): string {
+  const added = count(records.length - compared.size, 'entry', 'entries')
+  return `the import adds ${added}, changes ${changes} and leaves ${compared.size - changes}`
+}
+
+/** Counts for each member the entries in which something happens to it. */
+class Members {
+  readonly #entries = new Map<string, number>()
+
+  add(names: Names): void {
+    const name = quoted(names)
+    this.#entries.set(name, (this.#entries.get(name) ?? 0) + 1)
+  }
+
+  /** Returns a sentence that names them, or none. `what` ends with the noun in the singular. */
+  told(what: string): string[] {
+    const each = Array.from(
+      this.#entries,
+      ([name, entries]) => `${name} in ${count(entries, 'entry', 'entries')}`,
+    )
+    return each.length === 0 ? [] : [`it ${what}${each.length > 1 ? 's' : ''} ${naming(each)}`]
+  }
+}
+
+function isWithin(names: Names, outer: Names): boolean {
+  return outer.every((name, at) => name === names[at])
+}
+
+function keyAt(names: Names): string | undefined {
+  return names.reduce<string | undefined>((outer, name) => keyOf(name, outer), undefined)
+}
+
+/** Quotes as JSON does, since a stored name may hold control characters. */
+function quoted(names: Names): string {
+  return JSON.stringify(names.join('.'))
+}

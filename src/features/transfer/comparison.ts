@@ -1,0 +1,14 @@
+import type { JsonKind } from '../../core/json.ts'
+
+/** The names that lead to a member, as `['sizes', 'm']`; none for the whole value. */
+export type Names = readonly string[]
+
+/** How a record differs from the entry at its path, as `POST /_skerry/compare` tells it. */
+export interface Comparison {
+  /** The members that the record adds or gives another value. `was` is the type of the present one. */
+  readonly changed: readonly { readonly names: Names; readonly was?: JsonKind | undefined }[]
+  /** The members that the entry has and the record lacks. */
+  readonly removed: readonly Names[]
+  /** The members of the entry that were added to since they were last set. */
+  readonly counts: readonly Names[]
+}

@@ -1,0 +1,66 @@
+import type { FastifyInstance } from 'fastify'
+import { countsOf, differencesOf } from '../../../core/differences.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { jsonKind } from '../../../core/json.ts'
+import { isObject, MemberTree, namesOf, valuesOf } from '../../../core/members/members.ts'
+import { scanData } from '../../../core/json-scan.ts'
+import { TimeSlice } from '../../../core/time-slice.ts'
+import { assertMay } from '../../../server/access/access.ts'
+import { allowedBatch } from '../../../server/rest/batch.ts'
+import { bodyText, JSON_TYPE } from '../../../server/rest/body.ts'
+import type { State } from '../../../state/state.ts'
+import type { Comparison } from '../comparison.ts'
+
+/** The length from which an answer takes no further record. The caller asks again for the rest. */
+const FULL_CHARACTERS = 1024 * 1024
+
+/** Adds `POST /_skerry/compare`, which tells what each `set` of a batch would do to its entry, and writes nothing. */
+export function compareRoute(app: FastifyInstance, state: State): void {
+  app.post('/_skerry/compare', { config: { access: 'within' } }, (request, reply) =>
+    app.capacity.scan(reply, async () => {
+      const { principal, body } = request
+      const records = allowedBatch(bodyText(body as Buffer | undefined), principal).map((write) => {
+        if (write.op !== 'set') throw skerryError('BATCH_INVALID', 'only a set can be compared')
+        assertMay(principal, 'read', write.path)
+        return write
+      })
+      const slice = new TimeSlice(state.parts.env)
+      const texts: string[] = []
+      let characters = 0
+      for (const { path, data } of records) {
+        if (slice.isOver) await slice.next()
+        texts.push(JSON.stringify(await compared(state, path, data)))
+        if ((characters += texts.at(-1)!.length) >= FULL_CHARACTERS) break
+      }
+      await app.capacity.hold(reply, characters)
+      return reply.type(JSON_TYPE).send(`[${texts.join()}]`)
+    }),
+  )
+}
+
+/** Compares data with an entry as read filters show it; null if there is none. */
+async function compared(state: State, path: string, data: string): Promise<Comparison | null> {
+  scanData(data)
+  const entry = await state.get(path)
+  if (entry === undefined) return null
+  const differences = differencesOf(entry.data!, data).map(({ key, ...texts }) => ({
+    names: key === undefined ? [] : namesOf(key),
+    ...texts,
+  }))
+  const isFiltered = state.parts.rules.reader(path) !== undefined
+  const shown = isFiltered ? new MemberTree(entry.data) : undefined
+  return {
+    changed: differences.flatMap(({ names, before, after }) =>
+      after === undefined
+        ? []
+        : { names, was: before === undefined ? undefined : jsonKind(before) },
+    ),
+    removed: differences.flatMap(({ names, before, after }) => {
+      if (after === undefined) return [names]
+      return isObject(after) ? [] : Array.from(valuesOf(before).keys(), (name) => [...names, name])
+    }),
+    counts: countsOf(isFiltered ? await state.parts.store.read(path) : entry)
+      .filter((key) => shown === undefined || shown.get(key) !== undefined)
+      .map(namesOf),
+  }
+}
