@@ -98,13 +98,6 @@ export class FolderVolume implements Volume {
       if (Number(at) + bytes.length === Number(size)) await this.finish(`${file}.part`, file)
     }
   }
-
-  /** Reads all files, and lists those that don't have their hash. */
-  async damaged(): Promise<string[]> {
-    const found: string[] = []
-    for await (const file of this.list()) if ((await hashOf(this, file)) !== file) found.push(file)
-    return found
-  }
 }
 
 /** Computes the SHA-256 of what a volume has stored under this name. */

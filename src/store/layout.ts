@@ -53,6 +53,9 @@ export const FORMAT_KEY = 'mformat'
 export const IDENTITY_KEY = 'midentity'
 export const CLOCK_KEY = 'mclock'
 
+/** The key of the label on a server's copy of a store in PostgreSQL. It lies behind all others, so no scan or backup meets it. */
+export const COPY_LABEL_KEY = '\x7fpostgres'
+
 /** Matches paths that need no escaping in a storage key: printable ASCII without `~`, the escape character. */
 const UNESCAPED = /^[ -}]*$/
 

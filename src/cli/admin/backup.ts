@@ -38,7 +38,13 @@ async function backup(dir: string, flags: BackupFlags): Promise<void> {
     progress.end(),
   )
   process.stdout.write(`${JSON.stringify({ event: 'backup', dir, ...manifest })}\n`)
-  const { damaged = [] } = manifest
+  const { damaged = [], faultyFiles = [] } = manifest
+  if (faultyFiles.length > 0) {
+    const files = count(faultyFiles.length, 'file is', 'files are')
+    process.stderr.write(
+      `${files} missing or damaged; the manifest in ${dir} lists which. Keep older backups\n`,
+    )
+  }
   if (damaged.length > 0) {
     const missing = count(damaged.length, 'damaged record is', 'damaged records are')
     process.stderr.write(`${missing} missing; the manifest in ${dir} lists what is\n`)

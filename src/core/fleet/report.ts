@@ -21,7 +21,7 @@ export interface DiskReport {
   readonly used?: number | undefined
   /** The number of damaged records that await repair; omitted if 0. */
   readonly damaged?: number | undefined
-  /** The bytes on a nearly full disk by what takes them, such as `files` or `other programs`. The most come first. */
+  /** The bytes on a nearly full disk by what takes them, such as `files`. The most come first. */
   readonly filledBy?: readonly (readonly [what: string, bytes: number])[] | undefined
   /** Set if the data is on Redis instead of a disk. */
   readonly medium?: 'redis' | 'postgres'

@@ -18,6 +18,7 @@ import { FILES, volumeBackup } from '../../store/volume.ts'
 import { openEngine } from '../../store/sqlite.ts'
 import { makePrivateDirectory } from '../../store/sqlite/files.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
+import { AttachedFiles, type FaultyFile } from '../../store/backup/attached.ts'
 import { type BackupPiece, backupPieces } from '../../store/backup/reader.ts'
 import { assertVacant, directoryOf, partsOf, STORE, STORES } from '../../store/backup/directory.ts'
 import { syncUpwards } from '../../runtime/fsync.ts'
@@ -35,6 +36,8 @@ export interface BackupManifest {
   readonly parts?: Readonly<Record<string, number>>
   /** The paths or keys of damaged records that the backup lacks; absent if there are none. */
   readonly damaged?: readonly string[]
+  /** The files that entries refer to, but that are missing or damaged in the backup; absent if there are none. */
+  readonly faultyFiles?: readonly FaultyFile[]
   /** The SHA-256 of the backup's compressed record file, in hex. */
   readonly sha256: string
   /** The time of completion, in RFC 3339. */
@@ -80,8 +83,15 @@ export async function writeBackup(
   } catch (error) {
     for (const name of [MANIFEST_FILE, RECORDS_FILE]) await rm(join(dir, name), { force: true })
     if (error instanceof SkerryError) throw error
-    throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, messageOf(error))
+    throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, causeOf(error))
   }
+}
+
+function causeOf(error: unknown): string {
+  const isFull = /^(ENOSPC|EDQUOT|EFBIG)$/.test((error as NodeJS.ErrnoException).code ?? '')
+  return isFull
+    ? `its disk is full, or allows no file of this size (${messageOf(error)})`
+    : messageOf(error)
 }
 
 /**
@@ -121,7 +131,10 @@ export async function* restingBackup(
   }
 }
 
-type Found = Pick<BackupManifest, 'node' | 'epoch' | 'records' | 'parts' | 'damaged' | 'sha256'>
+type Found = Pick<
+  BackupManifest,
+  'node' | 'epoch' | 'records' | 'parts' | 'damaged' | 'faultyFiles' | 'sha256'
+>
 
 async function writeRecords(
   file: string,
@@ -138,8 +151,16 @@ async function writeRecords(
     }
   }
   const tally = new Tally(progress)
-  const target = (packed: AsyncIterable<Uint8Array>) => writeInSteps(file, hashed(packed))
-  await pipeline(verified(inPiecesOf(WRITTEN_BYTES, bytes), tally), gzip, target)
+  let written: Promise<void> | undefined
+  const target = (packed: AsyncIterable<Uint8Array>) =>
+    (written = writeInSteps(file, hashed(packed)))
+  try {
+    await pipeline(verified(inPiecesOf(WRITTEN_BYTES, bytes), tally), gzip, target)
+  } catch (error) {
+    // A failed write first aborts the streams before it, and the pipeline reports only that.
+    if ((error as Error).name === 'AbortError') await written
+    throw error
+  }
   return { ...tally.result(), sha256: sum.digest('hex') }
 }
 
@@ -185,6 +206,9 @@ class Tally {
   readonly #progress: BackupProgress
   readonly #parts: Record<string, number> = {}
   readonly #damaged: string[] = []
+  readonly #files = new AttachedFiles()
+  /** The hash of the file whose pieces are passing. */
+  #fileSum = createHash('sha256')
   #records = 0
   #identity: Identity | undefined
 
@@ -198,16 +222,28 @@ class Tally {
     this.#damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
     for (const [key, value] of items) {
       if (part === STORE && key === IDENTITY_KEY) this.#identity = unpackIdentity(value)
+      if (part === STORE) this.#files.record(key, value)
+      if (part === FILES) this.#addPiece(key, value)
     }
     this.#records += items.length
     this.#parts[part] = (this.#parts[part] ?? 0) + items.length
     this.#progress(this.#records)
   }
 
+  #addPiece(key: string, bytes: Uint8Array): void {
+    const [file = '', at, size] = key.split(' ')
+    this.#fileSum.update(bytes)
+    if (Number(at) + bytes.length < Number(size)) return
+    this.#files.found(file, this.#fileSum.digest('hex'))
+    this.#fileSum = createHash('sha256')
+  }
+
   result(): Omit<Found, 'sha256'> {
     if (this.#identity === undefined) throw skerryError('BACKUP_INVALID', 'it names no node')
     const { nodeId: node, epoch } = this.#identity
     const damaged = this.#damaged.length > 0 && { damaged: this.#damaged }
-    return { node, epoch, records: this.#records, parts: this.#parts, ...damaged }
+    const { faulty } = this.#files
+    const faultyFiles = faulty.length > 0 && { faultyFiles: faulty }
+    return { node, epoch, records: this.#records, parts: this.#parts, ...damaged, ...faultyFiles }
   }
 }

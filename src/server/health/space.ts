@@ -4,8 +4,12 @@ import type { DiskReport } from '../../core/fleet/report.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
+import { fillingOf } from './filling.ts'
 
 const POLL_INTERVAL_MS = 30_000
+
+/** What fills a disk is measured from this used share on, and at most this often, since that lists every file. */
+const FILLING = { fromShare: 0.85, intervalMs: 600_000 }
 
 /** Tracks how full the data disk is, and since when it refuses writes. */
 export class DiskSpace {
@@ -14,6 +18,7 @@ export class DiskSpace {
   readonly #polling: PeriodicTask
   #refusingSinceMs: number | undefined
   #onDisk: Space | undefined
+  #filling: { readonly parts: DiskReport['filledBy']; readonly atMs: number } | undefined
 
   /**
    * Creates a monitor of free disk space.
@@ -26,6 +31,7 @@ export class DiskSpace {
     this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
       // If the system can't report it, the space stays unknown.
       this.#onDisk = await spaceOf(dir!).catch(() => undefined)
+      await this.#measureFilling(env.monotonicMs())
     })
     const noteTrouble = (): void => {
       const nowMs = Number(env.now() / NS_PER_MS)
@@ -35,7 +41,19 @@ export class DiskSpace {
     store.disk?.watch(() => {
       noteTrouble()
       changed()
+      if (store.disk?.trouble?.kind === 'full') void this.start()
     })
+  }
+
+  async #measureFilling(nowMs: number): Promise<void> {
+    const space = this.#store.disk?.medium ? undefined : this.#onDisk
+    const isFull = this.#store.disk?.trouble?.kind === 'full'
+    if (space === undefined || (!isFull && usedShare(space) < FILLING.fromShare))
+      this.#filling = undefined
+    else if (nowMs - (this.#filling?.atMs ?? -Infinity) >= FILLING.intervalMs) {
+      const parts = await fillingOf(this.#dir!, space.usedBytes).catch(() => undefined)
+      this.#filling = { parts, atMs: nowMs }
+    }
   }
 
   /** The used and free bytes of the node's storage; undefined if its capacity is unknown. */
@@ -51,6 +69,7 @@ export class DiskSpace {
       state: trouble?.kind ?? 'ok',
       ...(trouble !== undefined && { refusingSinceMs: this.#refusingSinceMs }),
       ...(this.space && { used: usedShare(this.space) }),
+      ...(this.#filling?.parts && { filledBy: this.#filling.parts }),
       ...(medium && { medium }),
       ...(damage?.count && { damaged: damage.count }),
     }

@@ -1,11 +1,12 @@
 import { readdir } from 'node:fs/promises'
 import { skerryError } from '../../core/errors.ts'
-import { FolderVolume } from '../folder-volume.ts'
+import { FolderVolume, hashOf } from '../folder-volume.ts'
 import { FILES } from '../volume.ts'
-import { pathOfHeldKey } from '../layout.ts'
+import { COPY_LABEL_KEY, pathOfHeldKey } from '../layout.ts'
 import { isOldData } from '../sqlite/building.ts'
+import { AttachedFiles, faultWords } from './attached.ts'
 import { checkSqlite } from './database.ts'
-import { partsOf } from './directory.ts'
+import { partsOf, STORE } from './directory.ts'
 
 /** The damage in one database of a data directory. */
 export interface PartFaults {
@@ -30,16 +31,27 @@ export interface PartFaults {
  */
 export async function checkData(data: string): Promise<PartFaults[]> {
   const found: PartFaults[] = []
+  const attached = new AttachedFiles()
+  let areFilesElsewhere = false
+  const visit = (key: string, value: Uint8Array): void => {
+    areFilesElsewhere ||= key === COPY_LABEL_KEY
+    attached.record(key, value)
+  }
   for (const [part, dir] of await partsOf(data)) {
     await assertConverted(dir)
-    const { files, keys } = await checkSqlite(dir)
+    const { files, keys } = await checkSqlite(dir, part === STORE ? visit : undefined)
     if (files.length + keys.length === 0) continue
     const paths = keys.flatMap((key) => (part === 'store' ? (pathOfHeldKey(key) ?? []) : []))
     found.push({ part, files, paths, others: keys.length - paths.length })
   }
-  const files = (await new FolderVolume(data).damaged()).map(
-    (file) => `${file} is damaged; move it away, and the node fetches it when asked`,
-  )
+  const volume = new FolderVolume(data)
+  for await (const file of volume.list()) attached.found(file, await hashOf(volume, file))
+  const files = attached.faulty
+    .filter(({ fault }) => fault === 'damaged' || !areFilesElsewhere)
+    .map(
+      (one) =>
+        `${faultWords(one)}; ${one.fault === 'damaged' ? 'move it away, and ' : ''}the node fetches it when asked, if a peer has it`,
+    )
   if (files.length > 0) found.unshift({ part: FILES, files, paths: [], others: 0 })
   return found.reverse()
 }

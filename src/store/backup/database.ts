@@ -14,11 +14,15 @@ import { lockDirectory } from '../sqlite/lock.ts'
 
 /**
  * Checks a database for damage, without changing it.
+ * @param visit gets each whole record that is no entry
  * @returns descriptions of damaged files, and the keys of damaged records
  * @throws SKERRY_DATA_DIR_IN_USE
  * @throws SKERRY_DATA_DIR_DAMAGED if there is no database
  */
-export async function checkSqlite(dir: string): Promise<{ files: string[]; keys: string[] }> {
+export async function checkSqlite(
+  dir: string,
+  visit?: (key: string, value: Uint8Array) => void,
+): Promise<{ files: string[]; keys: string[] }> {
   await assertPresent(dir)
   const unlock = await lockDirectory(dir)
   const file = join(dir, DATABASE)
@@ -32,8 +36,9 @@ export async function checkSqlite(dir: string): Promise<{ files: string[]; keys:
     let count = 0
     for (const row of connection.rows('SELECT key, value, sum FROM records')) {
       // A damaged chunk of a ledger shows below, as damage of its entry.
-      const key = String(row[0])
-      if (!key.startsWith(CHUNK_PREFIX) && valueOf(row) === undefined) keys.push(key)
+      const [key, value] = [String(row[0]), valueOf(row)]
+      if (value !== undefined) visit?.(key, value)
+      else if (!key.startsWith(CHUNK_PREFIX)) keys.push(key)
       if (++count % SCAN_CHUNK === 0) await nextTurn()
     }
     for (const row of connection.rows(`SELECT ${HELD} FROM versions`)) {

@@ -2,10 +2,7 @@ import { createHash } from 'node:crypto'
 import { pack, unpack } from '../../../core/codec.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { Engine, EngineOp } from '../../../store/engine.ts'
-import { IDENTITY_KEY } from '../../../store/layout.ts'
-
-/** The key of a copy's label. It lies behind all keys of a store, so no scan or backup meets it. */
-const LABEL_KEY = '\x7fpostgres'
+import { COPY_LABEL_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 
 /**
  * Tells of which store a directory is a copy, and how far it has come. A label holds only while the store's identity is
@@ -25,12 +22,12 @@ export function fingerprintOf(identity: Uint8Array | undefined): string {
 }
 
 export function labelOp({ life, position, id, isWhole }: Label, fingerprint: string): EngineOp {
-  return { key: LABEL_KEY, value: pack([fingerprint, life, position, id, isWhole]) }
+  return { key: COPY_LABEL_KEY, value: pack([fingerprint, life, position, id, isWhole]) }
 }
 
 /** Reads the label of a directory; undefined if it is no copy. */
 export function labelIn(engine: Pick<Engine, 'get'>): Label | undefined {
-  const saved = engine.get(LABEL_KEY)
+  const saved = engine.get(COPY_LABEL_KEY)
   if (saved === undefined) return undefined
   const [fingerprint, life, position, id, isWhole] = unpack(saved) as unknown[]
   if (fingerprint !== fingerprintOf(engine.get(IDENTITY_KEY))) return undefined
