@@ -1,9 +1,14 @@
+import { pack, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { doubtfulCounts } from '../../../core/members/members.ts'
 import type { Logger } from '../../../server/log.ts'
-import type { Change, Commit } from '../../../store/store.ts'
+import { readNote } from '../../../store/reading.ts'
+import type { Change, Commit, Store } from '../../../store/store.ts'
 
 /** The most entries that are listed; the most recently changed stay. */
 const MAX_NAMED = 100
+
+/** The note with the listed paths. Without it a restart would end the finding, and leave the count wrong. */
+const NOTE = 'doubts'
 
 /** A count that may be wrong, since writes to it have met beyond the horizon. A stocktake ends that. */
 export interface DoubtfulCount {
@@ -13,11 +18,22 @@ export interface DoubtfulCount {
 
 /** Reports the counts that are in doubt. */
 export class Doubts {
+  readonly #store: Store
   readonly #logger: Logger
   readonly #named = new Map<string, readonly DoubtfulCount[]>()
 
-  constructor(logger: Logger) {
+  constructor(store: Store, logger: Logger) {
+    this.#store = store
     this.#logger = logger
+  }
+
+  /** Looks again at the entries that were listed before the last stop. */
+  async load(): Promise<void> {
+    const note = await readNote(this.#store, NOTE)
+    for (const each of note ? readTuple(unpack(note), NOTE) : []) {
+      const path = readText(each, 'path')
+      this.#note(path, await this.#store.read(path))
+    }
   }
 
   get named(): DoubtfulCount[] {
@@ -28,20 +44,29 @@ export class Doubts {
     const latest = new Map<string, Change['after']>()
     for (const { entry, before, after } of changes)
       if (after?.members ?? before?.members) latest.set(entry.path, after)
-    for (const [path, after] of latest) {
-      const members = after?.members ? doubtfulCounts(after) : []
-      const wasNamed = this.#named.delete(path)
-      if (members.length === 0) {
-        if (wasNamed) this.#logger.info({ path }, 'a count is no longer in doubt')
-        continue
-      }
-      if (!wasNamed)
-        this.#logger.warn({ path, members }, 'a count is in doubt; take stock if that lasts')
-      this.#named.set(
-        path,
-        members.map((member) => ({ path, member })),
-      )
-      if (this.#named.size > MAX_NAMED) this.#named.delete(this.#named.keys().next().value!)
+    let isChanged = false
+    for (const [path, after] of latest) isChanged = this.#note(path, after) || isChanged
+    if (!isChanged) return
+    this.#store
+      .saveNotes([{ name: NOTE, value: pack([...this.#named.keys()]) }], 'any server')
+      .catch((err: unknown) => this.#logger.warn({ err }, 'the counts in doubt were not noted'))
+  }
+
+  /** Returns true if the entry has come into doubt, or out of it. */
+  #note(path: string, entry: Change['after']): boolean {
+    const members = entry?.members ? doubtfulCounts(entry) : []
+    const wasNamed = this.#named.delete(path)
+    if (members.length === 0) {
+      if (wasNamed) this.#logger.info({ path }, 'a count is no longer in doubt')
+      return wasNamed
     }
+    if (!wasNamed)
+      this.#logger.warn({ path, members }, 'a count is in doubt; take stock if that lasts')
+    this.#named.set(
+      path,
+      members.map((member) => ({ path, member })),
+    )
+    if (this.#named.size > MAX_NAMED) this.#named.delete(this.#named.keys().next().value!)
+    return !wasNamed
   }
 }

@@ -9,12 +9,15 @@ import { Overruled } from './overruled.ts'
 import { Unshared } from './unshared.ts'
 
 /** Adds data problems to the node's status: writes that lost a conflict, counts below 0 or in doubt, and unreplicated entries. */
-export function statusFeature({ store, options }: NodeContext): BuiltInFeature {
+export async function statusFeature({ store, options }: NodeContext): Promise<BuiltInFeature> {
   const { keys, logger = silent } = options
   const overruled = new Overruled()
   const unshared = new Unshared(store, keys)
   const belowZero = new BelowZero(logger)
-  const doubts = new Doubts(logger)
+  const doubts = new Doubts(store, logger)
+  await doubts
+    .load()
+    .catch((err: unknown) => logger.warn({ err }, 'the counts in doubt were not read'))
   const unwatch = store.watch((commit) => {
     belowZero.follow(commit)
     doubts.follow(commit)
