@@ -53,6 +53,7 @@ const TASKS: Record<string, readonly CommandFile[]> = {
     { names: ['token'], load: async () => (await import('./admin/token.ts')).addToken },
     { names: ['person'], load: async () => (await import('./admin/person.ts')).addPerson },
     { names: ['leader'], load: async () => (await import('./admin/leader.ts')).addLeader },
+    { names: ['retire'], load: async () => (await import('./admin/retire.ts')).addRetire },
     {
       names: ['forget', 'withheld'],
       load: async () => (await import('./admin/withheld.ts')).addWithheld,

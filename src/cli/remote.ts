@@ -56,7 +56,7 @@ export function timeoutFlag(): Option {
   return new Option('--timeout-ms <ms>', about).argParser(millisecondsOf)
 }
 
-function millisecondsOf(text: string): number {
+export function millisecondsOf(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text)
   throw new InvalidArgumentError('give a whole number from 1.')
 }

@@ -142,6 +142,7 @@ export function linkStatus(
   stranded?: CountedEntries,
 ): LinkStatus {
   const { session, peer, leads, clockOffsetMs } = link
+  const { surplus } = session?.mirror ?? {}
   const { terms, compresses, bytesSent, bytesReceived } = link.wire
   const { keys = [], sent = [], taken = [], unsent = [], unpulled = [] } = session?.sharing ?? {}
   return {
@@ -154,6 +155,7 @@ export function linkStatus(
     unshared: unsent,
     ...(unpulled.length > 0 && { unpulled }),
     ...(stranded && { stranded }),
+    ...(surplus && { surplus }),
     ...(peer?.bounded === true && { bounded: true }),
     unacknowledged: session?.unacknowledged ?? 0,
     doubted: session?.doubted ?? [],

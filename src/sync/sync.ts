@@ -1,6 +1,8 @@
 import type { CommitAsked, CommitPlace } from '../core/commitment.ts'
 import { NS_PER_MS } from '../core/env.ts'
 import { type SkerryError, skerryError } from '../core/errors.ts'
+import type { Audit } from '../core/fleet/findings.ts'
+import { readReport } from '../core/fleet/report.ts'
 import { assertKey, EVERYTHING } from '../core/path.ts'
 import { Addresses } from './addresses/addresses.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
@@ -73,6 +75,8 @@ export class Sync {
   readonly #known: KnownPeers
   readonly #collector: Collector
   readonly #commits: Commits
+  /** The store's sequence number before each write that may wait for other nodes, oldest first. */
+  readonly #awaited = new Set<{ readonly seq: number }>()
   readonly #admission: Admission
   /** The last number of quarantined versions for each peer and direction, to avoid logging the same number again. */
   readonly #withheldCounts = new Map<string, number>()
@@ -95,6 +99,7 @@ export class Sync {
     this.fleet = new Fleet(context, options.about)
     this.inquiries = new Inquiries(context, {
       report: (link) => this.fleet.countStranded(link).then(() => this.fleet.gossip.flush(link)),
+      reportOf: (nodeId) => readReport(this.fleet.gossip.textOf(nodeId) ?? ''),
       audit: options.audit ?? (async () => []),
     })
     const { secrets, tokenHosts } = options
@@ -131,6 +136,7 @@ export class Sync {
         const link = this.#admitted.get(nodeId)
         if (link !== undefined) this.inquiries.progressed(link)
       },
+      awaitedAfter: () => this.#awaited.values().next().value?.seq ?? Infinity,
       conflict: ({ winner, loser, members }) => {
         this.#conflicts++
         options.onConflict?.({ winner, loser, ...(members && { members }) })
@@ -233,6 +239,29 @@ export class Sync {
     return this.addresses.linked.length > 0 || (await this.#known.isAnyStored())
   }
 
+  /**
+   * Asks the peers how they are now. Resolves to a function that lists the nodes that are not known to be in step. Call
+   * it together with reading the reports: a node that has linked since the question was not asked, and is among them.
+   */
+  async inquire(): Promise<() => string[]> {
+    const before = this.fleet.links
+    const unconfirmed = await this.inquiries.askAll()
+    return () => {
+      const newcomers = [...this.fleet.links].filter(([link]) => !before.has(link))
+      return [...new Set([...unconfirmed, ...newcomers.map(([, nodeId]) => nodeId)])]
+    }
+  }
+
+  /**
+   * Finds out what would be lost with a peer.
+   * @throws SKERRY_PEER_UNKNOWN
+   */
+  async audit(nodeId: string): Promise<Audit> {
+    await this.fleet.load()
+    if (this.#known.get(nodeId) === undefined) throw skerryError('PEER_UNKNOWN', nodeId)
+    return this.inquiries.audit(this.#admitted.get(nodeId))
+  }
+
   get repairs(): RepairStatus[] {
     return [...this.#links.keys()].map(repairStatus)
   }
@@ -268,7 +297,13 @@ export class Sync {
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
     await this.#known.load()
     await this.addresses.load()
-    const release = this.#commits.reserve(asked.from?.caller)
+    const free = this.#commits.reserve(asked.from?.caller)
+    const before = { seq: this.#options.store.seq }
+    this.#awaited.add(before)
+    const release = (): void => {
+      this.#awaited.delete(before)
+      free()
+    }
     const wait: CommitPlace['wait'] = async (changes) => {
       const { store } = this.#options
       const groups = commitGroups(changes, store, this.#known, this.addresses.unreached)
@@ -336,7 +371,15 @@ export class Sync {
     const { nodeId } = link.peer!
     if (dialer === undefined) return this.addresses.seek(nodeId)
     const before = await this.addresses.note(dialer, nodeId)
+    if (this.#known.get(nodeId) !== undefined) this.#identify(nodeId)
     if (before !== undefined) await this.fleet.replaced(before, nodeId)
+  }
+
+  /** Lets the writes that wait for an address that was never reached count the node that has answered there. */
+  #identify(nodeId: string): void {
+    if (this.#commits.waiting === 0) return
+    const { keys = [] } = this.#known.sharing.find((peer) => peer.nodeId === nodeId) ?? {}
+    for (const address of this.addresses.of(nodeId)) this.#commits.identify(address, nodeId, keys)
   }
 
   #assertFirst(link: Link): void {
@@ -358,7 +401,9 @@ export class Sync {
     const { store } = this.#options
     // A key keeps its GC horizon once it was shared, even while no link shares it.
     await store.raiseHorizons(sharing.keys.map((key) => ({ key, stamp: 0n })))
-    return this.#known.note(hello, sharing, store.time())
+    const before = await this.#known.note(hello, sharing, store.time())
+    this.#identify(hello.nodeId)
+    return before
   }
 
   /** True if the given local changes are durable and visible to readers on the node `nodeId`. */

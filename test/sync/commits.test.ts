@@ -143,7 +143,7 @@ test('what a peer does not show counts as hidden, also beyond what is remembered
   expect(notShown.hides(new Map([['p/0', 7]]))).toBe(true)
 })
 
-test('an address does not count for itself once a node has introduced itself there, though that link ended at once', async () => {
+test('an address counts until its node is let in, so ALL is not confirmed after a handshake that broke off', async () => {
   const loop = new Loop()
   let pings = 0
   loop.watcher = (frame) => {
@@ -157,5 +157,5 @@ test('an address does not count for itself once a node has introduced itself the
   const place = await a.sync.reserve(ALL)
   const waiting = place.wait(new Map([['users/1', 1]]))
   a.env.advance(ALL.timeoutMs)
-  expect((await waiting).missing).toEqual([])
+  expect(await waiting).toMatchObject({ reached: false, missing: ['b'] })
 })

@@ -87,6 +87,19 @@ export interface Diagnosis {
   readonly onlyHere?: readonly OnlyHere[] | undefined
 }
 
+/** What would be lost with a peer. */
+export interface Audit {
+  /**
+   * - `clear`: nothing.
+   * - `holding`: what `onlyHere` lists.
+   * - `behind`: not known, since changes are on their way, or the peer has not answered in time.
+   * - `away`: not known, since it is not linked.
+   * - `outdated`: not known, since it is of a release before 0.3.0.
+   */
+  readonly state: 'clear' | 'holding' | 'behind' | 'away' | 'outdated'
+  readonly onlyHere: readonly OnlyHere[]
+}
+
 /** The `diagnose` of a part that holds no data of its own, and whose failures all reach its caller. */
 export function nothingToReport(): Diagnosis {
   return {}

@@ -38,7 +38,10 @@ export function diagnoseFiles(context: FileContext, deliveries: Deliveries): Dia
   const bytes = [...unsent.values()].reduce((sum, size) => sum + size, 0)
   const onlyHere: OnlyHere[] = []
   if (unsent.size > 0)
-    onlyHere.push({ what: `${counted(unsent.size, 'file')} of ${sizeWords(bytes)}` })
+    onlyHere.push({
+      what: `${counted(unsent.size, 'file')} of ${sizeWords(bytes)}`,
+      ...(stuck.size === unsent.size && { stays: true }),
+    })
   else if (deliveries.isOffering) onlyHere.push({ what: 'files that were not compared yet' })
   const [first] = stuck.values()
   if (first === undefined) return { onlyHere }

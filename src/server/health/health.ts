@@ -83,8 +83,8 @@ interface HealthSource {
   readonly status: (caller?: Principal) => NodeStatus
   /** Waits briefly for the measurements of replication lag to be refreshed. */
   readonly fresh: () => Promise<void>
-  /** Asks the peers how they are now, and resolves to those that are not known to be in step. */
-  readonly inquire: () => Promise<readonly string[]>
+  /** Asks the peers how they are now, and resolves to a function that lists those not known to be in step. */
+  readonly inquire: () => Promise<() => readonly string[]>
   /** False while a node with `waitForSync` has not finished its first sync. */
   readonly isFilled: () => Promise<boolean>
 }
@@ -106,8 +106,9 @@ export function healthRoutes(
     return { status: 'ready' }
   })
   app.get('/_skerry/status', { config: { access: MONITORS } }, async ({ principal, query }) => {
-    const asked = 'inquire' in (query as object) && { unconfirmed: await inquire() }
+    const unconfirmed = 'inquire' in (query as object) && (await inquire())
     await fresh()
+    const asked = unconfirmed && { unconfirmed: unconfirmed() }
     return redactedStatus({ ...status(principal), ...asked }, principal)
   })
 }

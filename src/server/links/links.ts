@@ -1,6 +1,6 @@
 import type { CommitAsked, CommitPlace } from '../../core/commitment.ts'
 import { skerryError } from '../../core/errors.ts'
-import type { Diagnosis } from '../../core/fleet/findings.ts'
+import type { Audit, Diagnosis } from '../../core/fleet/findings.ts'
 import type { Store } from '../../store/store.ts'
 import { diagnoseSync } from '../../sync/findings.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
@@ -80,9 +80,18 @@ export class Links {
     }
   }
 
-  /** Asks the peers how they are now. Resolves to the ids of those that are not known to be in step. */
-  async inquire(): Promise<string[]> {
-    return this.#running ? this.#sync.inquiries.askAll() : []
+  /**
+   * Finds out what would be lost with a peer.
+   * @throws SKERRY_PEER_UNKNOWN, SKERRY_LEASE_LOST if another server on the same store runs the links
+   */
+  async audit(nodeId: string): Promise<Audit> {
+    this.#assertNoOtherServer()
+    return this.#sync.audit(nodeId)
+  }
+
+  /** Asks the peers how they are now. See {@link Sync.inquire}. */
+  async inquire(): Promise<() => string[]> {
+    return this.#running ? this.#sync.inquire() : () => []
   }
 
   /** Starts replication. If several servers share the store, only the current lease holder replicates. */

@@ -10,6 +10,13 @@ export const operations: Record<string, Operation> = {
     errors: [404, 408, 409, 413, 415],
     body: JSON_BODY,
   },
+  'GET /_skerry/audit': {
+    summary:
+      'Asks the peer `node` what only it has. Answers `{"node","state","onlyHere":[…]}`; with the state `clear`, its machine may go.',
+    answers: { 200: ref('Any') },
+    errors: [404, 409],
+    query: ['node'],
+  },
   'POST /_skerry/leader': {
     summary:
       'Takes `{"movesTo":"https://…"}`: this leader moves there, or stays if it is null. With `{"addresses":[…]}`, this node looks for its leader there.',
@@ -32,12 +39,13 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Adds admin routes to forget a peer, change the leader's address, and decide on versions that may undo a delete. */
+/** Adds admin routes to audit and forget a peer, change the leader's address, and decide on versions that may undo a delete. */
 export const operator: Plugin = {
   async open({ store }) {
     const { tombstoneRoutes } = await import('./tombstones.ts')
     const { readBodiesAsJson } = await import('../rest/body.ts')
     const { leaderRoute } = await import('./leader.ts')
+    const { auditRoute } = await import('./audit.ts')
     let links: Links
     return {
       name: 'operator',
@@ -48,6 +56,7 @@ export const operator: Plugin = {
         readBodiesAsJson(app)
         tombstoneRoutes(app, store, links)
         leaderRoute(app, links)
+        auditRoute(app, links)
       },
     }
   },

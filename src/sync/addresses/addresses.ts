@@ -69,9 +69,22 @@ export class Addresses {
     return others.filter(({ url }) => !this.#context.unlinked.sharesAt(url))
   }
 
-  /** Lists one address for each configured peer or leader that this node has never reached. */
+  /** Lists one address for each configured peer or leader that this node has never linked with. */
   get unreached(): string[] {
-    return this.#unreached.map(({ urls }) => urls[0]!)
+    const { known, store } = this.#context
+    // A node that has greeted is not known until its handshake has ended.
+    const isKnown = (id: string | undefined) =>
+      id === undefined || id === store.nodeId || known.get(id) !== undefined
+    return this.linked.flatMap(({ urls }) => {
+      const url = this.#firstReached(urls)
+      return url !== undefined && isKnown(this.nodeAt(url)) ? [] : urls[0]!
+    })
+  }
+
+  /** Lists, in the form of {@link unreached}, the addresses at which a node was found. */
+  of(nodeId: string): string[] {
+    const found = this.linked.filter(({ urls }) => urls.some((url) => this.nodeAt(url) === nodeId))
+    return found.map(({ urls }) => urls[0]!)
   }
 
   get #unreached(): Dialer[] {

@@ -25,7 +25,7 @@ interface CountedGroup extends CommitGroup {
 }
 
 interface WaitingWrite extends CommitAsked {
-  readonly groups: readonly CountedGroup[]
+  groups: readonly CountedGroup[]
   readonly resolve: (commitment: Commitment) => void
   readonly cancel: CancelTimer
 }
@@ -111,6 +111,20 @@ export class Commits {
     }
   }
 
+  /**
+   * Lets the waiting writes count a node in place of the address at which it was first reached.
+   * @param keys the paths and globs for which the node counts
+   */
+  identify(address: string, nodeId: string, keys: readonly string[]): void {
+    for (const waiting of this.#waiting) {
+      if (!waiting.groups.some(({ nodes }) => nodes.includes(address))) continue
+      waiting.groups = waiting.groups.flatMap((group) => identified(group, address, nodeId, keys))
+      for (const group of waiting.groups)
+        if (group.nodes.includes(nodeId)) this.#checkNode(group, nodeId)
+      if (!isReachable(waiting) || isReached(waiting)) this.#finish(waiting)
+    }
+  }
+
   /** Ends the wait of all current and future writes, with the acknowledgements that they have so far. */
   stop(): void {
     this.#stopped = true
@@ -158,6 +172,27 @@ export function commitGroups(
     else group.changes.set(path, seq)
   }
   return [...groups.values()]
+}
+
+/** Splits a group into the changes for which the node at `address` counts, and the others. */
+function identified(
+  group: CountedGroup,
+  address: string,
+  nodeId: string,
+  keys: readonly string[],
+): CountedGroup[] {
+  const others = group.nodes.filter((node) => node !== address)
+  return [true, false].flatMap((counts) => {
+    const changes = [...group.changes].filter(
+      ([path]) => keys.some((key) => matches(key, path)) === counts,
+    )
+    if (changes.length === 0) return []
+    const nodes = counts ? [...new Set([...others, nodeId])] : others
+    return {
+      ...counted({ nodes, changes: new Map(changes) }),
+      acknowledgedBy: new Set(group.acknowledgedBy),
+    }
+  })
 }
 
 function counted(group: CommitGroup): CountedGroup {

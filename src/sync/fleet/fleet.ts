@@ -86,6 +86,19 @@ export class Fleet {
     return [{ ...own, peers: own.peers.map((peer) => this.#unlinkedIfSilent(peer)) }, ...others]
   }
 
+  /** The links of the fleet, each under a name that its next connection does not have, with the node at its far end. */
+  get links(): Map<string, string> {
+    const links = this.gossip.reports.flatMap(({ id: near, peers }, place) =>
+      peers
+        .filter(
+          ({ id, linked, leads }) =>
+            linked && id !== this.#context.store.nodeId && (place === 0 || !leads),
+        )
+        .map(({ id, sinceMs }) => [`${near} ${id} ${sinceMs}`, id] as const),
+    )
+    return new Map(links)
+  }
+
   /** Pings quiet peers, so that a status request shows which of them are still reachable. */
   look(): void {
     for (const link of this.#context.admitted.values()) link.wire.look()

@@ -1,5 +1,5 @@
-import type { OnlyHere } from '../../core/fleet/findings.ts'
-import { readOnlyHere } from '../../core/fleet/report.ts'
+import type { Audit, OnlyHere } from '../../core/fleet/findings.ts'
+import { type NodeReport, readOnlyHere } from '../../core/fleet/report.ts'
 import { counted } from '../../core/fleet/words.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
@@ -22,13 +22,6 @@ const METERED_PAUSE_MS = 600_000
 /** Limit on the inquiries of one peer that are answered at a time. Further ones get no answer. */
 const MAX_ANSWERING = 8
 
-/** A peer's answer to an audit. */
-export interface Audit {
-  /** True if both nodes have all changes that the other one had when the audit began. */
-  readonly inStep: boolean
-  readonly onlyHere: readonly OnlyHere[]
-}
-
 interface Asked {
   readonly link: Link
   answer?: InquiryAnswer
@@ -37,6 +30,8 @@ interface Asked {
 export interface InquiryHost {
   /** Brings this node's report up to date, and sends it over the link. */
   report(link: Link): Promise<void>
+  /** Returns the latest report of another node. */
+  reportOf(nodeId: string): NodeReport | undefined
   /** Lists what the other parts of this node hold that no other node has. */
   audit(): Promise<readonly OnlyHere[]>
 }
@@ -65,11 +60,28 @@ export class Inquiries {
     return this.#askEach(() => true, INQUIRY_MS)
   }
 
-  /** Asks a peer for everything that only it has. Resolves to undefined if it does not answer. */
-  async audit(link: Link): Promise<Audit | undefined> {
-    const answer = await this.#ask(link, AUDIT_MS, true)
-    const onlyHere = answer && readOnlyHere(JSON.parse(answer.onlyHere))
-    return onlyHere && { inStep: answer.inStep, onlyHere }
+  /** Asks a peer for everything that only it has. */
+  async audit(link: Link | undefined): Promise<Audit> {
+    if (link === undefined) return { state: 'away', onlyHere: [] }
+    if (!supports(link.peer!, 'inquiries')) return { state: 'outdated', onlyHere: [] }
+    // The thorough question makes the peer read all its entries, so it waits until the cheap one finds nothing.
+    const first = await this.#ask(link, INQUIRY_MS, false)
+    const reported = (first && this.#host.reportOf(link.peer!.nodeId)?.onlyHere) ?? []
+    if (reported.length > 0) return { state: 'holding', onlyHere: reported }
+    const answer = first?.inStep ? await this.#ask(link, AUDIT_MS, true) : undefined
+    const found = answer?.inStep ? readOnlyHere(JSON.parse(answer.onlyHere)) : undefined
+    if (found === undefined) return { state: 'behind', onlyHere: [] }
+    const onlyHere = [...found, ...this.#unsafeHere()]
+    return { state: onlyHere.length > 0 ? 'holding' : 'clear', onlyHere }
+  }
+
+  /** Lists what this node has received, but is no safe place for. */
+  #unsafeHere(): OnlyHere[] {
+    const { nodeId, durable, disk } = this.#context.store
+    if (!durable) return [{ what: `all that ${nodeId} keeps in memory only`, stays: true }]
+    return disk?.damage.count
+      ? [{ what: `what is damaged on the disk of ${nodeId}`, stays: true }]
+      : []
   }
 
   receive(link: Link, message: Inquiry | InquiryAnswer): void {
@@ -131,7 +143,8 @@ export class Inquiries {
     const isDelivered = await this.#deliver(link, endMs - this.#context.env.monotonicMs())
     await this.#host.report(link)
     // A peer with limited rights must not learn of other data, nor make this node read it all.
-    const onlyHere = inquiry.audit && !link.restricted ? await this.#auditFor(link) : null
+    const onlyHere =
+      inquiry.audit && !link.restricted && link.open ? await this.#auditFor(link) : null
     this.#answering.set(link, this.#answering.get(link)! - 1)
     link.wire.send({
       ...{ kind: 'inquiry-answer', id: inquiry.id, onlyHere: JSON.stringify(onlyHere) },

@@ -22,6 +22,7 @@ import { supports } from '../protocol/messages.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 import { adoptBeaten } from '../repair/following.ts'
 import { Intake, type IntakeHost, type IntakeLink } from '../repair/intake.ts'
+import { Mirror } from '../repair/mirror.ts'
 import { Repairs, type RepairsLink } from '../repair/repairs.ts'
 import { Arrival } from '../stream/arrival.ts'
 import { HiddenChanges } from '../stream/hidden.ts'
@@ -46,6 +47,8 @@ export interface SessionHost extends IntakeHost {
   readonly withheldCounts: WithheldCounts
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
+  /** Returns a sequence number before all writes that wait for other nodes; Infinity if none does. */
+  awaitedAfter(): number
   /** Called when the store's change feed gets a new epoch id. This closes all replication connections. */
   renewed(): void
 }
@@ -83,6 +86,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly carrier: EntryCarrier
   readonly handover: Handover
   readonly intake: Intake
+  readonly mirror = new Mirror(this)
   readonly repairs: Repairs
   /** The peer's latest report of the writes from this node that it quarantined, as they might undo a delete. */
   unaccepted = NOTHING_WITHHELD
@@ -226,7 +230,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   /** True if no repair is due, and the peer has acknowledged all changes up to `seq` that it shares. */
   isInStepAt(seq: number): boolean {
-    if (!this.open || this.repairs.open.size > 0) return false
+    if (!this.open || this.repairs.open.size + this.mirror.due.size > 0) return false
     return this.sharing.sent.every((key) => this.position(key)! >= seq)
   }
 
@@ -279,10 +283,15 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     }
     const recovering = this.#handshake.recovery?.begin(this, resume)
     if (recovering !== undefined) await recovering
+    const mirroring = this.mirror.begin(resume)
+    if (mirroring !== undefined) await mirroring
     const arrival = new Arrival(this, resume, this.#handshake.forgotten)
     await arrival.lowerAcknowledgements()
     const { keys } = arrival
-    const floors = keys.map(({ resumes, checkpoint }) => (resumes ? checkpoint! : store.seq))
+    // A write that waits for its commit level counts only if the stream carries it, also at the very first link.
+    const isFirst = keys.every(({ staleness }) => staleness === 'unknown')
+    const start = isFirst ? Math.min(store.seq, this.host.awaitedAfter()) : store.seq
+    const floors = keys.map(({ resumes, checkpoint }) => (resumes ? checkpoint! : start))
     this.#arrival = arrival
     this.#outgoing = new Outgoing(this, floors)
     for (const { key, resumes } of keys) if (!resumes) this.repairs.open.add(key)
@@ -329,6 +338,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     incoming.tails.note(message)
     const { upTo } = message
     const entries = this.intake.acceptable(message.entries, this.sharing.taken)
+    if (this.mirror.streamed(entries)) this.repairs.hurry()
     const known = this.peerHasSeen
     const toWithhold = (): string[] => {
       this.#sendHorizons()

@@ -1,4 +1,5 @@
 import { serial } from '../../core/serial.ts'
+import { feedPages } from '../../store/reading.ts'
 import type { SequencedEntry, Store } from '../../store/store.ts'
 
 /** Counting stops at this many entries. */
@@ -48,8 +49,7 @@ export class Stranded {
   }
 
   async #readFeed(): Promise<void> {
-    for (const end = this.#store.seq; this.#cursor < end;) {
-      const { changes, upTo } = await this.#store.changesAfter(this.#cursor, PAGE_CHANGES)
+    for await (const { changes, upTo } of feedPages(this.#store, this.#cursor, PAGE_CHANGES)) {
       for (const change of changes) {
         if (!this.#counts(change)) this.#paths.delete(change.entry.path)
         else if (this.#paths.size < MAX_COUNTED) this.#paths.add(change.entry.path)

@@ -18,6 +18,7 @@ export const OLDEST_PROTOCOL = 1
  * - `receipts`: nodes report which version of a setting they have applied
  * - `files`: nodes send each other the files that entries refer to
  * - `ledgers`: entries have the members of data format 5, and streams send only the tails of ledgers
+ * - `mirror`: a repair names the pulled entries that the leader lacks
  * - `inquiries`: nodes answer at once how they are, and what only they have
  * - `people`: a leader hands a follower that asks the people of its place
  */
@@ -32,6 +33,7 @@ export const FEATURES = [
   'files',
   'inquiries',
   'people',
+  'mirror',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
@@ -233,6 +235,8 @@ export interface Entries extends RepairEntries {
   readonly id: number
   /** The path hashes of the versions that the responder lacks. */
   readonly wanted: readonly string[]
+  /** Under a key that the requester pulls: the path hashes of its items for which the responder has nothing. */
+  readonly lacking?: readonly string[] | undefined
   /** The start of the next page: a path hash after an `items` request, a paging cursor after a `copy` request. */
   readonly upTo: string
 }

@@ -2,7 +2,14 @@ import { skerryError } from '../../core/errors.ts'
 import { DIGEST_BYTES, DIGEST_FANOUT, DIGEST_LEVELS } from '../../store/digest.ts'
 import type { Store } from '../../store/store.ts'
 import { itemOf, newer, unpackItems } from './items.ts'
-import type { Compare, Compared, Copy, Entries, Items } from '../protocol/messages.ts'
+import {
+  type Compare,
+  type Compared,
+  type Copy,
+  type Entries,
+  type Items,
+  supports,
+} from '../protocol/messages.ts'
 import { childrenOf } from './repair.ts'
 import {
   hashedPage,
@@ -71,13 +78,18 @@ export async function answerItems(
   for (const [missing, { settled }] of theirs) {
     if (missing < page.upTo && !settled && isTaken) wanted.push(missing)
   }
-  return {
-    kind: 'entries',
-    id,
-    wanted,
-    upTo: page.upTo,
-    ...(await repairEntries(link, key, found)),
-  }
+  const entries = await repairEntries(link, key, found)
+  const answer = { kind: 'entries', id, wanted, upTo: page.upTo, ...entries } as const
+  if (!leads || !isSent || !supports(link.peer, 'mirror') || hasLostEntries(link.store))
+    return answer
+  const lacking = [...theirs.keys()].filter((hash) => hash < page.upTo)
+  // The field `had` comes before `lacking` in the frame, and means nothing under a pulled key.
+  return { ...answer, had: [], lacking }
+}
+
+/** A follower deletes what its leader lacks, so a leader whose disk has lost something must not say what that is. */
+function hasLostEntries({ disk }: Store): boolean {
+  return disk !== undefined && (disk.damage.count > 0 || disk.damage.lost !== undefined)
 }
 
 /** Answers a peer that has no data yet and is copying all entries under a path. Returns the next page. */

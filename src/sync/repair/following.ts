@@ -19,7 +19,7 @@ export async function adoptBeaten(
 
 /**
  * Overwrites newer local versions with the leader's older versions, received in an anti-entropy repair. Used for paths
- * that replicate only from the leader. Entries that the leader lacks are kept.
+ * that replicate only from the leader. `Mirror` handles those that the leader lacks.
  */
 export async function adoptOlder(
   { store }: Peering,

@@ -186,7 +186,10 @@ export class Repair {
   async #reconcile(local: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link
     const { key, index } = this.#target
-    if (link.sharing.follows(key)) return adoptOlder(link, local, answer.entries)
+    if (link.sharing.follows(key)) {
+      await link.mirror.compared(local, answer.lacking)
+      return adoptOlder(link, local, answer.entries)
+    }
     const wanted = new Set(answer.wanted)
     const found = local.filter(({ hash, entry }) => wanted.has(hash) && link.carrier.fits(entry))
     if (found.length === 0) return

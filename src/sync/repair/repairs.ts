@@ -56,6 +56,8 @@ export class Repairs implements RepairDriver {
   #prefetched: { paths: string; after: string; page: Promise<Entries> } | undefined
   #reportedDone = 0
   #cancelTimer: CancelTimer = () => undefined
+  /** The interval between rounds while none is running; otherwise undefined. */
+  #restingMs: number | undefined
   #closed = false
 
   constructor(link: RepairsLink) {
@@ -70,18 +72,31 @@ export class Repairs implements RepairDriver {
 
   /**
    * Runs anti-entropy repair for the paths and globs in `keys`; by default for those that could not resume from a
-   * checkpoint. Then repairs all replicated data every `intervalMs`, with ±50% jitter.
+   * checkpoint, or are not mirrored yet. Then repairs all replicated data every `intervalMs`, with ±50% jitter.
    */
-  drive(intervalMs: number, keys: readonly string[] = [...this.open]): void {
-    const { env, sharing, fail } = this.#link
+  drive(
+    intervalMs: number,
+    keys: readonly string[] = [...this.open, ...this.#link.mirror.due],
+  ): void {
+    const { env, sharing, mirror, fail } = this.#link
+    this.#restingMs = undefined
     this.#repairAll(keys)
       .then(() => {
         if (this.#closed) return
+        if (mirror.due.size > 0) return this.drive(intervalMs)
         const delayMs = intervalMs * (0.5 + env.random())
         this.#cancelTimer = env.setTimer(delayMs, () => this.drive(intervalMs, sharing.keys))
+        this.#restingMs = intervalMs
         return this.#link.allRepaired()
       })
       .catch(fail)
+  }
+
+  /** Repairs the pulled keys that have become due. A running round does that at its end. */
+  hurry(): void {
+    if (this.#restingMs === undefined || this.#closed) return
+    this.#cancelTimer()
+    this.drive(this.#restingMs)
   }
 
   close(reason: string): void {
@@ -189,7 +204,8 @@ export class Repairs implements RepairDriver {
       if (!keys.includes(key) || (isPart && !this.open.has(key))) continue
       this.#active.add(key)
       // Later repairs ignore tombstones: the streams carry them, and nodes collect them at different times.
-      await new Repair(this.#link, this, target, this.open.has(key) ? 'all' : 'live').run()
+      const repair = new Repair(this.#link, this, target, this.open.has(key) ? 'all' : 'live')
+      await this.#link.mirror.during(key, !isPart, () => repair.run())
       this.progress = undefined
       if (isPart) continue
       this.#link.send({ kind: 'repaired', key: index })

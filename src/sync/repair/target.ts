@@ -5,10 +5,12 @@ import { hasAcknowledged } from '../protocol/epochs.ts'
 import type { RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { IsSettled } from './items.ts'
+import type { Mirror } from './mirror.ts'
 
 export const MAX_PAGE_ENTRIES = 1000
 
 export interface RepairLink extends Peering {
+  readonly mirror: Mirror
   merge(received: RepairEntries, key: string): Promise<void>
   /** Finds which entries the peer has stored before. Returns their indexes in `found`, or undefined if unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>

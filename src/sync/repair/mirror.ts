@@ -1,0 +1,177 @@
+import { pack, unpack } from '../../core/codec.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
+import { matches } from '../../core/path.ts'
+import { readNote } from '../../store/reading.ts'
+import type { HashedEntry, Write } from '../../store/store.ts'
+import type { CountedEntries } from '../peers/stranded.ts'
+import { isPeerEpoch } from '../protocol/epochs.ts'
+import type { Resume } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
+
+/** The most paths of surplus entries that are remembered for a key. Once the leader has these, a repair finds the next. */
+const MAX_REMEMBERED = 10_000
+
+/** The entries under one key that the leader lacks, and that stay. */
+interface Surplus {
+  count: number
+  readonly paths: Set<string>
+}
+
+/** What the running repair of a key has found so far. */
+interface Comparison extends Surplus {
+  readonly key: string
+  /** The paths that the stream has brought meanwhile. An answer that the leader lacks one of them is out of date. */
+  readonly streamed: Set<string>
+  /** True if the leader could not say what it lacks: it is of an older release, or its disk is damaged. */
+  isInconclusive: boolean
+}
+
+/**
+ * Keeps pulled keys a mirror of the leader's: deletes the entries that a repair finds only here. That is how a delete
+ * arrives whose tombstone is gone, and how a node follows a leader that was restored.
+ *
+ * A leader that has lost all its data must not empty every node. So a key is mirrored only from a moment on
+ * at which there is nothing to delete. A note holds the leader's epoch of that time. A restore begins a new epoch too, but
+ * leaves the leader its memory of this node, which an emptied leader lacks.
+ */
+export class Mirror {
+  /** The pulled keys that have to be compared before this node is in step, though their stream resumes. */
+  readonly due = new Set<string>()
+  readonly #link: Peering
+  readonly #mirrored = new Set<string>()
+  readonly #surplus = new Map<string, Surplus>()
+  #comparison: Comparison | undefined
+
+  constructor(link: Peering) {
+    this.#link = link
+  }
+
+  /** The entries that stay although the leader lacks them; undefined if there are none. */
+  get surplus(): CountedEntries | undefined {
+    const all = [...this.#surplus.values()]
+    const [path] = all[0]?.paths ?? []
+    return path === undefined
+      ? undefined
+      : { count: all.reduce((sum, { count }) => sum + count, 0), path }
+  }
+
+  /** Decides which keys are mirrored. Call it before the stream starts, which makes the leader remember this node. */
+  begin({ seen }: Resume): Promise<void> | undefined {
+    const { sharing } = this.#link
+    const pulled = sharing.taken.filter((key) => sharing.follows(key))
+    return pulled.length === 0 ? undefined : this.#begin(pulled, seen !== undefined)
+  }
+
+  async #begin(pulled: readonly string[], isRemembered: boolean): Promise<void> {
+    const { store, peer } = this.#link
+    for (const key of pulled) {
+      const note = await readNote(store, this.#noteName(key))
+      const epoch = note && (unpack(note) as string)
+      const isSameLeader = epoch !== undefined && (isRemembered || isPeerEpoch(peer, epoch))
+      const isMirrored = isSameLeader || (await this.#isEmpty(key))
+      if (epoch !== (isMirrored ? peer.epoch : undefined)) await this.#save(key, isMirrored)
+      ;(isMirrored ? this.#mirrored : this.due).add(key)
+    }
+  }
+
+  /** True if this node is known to have no entry under the key. A store on Redis leaves that to the repair. */
+  async #isEmpty(key: string): Promise<boolean> {
+    const { pages } = this.#link.store
+    for await (const entries of pages?.stream(key) ?? []) if (entries.length > 0) return false
+    return pages !== undefined
+  }
+
+  /** Runs a repair of a whole key or of a part, and takes note of what it has found of a pulled one. */
+  async during(key: string, isWhole: boolean, repair: () => Promise<void>): Promise<void> {
+    if (!this.#link.sharing.follows(key)) return repair()
+    const found = {
+      key,
+      count: 0,
+      paths: new Set<string>(),
+      streamed: new Set<string>(),
+      isInconclusive: false,
+    }
+    this.#comparison = found
+    await repair()
+    const isMirrored = !found.isInconclusive && found.count === 0
+    const wasMirrored = this.#mirrored.has(key)
+    if (isMirrored !== wasMirrored && (isWhole || wasMirrored)) await this.#save(key, isMirrored)
+    this.#comparison = undefined
+    if (!isWhole) return
+    this.#surplus.delete(key)
+    this.due.delete(key)
+    if (found.count === 0) return
+    this.#surplus.set(key, found)
+    this.#forget([...found.streamed])
+  }
+
+  /**
+   * Deletes or counts those of a repair's local entries that the leader lacks.
+   * @param lacking their path hashes; undefined if the leader can't tell
+   */
+  async compared(
+    local: readonly HashedEntry[],
+    lacking: readonly string[] | undefined,
+  ): Promise<void> {
+    const found = this.#comparison!
+    if (lacking === undefined) return void (found.isInconclusive = true)
+    const hashes = new Set(lacking)
+    const surplus = local
+      .filter(
+        ({ hash, entry }) =>
+          hashes.has(hash) && entry.data !== null && !found.streamed.has(entry.path),
+      )
+      .map(({ entry }) => entry)
+    if (this.#mirrored.has(found.key)) {
+      // One write each, since all of them together may be too large for one atomic step.
+      await Promise.all(surplus.map((entry) => this.#link.store.write([removalOf(entry)])))
+      return
+    }
+    found.count += surplus.length
+    for (const { path } of surplus) if (found.paths.size < MAX_REMEMBERED) found.paths.add(path)
+  }
+
+  /** Takes note of entries that the leader's stream brings. Returns true if that makes a key {@link due}. */
+  streamed(entries: readonly Entry[]): boolean {
+    const found = this.#comparison
+    if (found === undefined && this.#surplus.size === 0) return false
+    const paths = entries.map(({ path }) => path)
+    for (const path of paths) if (found && matches(found.key, path)) found.streamed.add(path)
+    return this.#forget(paths)
+  }
+
+  #forget(arrived: readonly string[]): boolean {
+    const before = this.due.size
+    for (const [key, surplus] of this.#surplus) {
+      for (const path of arrived) if (surplus.paths.delete(path)) surplus.count--
+      if (surplus.paths.size > 0) continue
+      this.#surplus.delete(key)
+      this.due.add(key)
+    }
+    return this.due.size > before
+  }
+
+  async #save(key: string, isMirrored: boolean): Promise<void> {
+    const { store, peer } = this.#link
+    await store.saveNotes([
+      { name: this.#noteName(key), ...(isMirrored && { value: pack(peer.epoch) }) },
+    ])
+    if (isMirrored) this.#mirrored.add(key)
+    else this.#mirrored.delete(key)
+  }
+
+  #noteName(key: string): string {
+    return `mirror/${this.#link.env.hash(key).slice(0, 32)}`
+  }
+}
+
+/** Deletes exactly this version. The tombstone takes its time, so that any later write of the leader wins. */
+function removalOf(version: Entry): Write {
+  const isThere = (held: Entry | undefined) =>
+    held !== undefined && stampOf(held) === stampOf(version)
+  return {
+    path: version.path,
+    inferred: true,
+    decide: (held) => (isThere(held) ? null : undefined),
+  }
+}
