@@ -1,23 +1,33 @@
 import { cpSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { connect } from '../../src/client.ts'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { type Call, type Data, outcomesOf, type State, type Write } from './model.ts'
 
 // An office, two shops and a back room write one after another, linked or not. Once they are linked again, each must
-// show what the model makes of the same writes in one place.
+// show what the model makes of the same writes in one place. Old tills sell `crates`, which a filter takes off `left`.
+// Exports are carried from node to node, and a tablet wanders among them.
 
 const PATH = 'stock/shirt'
 const SEED = Number(process.env['MODEL_SEED'] ?? 1)
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 1)
+
+function write(_path: string, data: unknown) {
+  const { crates = 0, ...rest } = data as { crates?: number; left: number }
+  return { ...rest, left: rest.left + crates }
+}
 
 class Machine {
   readonly id: string
   create: typeof createServer
   data = scratchDir()
   server!: Server
+  /** True once it has lost its disk. A device follows a node that has gone back. */
+  hasGoneBack = false
 
   constructor(id: string, create = createServer) {
     this.id = id
@@ -37,6 +47,7 @@ class Machine {
       data,
       port: 0,
       merge: this.isNew ? [] : [PATH],
+      filters: this.isNew ? { [PATH]: { write } } : {},
       ...options,
     })
     await this.server.listen()
@@ -47,6 +58,7 @@ const steps = fc.array(
   fc.record({
     kind: fc.constantFrom(
       ...'sale sale sale sale sale size size till till again key retry price check'.split(' '),
+      ...'crates crates carry tablet tablet'.split(' '),
     ),
     at: fc.nat(3),
     n: fc.integer({ min: 1, max: 99 }),
@@ -59,6 +71,7 @@ class Fleet {
   readonly #machines: readonly Machine[]
   readonly #sales: ((at: Machine) => Promise<unknown>)[] = []
   readonly #keyed: ((at: Machine) => Promise<unknown>)[] = []
+  readonly #tablet = scratchDir()
   #model: State = new Map()
 
   constructor(machines: readonly Machine[]) {
@@ -81,8 +94,13 @@ class Fleet {
         await this.write(at, 'patch', { sizes: { [`s${n % 3}`]: n } })
       else if (kind === 'key' && isAllNew) await this.#sellWithKey(at, n)
       else if (kind === 'retry') await this.#keyed[n % this.#keyed.length]?.(at)
-      else if (kind === 'till') {
-        const deliver = await this.#sellOffline(n)
+      else if (kind === 'carry' && isAllNew) await carry(this.#machines[n % 4]!, at)
+      else if (kind === 'tablet' && isAllNew && !at.hasGoneBack) await this.#visit(at, n)
+      else if (kind === 'crates' && isAllNew && n % 2 === 0) {
+        await this.#note({ op: 'add', path: PATH, data: { left: -n } })
+        await at.server.state.add(PATH, { crates: -n })
+      } else if (kind === 'till' || (kind === 'crates' && isAllNew)) {
+        const deliver = await this.#sellOffline(n, kind === 'till' ? 'left' : 'crates')
         deliveries.push(() => deliver(at))
       } else if (kind === 'again' && office.isNew && this.#sales.length > 0) {
         const deliver = this.#sales.at(-1 - (n % Math.min(3, this.#sales.length)))!
@@ -105,6 +123,28 @@ class Fleet {
       await server.state.batch(Array<typeof sale>(100).fill(sale))
   }
 
+  /** The tablet changes to a node. It must show all that it has written elsewhere, and then writes more. */
+  async #visit({ server }: Machine, n: number): Promise<void> {
+    const options = { WebSocket, offline: 'tablet', directory: this.#tablet, keep: ['stock/*'] }
+    // A client with several addresses expects to change nodes. Both lead to this one, however slowly it answers.
+    const tablet = connect([server.url, server.url.replace('127.0.0.1', 'localhost')], options)
+    try {
+      await tablet.sync.caughtUp()
+      const own = (data: unknown) => [(data as Data)['visits'], (data as Data)['note']]
+      expect(own((await tablet.get(PATH))!.data)).toEqual(own(this.#model.get(PATH)!.data))
+      for (const [op, data] of [
+        ['add', { visits: 1 }],
+        ['patch', { note: n }],
+      ] as const) {
+        await this.#note({ op, path: PATH, data })
+        await tablet[op](PATH, data)
+      }
+      await tablet.sync.caughtUp()
+    } finally {
+      await tablet.close()
+    }
+  }
+
   async #sellWithKey(at: Machine, n: number): Promise<void> {
     await this.#note({ op: 'add', path: PATH, data: { left: -n } })
     const headers = {
@@ -118,10 +158,10 @@ class Fleet {
     await this.#keyed.at(-1)!(at)
   }
 
-  async #sellOffline(n: number) {
+  async #sellOffline(n: number, name: string) {
     const stamp = await this.#note({ op: 'add', path: PATH, data: { left: -n } })
     const till = `${this.#sales.length}`.padStart(32, '0')
-    const sale = { kind: 'add', path: PATH, data: `{"left":${-n}}`, stamp } as const
+    const sale = { kind: 'add', path: PATH, data: `{"${name}":${-n}}`, stamp } as const
     this.#sales.push(({ server }) => server.state.text.deliver(till, [sale]))
     return this.#sales.at(-1)!
   }
@@ -149,8 +189,14 @@ class Fleet {
   }
 }
 
-async function open(old?: 'office' | 'south') {
-  const { createServer: released } = await releasedBuild('af1b43ed')
+async function carry(from: Machine, to: Machine): Promise<void> {
+  const body = await (await fetch(`${from.server.url}/_skerry/export?members=true`)).text()
+  const imported = await fetch(`${to.server.url}/_skerry/import`, { method: 'POST', body })
+  expect(await imported.json()).not.toHaveProperty('skipped')
+}
+
+async function open(old?: 'office' | 'south', commit: 'af1b43ed' | 'd35538e8' = 'af1b43ed') {
+  const { createServer: released } = await releasedBuild(commit)
   const machines = ['office', 'north', 'south', 'back-room'].map(
     (id) => new Machine(id, id === old ? released : createServer),
   )
@@ -191,6 +237,7 @@ test.each(seeds)(
     await fleet.trade(days.pop()!)
     await fleet.agrees('while linked')
     south.data = scratchDir()
+    south.hasGoneBack = true
     await day('after an import', async () => {
       const imported = await fetch(`${south.server.url}/_skerry/import`, { method: 'POST', body })
       expect(imported.status).toBe(200)
@@ -200,12 +247,14 @@ test.each(seeds)(
   },
 )
 
-test.each(seeds)(
-  'additions add up through an office of af1b43ed, seed %i',
+test.each(
+  seeds.flatMap((seed) => (['af1b43ed', 'd35538e8'] as const).map((at) => [at, seed] as const)),
+)(
+  'additions add up through an office of %s, seed %i',
   { timeout: 300_000 },
-  async (seed) => {
+  async (commit, seed) => {
     const [first, second] = fc.sample(steps, { seed, numRuns: 2, unbiased: true })
-    const { fleet, link, cut } = await open('office')
+    const { fleet, link, cut } = await open('office', commit)
     await fleet.trade(first!)
     await fleet.agrees('while linked')
     await cut()

@@ -6,9 +6,10 @@ import type { Hello } from '../connection.ts'
 import { stampOf } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
 import { after } from '../platform.ts'
+import { notedAt, ownMember, unknownAt } from './own-writes.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
-import { deletion, rankOf, type Version, versionIn } from './version.ts'
+import { deletion, type OwnWrite, rankOf, type Version, versionIn } from './version.ts'
 
 /** The most paths that are checked at a time. */
 const MAX_CHECKS = 100
@@ -40,8 +41,8 @@ interface News {
   readonly taken?: () => void
 }
 
-/** A node's answer to {@link checkOf}, and the version that the device had when it asked. */
-type Check = readonly [path: string, json: string, before: Version | undefined]
+/** A node's answer to {@link checkOf}, the version that the device had when it asked, and the writes that it asked about. */
+type Check = readonly [path: string, json: string, before: Version | undefined, own?: OwnWrite[]]
 
 /**
  * Puts what a node says during one connection into the table. A newer version simply counts. An older or a missing
@@ -114,14 +115,15 @@ export class Intake {
     for (const version of versions) {
       const held = table.get(version.path)
       const lead = held === version ? 0n : rankOf(version) - rankOf(held)
-      if (lead < 0n ? !this.#ahead.has(version.path) : lead > 0n && needsDigits?.(version))
-        doubted.add(version.path)
+      const isUnclear = lead > 0n && (this.#mayLackOwn(version) || needsDigits?.(version))
+      if (lead < 0n ? !this.#ahead.has(version.path) : isUnclear) doubted.add(version.path)
     }
     const checks = doubted.size > 0 ? await this.#ask([...doubted]) : []
     this.#assertOpen()
     const absent = new Set(missing)
     for (const check of checks) this.#settle(check, absent.has(check[0]))
-    for (const version of [...versions, ...deletions]) this.#offer(version, !!needsDigits)
+    for (const version of [...versions, ...deletions])
+      if (!this.#mayLackOwn(version)) this.#offer(version, !!needsDigits)
     taken?.()
     this.#user.changed()
   }
@@ -136,8 +138,13 @@ export class Intake {
     const held = this.#table.get(path)
     const version = this.#versionIn(path, membersIn(json === 'null' ? '{}' : json))
     const isOlder = rankOf(version) < rankOf(held) && (version.data ?? held!.data) !== null
-    if (isOlder) await this.check([path])
+    if (isOlder || this.#mayLackOwn(version)) await this.check([path])
     else this.#takeChecks([[path, json, undefined]])
+  }
+
+  /** True if another node has confirmed a write of this device, which this one's version is not known to have. */
+  #mayLackOwn({ path, data }: Version): boolean {
+    return data !== null && unknownAt(this.hello.node, this.#table.get(path)).length > 0
   }
 
   #versionIn(path: string, members: ReadonlyMap<string, string>): Version {
@@ -157,7 +164,9 @@ export class Intake {
     const check = async (path: string): Promise<Check> => {
       this.#assertOpen()
       const before = this.#table.get(path)
-      return [path, await this.#user.ask(checkOf(path)).catch(asHidden), before]
+      const own = unknownAt(this.hello.node, before)
+      const json = await this.#user.ask(checkOf(path) + ownMember(path, own)).catch(asHidden)
+      return [path, json, before, own]
     }
     for (let at = 0; at < paths.length; at += MAX_CHECKS) {
       const some = paths.slice(at, at + MAX_CHECKS)
@@ -166,13 +175,17 @@ export class Intake {
     return checks
   }
 
-  #settle([path, json, before]: Check, isMissing: boolean): void {
+  #settle([path, json, before, own = []]: Check, isMissing: boolean): void {
     const { node } = this.hello
     const held = this.#table.get(path)
     const members = membersIn(json === 'null' ? '{}' : json)
     let version = this.#versionIn(path, members)
     if (members.has('listFiltered') && (isMissing || !held?.data || held.isUnlisted))
       version = { isUnlisted: true, ...version }
+    if (held?.own && own.length > 0 && version.data !== null) {
+      held.own = notedAt(node, held, own, JSON.parse(members.get('lacks') ?? '[]') as number[])
+      if (members.has('lacks')) version = { ...version, data: members.get('withOwn') ?? null }
+    }
     if (held === undefined || rankOf(version) >= rankOf(held)) return this.#offer(version, false)
     // News that came meanwhile are later than this answer.
     if (held !== before) return
@@ -204,7 +217,7 @@ export class Intake {
     if (held === version || rankOf(version) < rankOf(held)) return
     this.#user.observe(stampOf(version))
     if (held && isSame(held, version, isRounded)) held.atMs = version.atMs
-    else this.#table.set(path, version)
+    else this.#table.set(path, held?.own ? Object.assign(version, { own: held.own }) : version)
     if (this.#ahead.delete(path)) this.#user.arrived(path)
   }
 

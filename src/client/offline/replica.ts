@@ -14,6 +14,7 @@ import { Eviction } from './eviction.ts'
 import { Intake, type IntakeUser } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
 import { Overlay, type ShownWrite, written } from './overlay.ts'
+import { ownAfter } from './own-writes.ts'
 import { partsOf } from './parts.ts'
 import { Selector } from './selector.ts'
 import type { Storage } from './storage.ts'
@@ -175,10 +176,13 @@ export class Replica {
     const guessed: string[] = []
     for (const write of writes.flatMap(partsOf)) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
-        const version = written(table.get(path), { ...write, path }, this.#intake?.hello.node ?? '')
-        if (version === undefined) continue
-        table.set(path, version)
-        if (version.data !== null && this.#isLive(path)) guessed.push(path)
+        const [held, node] = [table.get(path), this.#intake?.hello.node ?? '']
+        const version = written(held, { ...write, path }, node)
+        const own = this.#user.roams ? ownAfter(held, write, node) : undefined
+        if (version === undefined && own === held?.own) continue
+        // Keep the object if the node's version has come first, so that no watch is called again.
+        table.set(path, own ? Object.assign(version ?? held!, { own }) : (version ?? held))
+        if (version?.data && this.#isLive(path)) guessed.push(path)
       }
     }
     this.#store.schedule(writes)

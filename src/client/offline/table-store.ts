@@ -20,7 +20,7 @@ const coverageKey = (target: string): string => `\nlist ${target}`
 /** Names one of 1,024 rows. IndexedDB takes far longer for many small rows than for a few large ones. */
 const blockKey = (path: string): string => `\nblock ${hashOfPath(path) >>> 20}`
 
-type Line = [...Packed, node: string, atMs: number, isUnlisted?: 1]
+type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
 
 interface Head {
   /** Changes whenever versions are forgotten. A tab that finds another generation saves all that it has. */
@@ -157,6 +157,8 @@ export class TableStore {
     for (const version of lines.map(versionOf)) {
       const { path } = version
       const held = table.get(path)
+      // Only the tab that has delivered a write knows of it.
+      if (held && version.own && rankOf(version) <= rankOf(held)) held.own = version.own
       if (held ? rankOf(version) > rankOf(held) : areCovered([path], table.rights))
         table.set(path, version)
     }
@@ -221,11 +223,13 @@ async function writeBlock(copies: Table, key: string, changes: Unsaved[]): Promi
 
 function lineOf(version: Version): Line {
   const line: Line = [...packed(version), version.node, version.atMs]
-  if (version.isUnlisted) line[6] = 1
+  if (version.isUnlisted || version.own) line[6] = version.isUnlisted ? 1 : 0
+  if (version.own) line[7] = version.own
   return line
 }
 
 function versionOf(line: Line): Version {
   const version = unpacked(line, line[4], line[5])
+  if (line[7]) version.own = line[7]
   return line[6] ? Object.assign(version, { isUnlisted: true }) : version
 }

@@ -3,6 +3,9 @@ import { lastSegment } from '../../core/path.ts'
 import type { Value } from '../../core/value.ts'
 import { type Entry, stampOf } from '../entry.ts'
 
+/** A confirmed write of this device, and the last node that was known to have it. */
+export type OwnWrite = readonly [kind: string, stamp: string, data: string, node: string]
+
 /** What a device knows of a path: its data as JSON text, or null if it is deleted. */
 export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
   /** The id of the node that told of this version; empty if that is unknown. */
@@ -11,6 +14,8 @@ export interface Version extends Visible, Pick<Entry, 'pending' | 'refused'> {
   atMs: number
   /** True if a node's `readList` filter keeps the entry out of lists. */
   readonly isUnlisted?: boolean
+  /** The last writes of this device that `data` includes, oldest first. */
+  own?: readonly OwnWrite[] | undefined
 }
 
 /** Orders the versions of a path: by their stamps, and a delete after a write with the same stamp. */

@@ -13,6 +13,7 @@ export {
   type Edit,
   MAX_MEMBER_DEPTH,
 } from './rule/addition.ts'
+export { Preview } from './preview.ts'
 export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
 
 // Keep counts exact: recount after a late stocktake, and find retries.

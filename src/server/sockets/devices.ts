@@ -2,10 +2,16 @@ import { type Entry, entryJson, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { DEPTH, MAX_QUESTIONS, type Question } from '../../core/hash-tree.ts'
 import { matches } from '../../core/path.ts'
+import { TimeSlice } from '../../core/time-slice.ts'
 import type { State } from '../../state/state.ts'
+import { readDelivery } from '../../state/writes/client-write.ts'
+import { previewed } from '../../state/writes/preview.ts'
 import type { Store } from '../../store/store.ts'
+import type { Principal } from '../access/access.ts'
 
 // The requests by which a device keeps its copy of the data right.
+
+const MAX_OWN_WRITES = 100
 
 const BRANCH = new RegExp(`^[0-7]{0,${DEPTH}}$`)
 
@@ -25,20 +31,54 @@ function isQuestion(given: unknown): given is Question {
   return typeof branch === 'string' && BRANCH.test(branch) && Number.isSafeInteger(count)
 }
 
+interface Asker {
+  readonly state: State
+  readonly store: Store
+  readonly principal: Principal
+}
+
+/**
+ * Tells a device which of its writes, confirmed by another node, the entry lacks, and what it will show with them.
+ * @returns members of a JSON object, each with a comma after it
+ * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
+ */
+async function ownJson(
+  { state, store, principal }: Asker,
+  shown: Entry,
+  own: string,
+): Promise<string> {
+  const { path } = shown
+  const { env, rules } = state.parts
+  // Made-up writes would tell how a count has changed. One who may write can learn that by real ones too.
+  if (own === '' || !principal.may('write', path) || !rules.isOpen(path, 'write')) return ''
+  const writes = readDelivery(own).flat()
+  if (writes.length > MAX_OWN_WRITES || writes.some(({ data }) => data === '')) {
+    throw skerryError('LIVE_MESSAGE_INVALID', `get takes up to ${MAX_OWN_WRITES} writes with data`)
+  }
+  const stored = rules.reader(path) ? await store.read(path) : shown
+  if (stored === undefined || writes.length === 0) return ''
+  const { lacks, data } = (await previewed(stored, shown.data!, writes, new TimeSlice(env))) ?? {}
+  if (lacks === undefined) return ''
+  return `"lacks":[${lacks.join()}],${data === null ? '' : `"withOwn":${data},`}`
+}
+
 /**
  * Answers a device's `get`. For a missing entry, the stamps of its tombstone and of the newest purged tombstone tell
  * the device whether its version was deleted, or has not reached this node yet.
  * @param entry what a reader sees at the path
+ * @param own the `data` of the request
  */
 export async function checkedJson(
-  { state, store }: { readonly state: State; readonly store: Store },
+  asker: Asker,
   path: string,
   entry: Entry | undefined,
+  own: string,
 ): Promise<string> {
+  const { state, store } = asker
   const filter = state.parts.rules.reader(path)
   if (entry !== undefined) {
-    const json = entryJson(entry)
-    return filter?.isListed(entry) ? `{"listFiltered":true,${json.slice(1)}` : json
+    const listed = filter?.isListed(entry) ? '"listFiltered":true,' : ''
+    return `{${listed}${await ownJson(asker, entry, own)}${entryJson(entry).slice(1)}`
   }
   // Stamps would reveal the entries that a read filter hides.
   if (filter !== undefined) return 'null'

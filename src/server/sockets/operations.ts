@@ -165,7 +165,7 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       const { capacity, connection, room } = performer
       const queue = readQueue(connection.caller, state, path)
       const entry = await capacity.entry(queue, () => state.read(path), room)
-      if (request.version !== undefined) return checkedJson(performer, path, entry)
+      if (request.version !== undefined) return checkedJson(performer, path, entry, request.data)
       return entry === undefined ? 'null' : entryJson(entry)
     }
     case 'compare': {

@@ -1,0 +1,46 @@
+import type { PendingWrite } from '../writes.ts'
+import type { OwnWrite, Version } from './version.ts'
+
+// Nodes merge an entry member by member, so a version with a later stamp may lack a write that another node has
+// confirmed. A device with several nodes therefore remembers its last writes of each entry, and has the next node put
+// them on top until they have arrived there.
+
+const MAX_WRITES = 100
+const MAX_CHARACTERS = 32 * 1024
+const MAX_AGE_MS = 30 * 86_400_000
+
+/** Returns the writes to remember of an entry, after `node` has confirmed one more. */
+export function ownAfter(held: Version | undefined, write: PendingWrite, node: string) {
+  const { kind, stamp, data } = write
+  // No other node has changes of an entry without the write that has created it.
+  if (held === undefined || (held.created === stamp && !held.own)) return undefined
+  const before = held.own ?? []
+  if (before.some((each) => BigInt(each[1]) >= stamp)) return held.own
+  const own: OwnWrite = [kind, `${stamp}`, JSON.stringify(data ?? null), node]
+  const all = kind === 'set' || kind === 'delete' ? [own] : [...before, own].slice(-MAX_WRITES)
+  let room = MAX_CHARACTERS
+  return all.slice(all.findLastIndex((each) => (room -= each[2].length) < 0) + 1)
+}
+
+/** Lists the remembered writes that a node is not known to have. */
+export function unknownAt(node: string, held: Version | undefined): OwnWrite[] {
+  const isRecent = (stamp: string) => Date.now() - Number(stamp) / 1e6 < MAX_AGE_MS
+  return held?.own?.filter((each) => each[3] !== node && isRecent(each[1])) ?? []
+}
+
+/** Formats writes as the member `data` of a `get`; empty if there are none. */
+export function ownMember(path: string, writes: readonly OwnWrite[]): string {
+  const texts = writes.map(
+    ([kind, stamp, data]) =>
+      `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)},"data":${data}}`,
+  )
+  return writes.length === 0 ? '' : `,"data":[${texts.join()}]`
+}
+
+/** Notes that a node has the writes that it was asked about, apart from those at the places `lacks`. */
+export function notedAt(node: string, held: Version, asked: readonly OwnWrite[], lacks: number[]) {
+  const arrived = new Set(asked.flatMap((each, at) => (lacks.includes(at) ? [] : each[1])))
+  return held.own?.map((each): OwnWrite =>
+    arrived.has(each[1]) ? [each[0], each[1], each[2], node] : each,
+  )
+}

@@ -1,0 +1,66 @@
+import type { Entry } from '../entry.ts'
+import { applyPaged, joinPaged, type Version } from './encoding/paged.ts'
+import { idRangesIn, rowsAt, startsOf } from './encoding/pages.ts'
+import { versionIn } from './entries.ts'
+import type { Edit } from './rule/addition.ts'
+import { changesOf, countStanding } from './rule/changes.ts'
+import { FIRST_ROW_SLOT, type IdRange } from './rule/ledger.ts'
+import { forgottenBefore } from './rule/removals.ts'
+
+/** A row is accepted after its stamp, or earlier by as much as clocks may differ. An hour is ample for that. */
+const DRIFT_NS = 3_600_000_000_000n
+
+const DEVICE = { origin: 'device' }
+
+/** An entry as it will be once some writes of an offline client have arrived from another node. Nothing is stored. */
+export class Preview {
+  #version: Version
+  /** The stamps of the writes that the entry has. Those of a client are unique enough to tell its writes. */
+  readonly #stamps = new Set<bigint>()
+  readonly #folded: readonly IdRange[]
+  readonly #forgottenBefore: bigint
+
+  /** @param since the stamp of the oldest write that will be tried */
+  constructor(entry: Entry, since: bigint) {
+    const { members, pages } = (this.#version = versionIn(entry))
+    for (const { assignment } of members.values())
+      if (assignment) this.#stamps.add(assignment.stamp)
+    for (const start of startsOf(pages).slice(1).reverse()) {
+      const rows = rowsAt(pages, start)
+      for (const { stamp } of rows) this.#stamps.add(stamp)
+      if (rows[0]!.serial < since - DRIFT_NS) break
+    }
+    this.#folded = idRangesIn(pages).filter(({ sender }) => !sender.startsWith(' '))
+    this.#forgottenBefore = forgottenBefore(this.#version)
+  }
+
+  get data(): string | null {
+    const { whole, object } = this.#version
+    return whole.instead === undefined ? object : whole.instead
+  }
+
+  /** Tries a `set`, or a delete for null. Returns false if the entry has it, or a later one. */
+  replace(stamp: bigint, data: string | null): boolean {
+    if (this.#version.whole.stamp >= stamp) return false
+    const whole = versionIn({ path: '', created: stamp, updated: 0n, ...DEVICE, data })
+    this.#version = joinPaged(this.#version, whole)
+    return true
+  }
+
+  /**
+   * Tries a patch or an addition. Returns false if the entry has it, may have folded it, or has overruled it.
+   * @param patched applies the write to an object
+   */
+  edit(stamp: bigint, edit: Edit, patched: (object: string) => string): boolean {
+    const version = this.#version
+    if (stamp <= version.whole.stamp || stamp < this.#forgottenBefore) return false
+    if (this.#stamps.has(stamp) || version.whole.instead !== undefined) return false
+    const changes = changesOf(version, patched(version.object), edit)
+    const mayBeFolded = this.#folded.some(({ first, last }) => first <= stamp && stamp <= last)
+    if (changes.added.length > 0 && mayBeFolded) return false
+    const source = `${DEVICE.origin} ${FIRST_ROW_SLOT}`
+    const editor = { stamp, author: DEVICE, source, serial: stamp, id: 0n }
+    this.#version = applyPaged(version, changes, editor)
+    return countStanding(this.#version, changes, editor) > 0
+  }
+}
