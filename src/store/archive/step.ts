@@ -66,7 +66,11 @@ export class Step {
 
   #keep({ path, entry, kind, by, offered }: HistoryChange & { does: 'keep' }): void {
     const index = this.#index(path)
-    if (kind === 'superseded' && this.#isAmidAdditions(index, entry, by)) return
+    if (kind === 'superseded' && this.#isAmidAdditions(index, entry, by)) {
+      const trimmed = this.#trimmed(path, index)
+      if (trimmed.first !== index.first) this.#set(path, trimmed)
+      return
+    }
     const before = offered ? withSeen(index.seen, by) : index.seen
     if (offered && wasSeen(before, entry)) return
     const seen = withSeen(withSeen(before, entry), by)
