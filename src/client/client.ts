@@ -21,6 +21,7 @@ import { after } from './platform.ts'
 import { Offline } from './offline/offline.ts'
 import { Requests } from './requests.ts'
 import { delivered, nextChange, type SyncState, SyncStatus } from './status.ts'
+import { type Credentials, type SignedIn, signInAtAll } from './sign-in.ts'
 import { SharedWatch } from './shared-watch.ts'
 import {
   assertText,
@@ -41,6 +42,7 @@ export class Client {
   readonly sync: SyncStatus
   readonly files: ClientFiles
   readonly #connection: Connection
+  readonly #urls: readonly string[]
   readonly #requests: Requests
   readonly #watches = new Map<string, SharedWatch>()
   readonly #watchesById = new Map<number, SharedWatch>()
@@ -55,6 +57,7 @@ export class Client {
   /** Creates a client. Applications call {@link connect} instead. */
   constructor(url: Addresses, options: ClientOptions) {
     const resolved = resolveClientOptions(url, options)
+    this.#urls = resolved.urls
     this.sync = new SyncStatus(
       async (what, pattern, only) =>
         what === 'catchUp' ? this.#catchUp() : this.#offline?.decide(what, pattern, only),
@@ -108,6 +111,21 @@ export class Client {
       refused: (reason) => this.#refused(reason),
       mayMove: () => this.#requests.areRepeatable,
     })
+  }
+
+  /**
+   * Signs a person in at each of the client's nodes, and goes on as that person in the place of the option `token`.
+   * Resolves, once the client has connected anew or failed to, to the token of the first node that gave one.
+   * @throws ClientError as {@link signIn} does; the client then stays as it was
+   */
+  async signIn(credentials: Credentials): Promise<SignedIn> {
+    this.#assertOpen()
+    const [signedIn, tokens] = await signInAtAll(this.#urls, credentials)
+    this.#assertOpen()
+    this.#connection.use(tokens)
+    while (!this.#closed && !this.sync.state.online && !this.sync.state.lastError)
+      await nextChange(this.sync)
+    return signedIn
   }
 
   /**

@@ -1,7 +1,7 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import { Joining, separated } from '../core/joined.ts'
 import { membersIn } from '../core/json.ts'
-import { CONNECT_TIMEOUT_MS, dial, type Dialed } from './dial.ts'
+import { CONNECT_TIMEOUT_MS, dial, type Dialed, type Tokens } from './dial.ts'
 import { clientError, ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
 import type { Endpoint } from './files/line.ts'
@@ -14,6 +14,7 @@ import {
   type SocketClass,
   type SocketLike,
 } from './platform.ts'
+import { httpUrlOf } from './url.ts'
 
 /** The time to wait for the app's access token. After that, the client opens the last user's offline storage. */
 const TOKEN_WAIT_MS = 2000
@@ -77,7 +78,7 @@ export interface ConnectionUser {
 export interface Target {
   /** The URLs of the nodes' live sockets, the preferred one first: `ws://…/_skerry/live`. */
   readonly urls: readonly string[]
-  readonly token: (() => string | Promise<string>) | undefined
+  readonly tokens: () => Tokens | Promise<Tokens>
   readonly WebSocket: SocketClass
 }
 
@@ -86,7 +87,7 @@ export class Connection {
   /** The HTTP address of the node, while there is a connection. */
   endpoint: Endpoint | undefined
   #ended: AbortController | undefined
-  readonly #target: Target
+  #target: Target
   readonly #user: ConnectionUser
   readonly #unwatchPage: () => void
   #socket: SocketLike | undefined
@@ -130,6 +131,20 @@ export class Connection {
     if (this.#socket) this.#reconnectLater()
   }
 
+  /** Connects anew with these tokens, in the place of those of the options. */
+  use(tokens: Tokens): void {
+    this.#joiner?.flush()
+    this.#target = { ...this.#target, tokens: () => tokens }
+    this.#refusal = undefined
+    this.#dialing = false
+    this.#retries = 0
+    this.#drop()
+    this.#user.lost(undefined)
+    // At once, so that no later write gets into the outbox of the person before.
+    this.#user.identified(tokens(this.#target.urls[0]!))
+    void this.#dial()
+  }
+
   close(): void {
     this.#joiner?.flush()
     this.#closed = true
@@ -140,19 +155,23 @@ export class Connection {
   async #dial(): Promise<void> {
     if (this.#dialing) return
     this.#dialing = true
+    const target = this.#target
     this.#cancelTimer()
     // Reads from local storage must not wait for a slow token.
     const cancel = after(TOKEN_WAIT_MS, () => this.#user.identified(undefined))
     try {
-      const token = await this.#target.token?.()
-      this.#user.identified(token ?? '')
+      const tokens = await target.tokens()
+      // Somebody may have signed in meanwhile.
+      if (target !== this.#target) return
+      this.#user.identified(tokens(target.urls[0]!) ?? '')
       if (this.#closed || this.#frozen || this.#socket || this.#cancelDial) return
-      this.#cancelDial = dial(this.#target, token, (dialed) => {
-        if (dialed) return this.#use(dialed, token)
-        void this.#checkToken(token)
+      this.#cancelDial = dial(target, tokens, (dialed) => {
+        if (dialed) return this.#use(dialed, tokens)
+        void this.#checkTokens(tokens)
         this.#reconnectLater()
       })
     } catch {
+      if (target !== this.#target) return
       // The token callback failed: retry later.
       this.#user.identified(undefined)
       this.#reconnectLater()
@@ -162,14 +181,14 @@ export class Connection {
     }
   }
 
-  #use({ socket, url, greeting }: Dialed, token: string | undefined): void {
+  #use({ socket, url, greeting }: Dialed, tokens: Tokens): void {
     const members = membersIn(greeting.slice(2))
     const hello = JSON.parse(members.get('hello')!) as Omit<Hello, 'time'>
     this.#socket = socket
     this.#ended = new AbortController()
     this.endpoint = {
-      url: url.replace(/^ws(.*)\/_skerry\/live$/, 'http$1'),
-      token,
+      url: httpUrlOf(url),
+      token: tokens(url),
       signal: this.#ended.signal,
     }
     this.#joiner = hello.joins ? new Joining((text) => socket.send(text)) : undefined
@@ -178,20 +197,20 @@ export class Connection {
     this.#listen(socket)
     this.#resetIdleTimer()
     const { urls } = this.#target
-    if (url !== urls[0]) this.#returnLater(urls.slice(0, urls.indexOf(url)), token)
+    if (url !== urls[0]) this.#returnLater(urls.slice(0, urls.indexOf(url)), tokens)
     // A browser shows nothing of a message before its end, so a long one would look like a dead line.
     if (hello.pieces) socket.send('{"id":0,"op":"ping","path":"pieces"}')
     this.#user.opened({ ...hello, time: BigInt(members.get('time')!) })
   }
 
-  #returnLater(urls: readonly string[], token: string | undefined): void {
+  #returnLater(urls: readonly string[], tokens: Tokens): void {
     this.#cancelDial = after(RETURN_MS, () => {
-      this.#cancelDial = dial({ ...this.#target, urls }, token, (dialed) => {
+      this.#cancelDial = dial({ ...this.#target, urls }, tokens, (dialed) => {
         if (dialed && this.#user.mayMove()) {
           this.#drop()
           this.#user.lost(undefined)
-          if (!this.#closed) return this.#use(dialed, token)
-        } else this.#returnLater(urls, token)
+          if (!this.#closed) return this.#use(dialed, tokens)
+        } else this.#returnLater(urls, tokens)
         dialed?.socket.close()
       })
     })
@@ -231,12 +250,11 @@ export class Connection {
   }
 
   /** Checks over HTTP whether authentication failed, since WebSockets hide the reason of a refusal. */
-  async #checkToken(token: string | undefined): Promise<void> {
-    const headers: Record<string, string> =
-      token === undefined ? {} : { authorization: `Bearer ${token}` }
+  async #checkTokens(tokens: Tokens): Promise<void> {
+    const target = this.#target
     const ask = async (url: string) =>
       globals.fetch?.(url.replace('ws', 'http'), {
-        headers,
+        headers: tokens(url) === undefined ? {} : { authorization: `Bearer ${tokens(url)}` },
         signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS),
       })
     // A network failure is reported already.
@@ -245,7 +263,7 @@ export class Connection {
     )
     const refused = answers.find((answer) => answer?.status === 401)
     const refusal = refused && (await unauthenticated(refused))
-    if (this.#socket || this.#closed || !answers.some(Boolean)) return
+    if (this.#socket || this.#closed || target !== this.#target || !answers.some(Boolean)) return
     if (refusal?.message !== this.#refusal?.message) this.#refusal = refusal
     if (this.#refusal !== undefined) this.#user.refused(this.#refusal)
   }

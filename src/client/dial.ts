@@ -8,6 +8,9 @@ const HEAD_START_MS = 2000
 /** Size limit of an incoming message: the longest string that V8 supports. It overrides the 100 MiB limit of `ws`. */
 const MAX_MESSAGE_BYTES = 2 ** 29 - 24
 
+/** Returns the token for the node with this live socket. */
+export type Tokens = (url: string) => string | undefined
+
 export interface Dialed {
   readonly socket: SocketLike
   readonly url: string
@@ -21,7 +24,7 @@ export interface Dialed {
  */
 export function dial(
   { urls, WebSocket }: { readonly urls: readonly string[]; readonly WebSocket: SocketClass },
-  token: string | undefined,
+  tokens: Tokens,
   done: (dialed: Dialed | undefined) => void,
 ): () => void {
   const waiting = [...urls]
@@ -39,7 +42,7 @@ export function dial(
     cancelNext?.()
     const url = waiting.shift()
     if (url === undefined) return timeouts.size === 0 ? done(undefined) : undefined
-    const socket = open(WebSocket, url, token)
+    const socket = open(WebSocket, url, tokens(url))
     if (!socket || waiting.length > 0) cancelNext = after(socket ? HEAD_START_MS : 0, next)
     if (!socket) return
     const failed = (): void => {

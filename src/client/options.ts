@@ -2,13 +2,14 @@ import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import type { OpenEngine } from './offline/engine.ts'
 import { globals, type SocketClass } from './platform.ts'
+import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
 export type Addresses = string | readonly string[]
 
 export interface ClientOptions {
   /** A token, or a function that supplies one for each connection. Default none. */
-  readonly token?: string | (() => string | Promise<string>)
+  readonly token?: string | ((node: string) => string | Promise<string>)
   /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
   readonly WebSocket?: SocketClass
   /**
@@ -70,7 +71,7 @@ export function resolveClientOptions(
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
   return Object.freeze({
     urls,
-    token: typeof token === 'string' ? () => token : token,
+    tokens: tokensOf(token, [url].flat()),
     WebSocket,
     directory,
     device: options.device === true,
@@ -92,15 +93,12 @@ function offlineOptionsOf({ offline = false, keep, storage }: ClientOptions) {
   return { keep: [...(keep ?? [])], storage }
 }
 
-/** Makes the URL of the live socket from `http(s)://…`, `ws(s)://…` or `host:port`. */
-function liveUrl(address: string): string {
-  if (typeof address !== 'string')
-    throw clientError('CLIENT_OPTION_INVALID', 'url', 'it is no text')
-  const text = address.includes('://') ? address : `ws://${address}`
-  const parsed = URL.canParse(text) ? new URL(text) : undefined
-  const protocol = parsed && /^(https?|wss?):$/.test(parsed.protocol) ? parsed.protocol : undefined
-  if (parsed === undefined || protocol === undefined) {
-    throw clientError('CLIENT_OPTION_INVALID', 'url', 'use http(s)://host:port or host:port')
+/** Asks a `token` function once for each node if it takes the node, and otherwise once for all. */
+function tokensOf(token: ClientOptions['token'], addresses: readonly string[]): Target['tokens'] {
+  if (typeof token !== 'function') return () => () => token
+  return async () => {
+    const asked = token.length === 0 ? addresses.slice(0, 1) : addresses
+    const tokens = await Promise.all(asked.map(async (address) => token(address)))
+    return (url) => tokens[asked.map(liveUrl).indexOf(url)] ?? tokens[0]
   }
-  return `${protocol.replace('http', 'ws')}//${parsed.host}${parsed.pathname.replace(/\/$/, '')}/_skerry/live`
 }

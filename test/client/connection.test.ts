@@ -45,7 +45,7 @@ afterEach(() => {
 
 /** A connection that has failed so often that it waits for long before the next try, with that one under way. */
 async function discouraged(): Promise<Connection> {
-  const target = { urls: ['ws://127.0.0.1:1/_skerry/live'], token: undefined }
+  const target = { urls: ['ws://127.0.0.1:1/_skerry/live'], tokens: () => () => undefined }
   const ignore = (): void => undefined
   const user = {
     identified: ignore,

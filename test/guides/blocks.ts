@@ -43,6 +43,7 @@ export const RUN_ELSEWHERE = [
   ['docs/in-step.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],
+  ['docs/people.md', 'client.signIn', 'test/features/people/client.test.ts'],
   ['docs/operate/shops.md', '--config', 'test/repo/shops.test.ts'],
   ['docs/access.md', '--config website.json', 'test/repo/shops.test.ts'],
 ] as const
@@ -56,6 +57,11 @@ export const NOT_RUN = [
     'docs/start.md',
     'skerry new',
     'installs packages; test/starters/till.long.test.ts starts the till',
+  ],
+  [
+    'docs/start.md',
+    'skerry person',
+    'asks for a password; test/starters/till.long.test.ts adds one',
   ],
   ['docs/operate/deploy.md', 'systemctl', 'needs root and systemd'],
   ['docs/operate/deploy.md', 'docker compose', 'needs a Docker engine'],

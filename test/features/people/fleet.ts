@@ -25,7 +25,10 @@ export async function person(name: string, at?: string, role = 'cashier'): Promi
 
 /** The token with which the node `name` links. */
 export function linkToken(name: string, place?: string): TokenRecord {
-  const rights = [...ROLES['cashier']!, { verbs: ['admin' as const], paths: ['link'] }]
+  const rights: TokenRecord['rights'] = [
+    { verbs: ['read', 'write', 'delete'], paths: ['sales/*'] },
+    { verbs: ['admin'], paths: ['link'] },
+  ]
   return { name, token: tokenOf(name), nodes: [name], place, rights }
 }
 

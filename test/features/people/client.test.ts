@@ -1,0 +1,122 @@
+import { runInThisContext } from 'node:vm'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { type Client, type ClientOptions, connect, signIn } from '../../../src/client.ts'
+import { LinkProxy } from '../../../src/testing.ts'
+import { blocks } from '../../guides/blocks.ts'
+import { directory } from '../../server/directory.ts'
+import { runningNode } from '../../server/running.ts'
+import { machineEnv } from '../../../src/server/machine/env.ts'
+import { officeWith, passwordOf, person, tokenFileWith } from './fleet.ts'
+
+const people = [await person('ada'), await person('bob')]
+const as = (name: string) => ({ name, password: passwordOf(name) })
+
+function opened(url: string | string[], options: ClientOptions = {}): Client {
+  const client = connect(url, { WebSocket, ...options })
+  onTestFinished(async () => void (await client.close()))
+  return client
+}
+
+async function lineTo(url: string): Promise<LinkProxy> {
+  const line = await LinkProxy.open(url)
+  onTestFinished(() => line.close())
+  return line
+}
+
+test('the program of the manual signs in, and the client is then online as that person', async () => {
+  const { office } = await officeWith({ people })
+  const { code } = blocks.find((block) => block.code.includes('client.signIn'))!
+  const source = `async (connect, url, password) => { ${code}; return { client, token, expires } }`
+  const run = runInThisContext(source) as (...given: unknown[]) => Promise<{ client: Client }>
+  const folder = await directory()
+  const open = (url: string, options: object) => opened(url, { ...options, directory: folder })
+  const { client, ...signedIn } = await run(open, office.url, passwordOf('ada'))
+  expect(Object.values(signedIn)).toEqual([expect.any(String), expect.any(String)])
+  expect(client.sync.state).toMatchObject({ online: true, principal: 'ada', lastError: undefined })
+  expect(await client.set('notes/ada', 1)).toMatchObject({ outcome: 'written' })
+})
+
+test('a watch that was refused comes alive with the sign-in, and a wrong password changes nothing', async () => {
+  const { office } = await officeWith({ people })
+  await office.state.set('sales/1', 1)
+  const client = opened(office.url)
+  const watch = client.watch('sales/*')
+  await expect.poll(() => client.sync.state.lastError?.status).toBe(401)
+  await client.signIn(as('ada'))
+  await expect.poll(() => watch.value).toHaveLength(1)
+  await expect(client.signIn({ name: 'bob', password: 'wrong' })).rejects.toMatchObject({
+    code: 'SKERRY_SIGN_IN_REFUSED',
+    status: 401,
+  })
+  expect(client.sync.state).toMatchObject({ online: true, principal: 'ada' })
+})
+
+test.each([
+  ['refuses it', undefined],
+  ['takes it for a visitor', [{ verbs: ['read' as const], paths: ['news/*'] }]],
+])(
+  'a queued write outlives a token whose node %s, and another sign-in, and arrives under its own name',
+  async (_, anonymous) => {
+    let aheadNs = 0n
+    const env = { ...machineEnv, now: () => machineEnv.now() + aheadNs }
+    const options = { history: { '**': 1 }, maxClockDriftMs: 86_400_000 }
+    const { office } = await officeWith({ people, ...(anonymous && { anonymous }) }, options, env)
+    const line = await lineTo(office.url)
+    const client = opened(line.url, { offline: true, directory: await directory() })
+    await client.signIn(as('ada'))
+    line.cut()
+    await expect.poll(() => client.sync.state.online).toBe(false)
+    expect(await client.set('sales/1', 1)).toMatchObject({ outcome: 'pending' })
+    aheadNs = 13n * 3_600_000_000_000n
+    line.heal()
+    const { sync } = client
+    await expect.poll(() => sync.state.online || sync.state.lastError?.status === 401).toBe(true)
+    await client.signIn(as('bob'))
+    await client.set('sales/2', 2)
+    expect(await office.state.get('sales/1')).toBeNull()
+    await client.signIn(as('ada'))
+    await sync.caughtUp()
+    const authors = ['sales/1', 'sales/2'].map(
+      async (path) => (await office.state.history(path)).versions[0]?.by,
+    )
+    expect([await Promise.all(authors), sync.state.refused]).toEqual([['ada', 'bob'], []])
+  },
+)
+
+test('a client of several nodes shows each its own token, from signIn or from its function', async () => {
+  const { path: tokenFile } = await tokenFileWith({ people })
+  const nodes = await Promise.all(['one', 'two'].map((id) => runningNode({ id, tokenFile })))
+  const line = await lineTo(nodes[0]!.url)
+  const urls = [line.url, nodes[1]!.url]
+  const tokens: Record<string, string> = {}
+  for (const url of urls) tokens[url] = (await signIn(url, as('ada'))).token
+  const clients = [opened(urls), opened(urls, { token: (node) => tokens[node]! })]
+  await clients[0]!.signIn(as('ada'))
+  await expect.poll(() => clients.map(({ node }) => node)).toEqual(['one', 'one'])
+  line.cut()
+  await expect.poll(() => clients.map(({ node }) => node)).toEqual(['two', 'two'])
+  await expect(clients[0]!.signIn({ name: 'ada', password: 'wrong' })).rejects.toMatchObject({
+    status: 401,
+  })
+  await expect(signIn(line.url, as('ada'))).rejects.toMatchObject({
+    code: 'SKERRY_CLIENT_UNREACHED',
+  })
+})
+
+test('a token function that answers after a sign-in does not bring the person before back', async () => {
+  const { office } = await officeWith({ people })
+  const { token } = await signIn(office.url, as('ada'))
+  let answer!: (token: string) => void
+  const late = new Promise<string>((resolve) => (answer = resolve))
+  const client = opened(office.url, {
+    token: () => late,
+    offline: true,
+    directory: await directory(),
+  })
+  await client.signIn(as('bob'))
+  answer(token)
+  await client.get('sales/1')
+  expect(await client.set('notes/bob', 1)).toMatchObject({ outcome: 'written' })
+  expect(client.sync.state.principal).toBe('bob')
+})
