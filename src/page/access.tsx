@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks'
+import { signIn } from '../client.ts'
 import { dropDrafts } from './data/drafts.ts'
 import { focus } from './parts.tsx'
 import { useRights } from './rights.ts'
-import { keepToken } from './session.ts'
+import { keepToken, NODE_URL, requestErrorOf } from './session.ts'
 import { shortMoment } from './time.ts'
 
 export interface AccessProps {
@@ -12,7 +13,7 @@ export interface AccessProps {
   readonly changed: () => void
 }
 
-/** Shows the name of the token's principal, and lets the user enter or forget a token. */
+/** Shows who is signed in, and lets the user sign in or out. */
 export function Access({ held, refusal, changed }: AccessProps) {
   const rights = useRights()
   const [asked, setAsked] = useState(false)
@@ -20,7 +21,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
   if (asked) {
     return (
       <div class="token-row">
-        <TokenForm held={held} refusal={refusal} changed={changed} />
+        <SignIn held={held} refusal={refusal} changed={changed} />
       </div>
     )
   }
@@ -29,7 +30,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
   if (!held) {
     return (
       <button type="button" class="access" onClick={() => setAsked(true)}>
-        Use a token…
+        Sign in…
       </button>
     )
   }
@@ -49,7 +50,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
         </span>
       )}
       <button type="button" onClick={forget}>
-        Forget token
+        Sign out
       </button>
     </p>
   )
@@ -57,18 +58,12 @@ export function Access({ held, refusal, changed }: AccessProps) {
 
 /** Explains why a token is needed or was refused, and what to do next. */
 function whyOf(held: boolean, refusal = ''): readonly [what: string, next: string] {
-  if (refusal === '') return ['Use a token.', 'What you may see and do goes by it.']
+  if (refusal === '') return ['Sign in.', 'What you may see and do goes by who you are.']
   if (!held) {
-    return [
-      'This node asks for a token.',
-      'Whoever runs it can give you one: tokens stand in its token file, or come from its identity provider.',
-    ]
+    return ['This node asks who you are.', 'Whoever runs it can give you a password or a token.']
   }
   if (/expired|"exp"/.test(refusal)) {
-    return [
-      'Your token has expired.',
-      'Ask whoever runs the node for a new one, and enter it here.',
-    ]
+    return ['Your token has expired.', 'Sign in again, or ask whoever runs the node for a new one.']
   }
   return [
     'The node does not take this token.',
@@ -76,14 +71,80 @@ function whyOf(held: boolean, refusal = ''): readonly [what: string, next: strin
   ]
 }
 
-/** A form for entering a token, with the reason why the previous one was refused. */
-export function TokenForm({ held, refusal, changed }: AccessProps) {
-  const [text, setText] = useState('')
-  const [invalid, setInvalid] = useState(false)
+/** Asks for a name and password or for a token, with the reason why the previous token was refused. */
+export function SignIn({ held, refusal, changed }: AccessProps) {
   const [what, next] = whyOf(held, refusal)
   return (
+    <div class="panel token">
+      <div role="alert">
+        <h2>{what}</h2>
+      </div>
+      <p>{next}</p>
+      <PasswordForm changed={changed} />
+      <TokenForm changed={changed} />
+      <p class="quiet hint">You stay signed in until this tab is closed, or the token ends.</p>
+    </div>
+  )
+}
+
+function PasswordForm({ changed }: Pick<AccessProps, 'changed'>) {
+  const [failure, setFailure] = useState<string>()
+  const [isWaiting, setWaiting] = useState(false)
+  const submit = async (form: FormData): Promise<void> => {
+    const [name, password] = [form.get('name') as string, form.get('password') as string]
+    setWaiting(true)
+    try {
+      keepToken((await signIn(NODE_URL, { name, password })).token)
+      changed()
+    } catch (error) {
+      setFailure(`Not signed in: ${requestErrorOf(error).message}.`)
+      setWaiting(false)
+    }
+  }
+  return (
     <form
-      class="panel token"
+      aria-label="Sign in"
+      method="post"
+      onSubmit={(event) => {
+        event.preventDefault()
+        void submit(new FormData(event.currentTarget))
+      }}
+    >
+      <div class="find">
+        <input
+          name="name"
+          aria-label="Name"
+          placeholder="Name"
+          autocomplete="username"
+          required
+          ref={focus}
+        />
+        <input
+          name="password"
+          type="password"
+          aria-label="Password"
+          placeholder="Password"
+          autocomplete="current-password"
+          required
+        />
+        <button type="submit" class="primary" disabled={isWaiting}>
+          Sign in
+        </button>
+      </div>
+      {failure && (
+        <p class="failure" role="alert">
+          {failure}
+        </p>
+      )}
+    </form>
+  )
+}
+
+function TokenForm({ changed }: Pick<AccessProps, 'changed'>) {
+  const [text, setText] = useState('')
+  const [invalid, setInvalid] = useState(false)
+  return (
+    <form
       aria-label="Token"
       onSubmit={(event) => {
         event.preventDefault()
@@ -91,16 +152,12 @@ export function TokenForm({ held, refusal, changed }: AccessProps) {
         else setInvalid(true)
       }}
     >
-      <div role="alert">
-        <h2>{what}</h2>
-      </div>
-      <p>{next}</p>
       <div class="find">
         <input
           type="password"
           aria-label="Token"
+          placeholder="or a token"
           autocomplete="off"
-          ref={focus}
           value={text}
           aria-invalid={invalid}
           onInput={({ currentTarget }) => {
@@ -108,16 +165,13 @@ export function TokenForm({ held, refusal, changed }: AccessProps) {
             setInvalid(false)
           }}
         />
-        <button type="submit" class="primary">
-          Use
-        </button>
+        <button type="submit">Use</button>
       </div>
       {invalid && (
         <p class="failure" role="alert">
           A token has no spaces, and ASCII only.
         </p>
       )}
-      <p class="quiet hint">It stays in this tab, and goes with it.</p>
     </form>
   )
 }

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { Verdict } from '../features/status/verdict.ts'
-import { Access, TokenForm } from './access.tsx'
+import { Access, SignIn } from './access.tsx'
 import { QuickSearch } from './data/controls.tsx'
 import { Data } from './data/data.tsx'
 import { FleetContext, fleetViewOf, NO_FLEET, useFleet } from './fleet-view.ts'
@@ -67,7 +67,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
           {refusal === undefined ? (
             <Tab tab={tab} session={session} place={place} look={loaded.value} verdict={verdict} />
           ) : (
-            <TokenForm held={session.token !== undefined} refusal={refusal} changed={changed} />
+            <SignIn held={session.token !== undefined} refusal={refusal} changed={changed} />
           )}
         </main>
       </FleetContext.Provider>

@@ -1,8 +1,8 @@
 // Builds the page whenever it changes, and runs an office and a shop on this machine.
 import { context } from 'esbuild'
-import { randomUUID } from 'node:crypto'
-import { existsSync, mkdirSync, openAsBlob, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, openAsBlob } from 'node:fs'
 import { createServer } from 'skerry'
+import { writeAccessFiles } from './access.ts'
 
 const { SHOP_PORT = 8800, OFFICE_PORT = 8801 } = process.env
 
@@ -20,17 +20,14 @@ await page.rebuild()
 await page.watch()
 
 const tokenFile = 'data/tokens.json'
-if (!existsSync(tokenFile)) {
-  const rights = [
-    { verbs: ['read'], paths: ['articles/*'] },
-    { verbs: ['read', 'write'], paths: ['sales/*', 'stock/*'] },
-  ]
-  const tokens = [{ name: 'till-1', token: randomUUID(), rights }]
-  mkdirSync('data', { recursive: true, mode: 0o700 })
-  writeFileSync(tokenFile, JSON.stringify({ tokens }, null, 2), { mode: 0o600 })
-}
+if (!existsSync(tokenFile)) await writeAccessFiles()
 
-const office = await createServer({ id: 'office', data: 'data/office', port: Number(OFFICE_PORT) })
+const office = await createServer({
+  id: 'office',
+  data: 'data/office',
+  port: Number(OFFICE_PORT),
+  tokenFile,
+})
 await office.listen()
 if ((await office.state.list('articles/*')).length === 0) {
   for (const [name, cents] of Object.entries({ Coffee: 320, Tea: 280, Cake: 450, Soup: 690 })) {
@@ -46,14 +43,18 @@ const shop = await createServer({
   data: 'data/shop',
   port: Number(SHOP_PORT),
   leader: office.url,
+  peerTokenFile: 'data/shop.token',
+  peopleFromLeader: true,
+  keys: ['sales/*', 'stock/*'],
+  pullKey: ['articles/*'],
   keepFiles: ['articles/*'],
   app: 'dist',
-  tokenFile,
 })
 await shop.listen()
 
-const [{ token }] = JSON.parse(readFileSync(tokenFile, 'utf8')).tokens
-console.log(`Till:   ${shop.url}/#token=${token}\nOffice: ${office.url}`)
+console.log(`Till:   ${shop.url} (sign in as ada)
+Office: ${office.url} (sign in as manager)
+The passwords are in data/passwords.txt.`)
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => Promise.all([shop.close(), office.close()]).then(() => process.exit()))

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Dashboard } from '../../src/features/dashboard/server/bundle.ts'
 import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir, serve } from '../cli/command.ts'
+import { passwordOf, person, ROLES } from '../features/people/fleet.ts'
 import { runningNode } from '../server/running.ts'
 import { builtNode, write } from '../server/built-node.ts'
 import { Visitor } from './page.ts'
@@ -210,7 +211,14 @@ test(
       { name: 'admin', token: ADMIN, rights: [{ verbs: ['read', 'write', 'delete', 'admin'] }] },
       { name: 'guest', token: GUEST, rights: [{ verbs: ['read'], paths: ['open/*'] }] },
     ]
-    writeFileSync(tokenFile, JSON.stringify({ tokens }))
+    writeFileSync(
+      tokenFile,
+      JSON.stringify({
+        tokens,
+        roles: ROLES,
+        people: [await person('boss', undefined, 'operator')],
+      }),
+    )
     const { url } = await serve('--memory', `--token-file=${tokenFile}`)
     const headers = { authorization: `Bearer ${ADMIN}` }
     for (const path of ['open/a', 'closed/a']) {
@@ -220,7 +228,7 @@ test(
     const asked: string[] = []
     dashboard.page.on('request', (request) => asked.push(request.url()))
     dashboard.page.on('websocket', (socket) => asked.push(socket.url()))
-    await dashboard.shows('This node asks for a token.')
+    await dashboard.shows('This node asks who you are.')
     expect(await dashboard.page.getByText('secret').count()).toBe(0)
     const token = dashboard.page.getByRole('textbox', { name: 'Token' })
     await token.fill('wrong-0123456789abcdef')
@@ -237,8 +245,8 @@ test(
     }
     await dashboard.open('closed/a')
     await dashboard.entry.getByText('SKERRY_FORBIDDEN').waitFor()
-    await dashboard.button('Forget token').click()
-    await dashboard.shows('This node asks for a token.')
+    await dashboard.button('Sign out').click()
+    await dashboard.shows('This node asks who you are.')
     expect(await dashboard.page.getByText('secret').count()).toBe(0)
     await token.fill(ADMIN)
     await token.press('Enter')
@@ -247,7 +255,17 @@ test(
     await dashboard.shows('Created by admin on')
     await dashboard.page.reload()
     await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
-    expect(asked.filter((address) => /wrong|guest-|admin-/.test(address))).toEqual([])
+    await dashboard.button('Sign out').click()
+    await dashboard.page.getByRole('textbox', { name: 'Name' }).fill('boss')
+    const password = dashboard.page.getByRole('textbox', { name: 'Password' })
+    await password.fill('wrong password')
+    await password.press('Enter')
+    await dashboard.page.getByText('the name or the password is wrong').waitFor()
+    await password.fill(passwordOf('boss'))
+    await password.press('Enter')
+    await dashboard.page.getByText('as boss, until').waitFor()
+    await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
+    expect(asked.filter((address) => /wrong|password|guest-|admin-/.test(address))).toEqual([])
     expect(asked.some((address) => address.startsWith('ws:'))).toBe(true)
   },
 )

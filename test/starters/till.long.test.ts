@@ -1,13 +1,24 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, symlinkSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
+import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { addArticles, article } from '../../bench/lib/articles.ts'
-import { createServer } from '../../src/index.ts'
-import { run, scratchDir } from '../cli/command.ts'
+import { run, scratchDir, SkerryCommand } from '../cli/command.ts'
+import {
+  bearer,
+  linkToken,
+  officeWith,
+  passwordOf,
+  person,
+  shopOf,
+  tokenFileWith,
+  trySignIn,
+} from '../features/people/fleet.ts'
+import { runningNode } from '../server/running.ts'
 import { freePort } from '../free-port.ts'
 import { root } from '../repo/sources.ts'
 import { folderWith } from '../server/app-folder.ts'
@@ -49,6 +60,63 @@ async function start(cwd: string, ports: Record<string, string>) {
   throw new Error('the nodes did not start')
 }
 
+async function signIn(page: Page, name: string, password = passwordOf(name)): Promise<void> {
+  await page.getByLabel('Your name').fill(name)
+  await page.getByLabel('Password').fill(password)
+  await page.getByRole('button', { name: 'Sign in' }).click()
+}
+
+/** Lets the starter build its page, for tests with nodes of their own. */
+async function builtPage(): Promise<string> {
+  const dir = await newTill()
+  await (await start(dir, { SHOP_PORT: '0', OFFICE_PORT: '0' })).kill()
+  return join(dir, 'dist')
+}
+
+test(
+  'in Chromium: a person of the office signs in at a cut-off shop, sells, and is locked out once the removal arrives',
+  TIMEOUT,
+  async (context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    const paths = ['articles/*', 'stock/*', 'sales/*']
+    const { path: tokenFile } = await tokenFileWith({
+      roles: { cashier: [{ verbs: ['read', 'write'], paths }] },
+      tokens: [{ ...linkToken('shop', 'north/shop'), rights: [{ verbs: ['admin'] }] }],
+    })
+    const skerry = async (words: string, stdin?: string) => {
+      const command = new SkerryCommand([...words.split(' '), '--token-file', tokenFile], {}, stdin)
+      expect(await command.ending()).toMatchObject({ code: 0 })
+    }
+    await skerry('person add ada --role cashier --at north/* --password-stdin', passwordOf('ada'))
+    const office = await runningNode({ id: 'office', tokenFile, history: { 'sales/*': 1 } })
+    await office.state.set('articles/tea', { name: 'Tea', cents: 280 })
+    await office.state.set('stock/tea', { left: 20 })
+    const { shop, line } = await shopOf(office, 'shop', { app: await builtPage() })
+    await expect.poll(() => shop.state.list('*/tea')).toHaveLength(2)
+    line.cut()
+    await skerry('person remove ada')
+    await expect.poll(() => office.status().people?.followers).toMatchObject([{ outdated: true }])
+
+    const browser = await Browser.open()
+    const page = await browser.visit(shop.url)
+    const shows = (text: string) => page.getByText(text).waitFor(PATIENCE)
+    await signIn(page, 'ada')
+    await shows('No news from the office')
+    for (const name of ['Tea', 'Pay']) await page.getByRole('button', { name }).click()
+    await expect.poll(() => shop.state.list('sales/*')).toHaveLength(1)
+
+    line.heal()
+    await shows('Your sign-in has ended')
+    await signIn(page, 'ada')
+    await shows('the name or the password is wrong')
+    await expect.poll(() => office.state.list('sales/*')).toHaveLength(1)
+    const [sale] = await office.state.list('sales/*')
+    expect((await office.state.history(sale!.path)).versions).toMatchObject([{ by: 'ada' }])
+    expect(browser.failures).toEqual([])
+  },
+)
+
 test(
   'in Chromium: a new till sells with its node dead and reloaded, and delivers once when it is back',
   TIMEOUT,
@@ -63,11 +131,12 @@ test(
     const page = await browser.visit(link)
     const press = (name: string) => page.getByRole('button', { name }).click()
     const shows = (text: string) => page.getByText(text, { exact: true }).waitFor(PATIENCE)
-    const sellAs = async (cashier: string) => {
-      await page.getByLabel('Your name').fill(cashier)
-      for (const button of ['Sign in', 'Tea', 'Tea', 'Pay']) await press(button)
+    const sell = async () => {
+      for (const button of ['Tea', 'Tea', 'Pay']) await press(button)
     }
-    await sellAs('Ada')
+    const [, ada, , manager] = readFileSync(join(dir, 'data/passwords.txt'), 'utf8').split(/\s/)
+    await signIn(page, 'ada', ada)
+    await sell()
     await shows('18 left')
     await shows('Online')
     await page.waitForFunction('navigator.serviceWorker.controller')
@@ -76,9 +145,8 @@ test(
 
     await kill()
     await shows('Offline')
-    await press('Sign out')
     await page.reload()
-    await sellAs('Bob')
+    await sell()
     await shows('Offline, 1 to send')
     await page.reload()
     await shows('16 left')
@@ -89,9 +157,13 @@ test(
     await start(dir, ports)
     await page.reload()
     await shows('Online')
+    const url = `http://127.0.0.1:${ports.OFFICE_PORT}`
+    const { token } = (await (await trySignIn({ url }, 'manager', manager)).json()) as {
+      token: string
+    }
     const atOffice = async (path: string) =>
-      (await fetch(`http://127.0.0.1:${ports.OFFICE_PORT}/${path}`)).json()
-    const sales = ['Bob', 'Ada'].map((cashier) => ({ data: { cashier, cents: 560 } }))
+      (await fetch(`${url}/${path}`, { headers: bearer(token) })).json()
+    const sales = ['ada', 'ada'].map((cashier) => ({ data: { cashier, cents: 560 } }))
     await expect.poll(() => atOffice('sales/*'), PATIENCE).toMatchObject(sales)
     await expect.poll(() => atOffice('stock/tea'), PATIENCE).toMatchObject({ data: { left: 16 } })
     await shows('16 left')
@@ -105,18 +177,13 @@ test(
   async (context) => {
     const why = whyNoChromium()
     if (why !== undefined) context.skip(why)
-    const dir = await newTill()
-    // Let the starter build its page, and serve that from memory, which spares two disks and a link.
-    await (await start(dir, { SHOP_PORT: '0', OFFICE_PORT: '0' })).kill()
-    const shop = await createServer({ memory: true, port: 0, app: join(dir, 'dist') })
-    onTestFinished(() => shop.close())
-    await shop.listen()
+    const people = [await person('ada', undefined, 'operator')]
+    const { office: shop } = await officeWith({ people }, { app: await builtPage() })
     await addArticles(shop, 50_000)
     const { url } = shop
     const browser = await Browser.open()
-    const first = await browser.visit(`${url}/#token=any`)
-    await first.getByLabel('Your name').fill('Ada')
-    await first.getByRole('button', { name: 'Sign in' }).click()
+    const first = await browser.visit(url)
+    await signIn(first, 'ada')
     await first.getByText('Online').waitFor(PATIENCE)
     await first.getByText('not on this till yet').waitFor({ state: 'hidden', ...PATIENCE })
     await first.waitForFunction('navigator.serviceWorker.controller')

@@ -12,7 +12,6 @@ export function Notices({ shop, isIdle }: { shop: Shop; isIdle: boolean }) {
     overruled,
     leader,
     storage = 'lasting',
-    lastError,
   } = useSync(shop)
   const [hasUpdate, setHasUpdate] = useState(false)
   useEffect(() => {
@@ -22,7 +21,6 @@ export function Notices({ shop, isIdle }: { shop: Shop; isIdle: boolean }) {
   }, [])
   return (
     <>
-      {lastError?.status === 401 && <p role="alert">{lastError.message}</p>}
       {leader?.inStep === false && <p role="alert">No news from the office. Prices may be old.</p>}
       {storage !== 'lasting' && (
         <p role="alert">This browser may delete unsent sales. Install the page.</p>
