@@ -9,7 +9,7 @@ export type { DeletedPath }
  * The directory of the built dashboard, `dist/dashboard`. The relative URL also works from the bundled CLI, whose files
  * are nested as deeply as this one.
  */
-const BUNDLE = new URL('../../page/', import.meta.url || pathToFileURL(__filename))
+const BUNDLE = new URL('../../../dashboard/', import.meta.url || pathToFileURL(__filename))
 
 export const dashboard: Plugin = {
   open: async (context) => (await import('./server/feature.ts')).dashboardFeature(context, BUNDLE),
