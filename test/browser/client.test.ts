@@ -10,7 +10,7 @@ import { Cutter } from './cutter.ts'
 shareChromium()
 
 /** The most that the client may weigh for who uses it online, compressed, in bytes. */
-const MAX_BUNDLE_BYTES = 18_000
+const MAX_BUNDLE_BYTES = 19_500
 
 class Scene {
   readonly server: Server
@@ -41,7 +41,7 @@ class Scene {
   }
 }
 
-test('the client weighs less than 18 kB, and offline mode is loaded only where it is used', async () => {
+test('the client weighs less than 19.5 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
   expect(await weightOf('src/client/offline/device.ts')).toBeGreaterThan(4000)

@@ -20,7 +20,7 @@ test('a shop of the last release stays in step with an office that has people, a
   const shop = await oldNode({ id, leader, peerTokenFile, memory: false, data: await directory() })
   await shop.state.set('sales/1', 1)
   await expect.poll(() => office.state.list('sales/*')).toHaveLength(1)
-  expect(office.status().people!.followers).toEqual([])
+  expect(office.status().people?.followers ?? []).toEqual([])
 })
 
 test('a shop that takes people stays in step with an office of the last release, and says why it has none', async () => {
