@@ -8,6 +8,7 @@ import {
   type FollowOptions,
   followPages,
 } from '../core/follow.ts'
+import { TimeSlice } from '../core/time-slice.ts'
 import { jsonOf, type StateEntry } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import {
@@ -373,8 +374,11 @@ export class ValueState {
     options: FollowOptions = {},
   ): AsyncGenerator<FeedChange<T>, void> {
     this.#unknown.check('follow', options)
-    const { feed } = this.text
+    const { feed, parts } = this.text
+    const slice = new TimeSlice(parts.env)
     const ask = async (request: FeedRequest) => {
+      // A store in memory answers without returning to the event loop.
+      if (slice.isOver) await slice.next()
       if (feed.isClosed) return undefined
       const page = await feed.page(pattern, { ...request, signal: options.signal })
       return { ...page, changes: page.changes.map((change) => changeValue<T>(change)) }

@@ -244,3 +244,6 @@ export interface CollectionRule {
 
 /** The default of `tombstoneTtlMs`: 30 days. */
 export const DEFAULT_TOMBSTONE_TTL_MS = 2_592_000_000
+
+/** The default of `feedKeepMs`: a day. */
+export const DEFAULT_FEED_KEEP_MS = 86_400_000

@@ -2,6 +2,9 @@ import { cp } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { restoreBackup, type Server, type ServerOptions } from '../../src/index.ts'
+import type { LossListener } from '../../src/store/engine.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { scratchDir } from '../cli/command.ts'
 import { distinctText, flipBits, sortLog } from '../faults/files.ts'
 import { runningNode } from '../server/running.ts'
@@ -132,4 +135,23 @@ test('a follower whose next change is damaged on the disk gets 410, and others g
   expect((await ask(node, `b/*?after=${b.cursor}`)).status).toBe(200)
   const again = await ask(node, 'a/*')
   expect((await ask(node, `a/*?after=${again.cursor}`)).status).toBe(200)
+})
+
+test('after a running disk has lost writes, a follower that starts over gets what the disk has', async () => {
+  let lose!: LossListener
+  const engine = Object.assign(new MemoryEngine(), {
+    watchLoss: (listener: LossListener) => (lose = listener),
+  })
+  const node = await runningNode({
+    memory: undefined,
+    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+  })
+  await node.state.set('a/1', 0)
+  const held = engine.held('a/1')!
+  await node.state.set('a/1', 1)
+  const { cursor } = await ask(node, 'a/*')
+  await engine.write([{ path: 'a/1', held, old: engine.held('a/1') }])
+  lose({ why: 'the log is gone', isOfAnyAge: false, settle: () => Promise.resolve() })
+  expect((await ask(node, `a/*?after=${cursor}&waitMs=300000`)).status).toBe(410)
+  expect(brief((await ask(node, 'a/*')).changes)).toEqual(['a/1=0'])
 })

@@ -112,6 +112,16 @@ test('a waiting request is answered by a change of its glob, and reads no change
   expect(reads.mock.calls.map(([after]) => after)).toEqual([seq])
 })
 
+test('a waiting follower is woken by a commit too large to announce change by change', async () => {
+  const node = await runningNode()
+  const waiting = waits()
+  const page = node.state.text.feed.page('a/*', { after: 'now', waitMs: 300_000 })
+  await waiting()
+  const paths = ['a/1', ...Array.from({ length: 15_000 }, (_, n) => `b/${n}`)]
+  await node.store.write(paths.map((path) => ({ path, decide: () => '0' })))
+  expect((await page).changes.map(({ entry }) => entry.path)).toEqual(['a/1'])
+})
+
 test('a wait that times out answers with a cursor past the purged deletes of other globs', async () => {
   const clock = new SkippingClock()
   const node = await runningNode({ feedKeepMs: 0 }, clock.env)

@@ -1,8 +1,8 @@
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import type { Filters } from '../../state/rules/filters.ts'
 import { MAX_HISTORY_VERSIONS } from '../../store/archive/policy.ts'
-import { DEFAULT_FEED_KEEP_MS } from '../../store/feed/retention.ts'
 import type { StoreOpener } from '../../store/opener.ts'
+import { DEFAULT_FEED_KEEP_MS } from '../../store/replication.ts'
 import {
   type Conflict,
   DEFAULT_TOMBSTONE_TTL_MS,

@@ -2,9 +2,6 @@ import { pack, readCount, readTuple, unpack } from '../../core/codec.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { Store } from '../store.ts'
 
-/** The default of `feedKeepMs`: a day. */
-export const DEFAULT_FEED_KEEP_MS = 86_400_000
-
 const FOLLOWED_NOTE = 'feed followed'
 const ARRIVALS_NOTE = 'feed arrivals'
 
