@@ -11,7 +11,7 @@ import type { StoreEngine } from '../store/store-engine.ts'
 import type { Store } from '../store/store.ts'
 import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { KeyLag } from '../sync/peers/lag.ts'
-import type { PeerStatus } from '../sync/status.ts'
+import type { Sync } from '../sync/sync.ts'
 import type { Principal, TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { NodeStatus } from './health/health.ts'
@@ -122,8 +122,8 @@ export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 export interface PeerProtocol {
   /** A separate database that publishes the status of this protocol's peers to clients, at `STATUS_PATH`. */
   readonly board: State
-  /** Adjusts the options of Skerry's own replication, so that both protocols can run. `linked` lists its peers. */
-  adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
+  /** Adjusts the options of Skerry's own replication, so that both protocols can run. `sync` returns it, once it runs. */
+  adapt(options: SyncOptions, sync: () => Sync): SyncOptions
   /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void
   /** Measures replication lag: counts the changes that this protocol's peers have not received. */

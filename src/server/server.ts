@@ -333,7 +333,7 @@ export class Server {
       audit: () => this.#audit(),
       conflict: (conflict) => this.#builtIn.forEach((feature) => feature.conflict?.(conflict)),
     })
-    const options = this.#protocol?.adapt(own, () => this.#links.sync.peers) ?? own
+    const options = this.#protocol?.adapt(own, () => this.#links.sync) ?? own
     return new Links(
       this.store,
       () => new Sync(options),

@@ -3,7 +3,7 @@ import type { OnlyHere } from '../core/fleet/findings.ts'
 import type { StoredConflict, Store } from '../store/store.ts'
 import type { SyncEvent } from './event.ts'
 import type { OwnFacts } from './fleet/gossip.ts'
-import type { UnlinkedPeers } from './peers/unlinked.ts'
+import type { UnlinkedPeers, UnlinkedReplicas } from './peers/unlinked.ts'
 import type { Directions } from './protocol/sharing.ts'
 import type { Zlib } from './link/compression.ts'
 import type { CompressMode } from './protocol/settings.ts'
@@ -74,6 +74,8 @@ export interface SyncOptions {
   readonly first?: readonly string[]
   /** Peers that replicate this store over HTTP, by the protocol of the Go library pivot. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers
+  /** Those of them that count for commit levels. Default: none. */
+  readonly unlinkedReplicas?: UnlinkedReplicas
   /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
   /** Called for each conflict between two concurrent versions of an entry, once the outcome is durable. */

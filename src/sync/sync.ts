@@ -291,7 +291,7 @@ export class Sync {
    * Registers a write that will wait for acknowledgements from replicas. The number of waiting writes is limited.
    *
    * The replicas are this node and all peers that store the path on disk, even unreachable ones. A configured peer
-   * address counts even if it has never answered. Removed nodes and legacy HTTP (pivot) peers don't count.
+   * address counts even if it has never answered. Removed nodes don't count.
    * @throws SKERRY_COMMITS_TOO_MANY if the limit is reached
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
@@ -305,10 +305,13 @@ export class Sync {
       free()
     }
     const wait: CommitPlace['wait'] = async (changes) => {
-      const { store } = this.#options
-      const groups = commitGroups(changes, store, this.#known, this.addresses.unreached)
+      const { store, unlinkedReplicas: unlinked } = this.#options
+      const sharing = [...this.#known.sharing, ...(unlinked?.sharing ?? [])]
+      const groups = commitGroups(changes, store, { sharing }, this.addresses.unreached)
+      const stopAsking = unlinked?.ask(changes, (peer) => this.#commits.progressed(peer))
       for (const link of this.#admitted.values()) link.session?.ask(store.seq)
       const commitment = await this.#commits.wait(asked, groups)
+      stopAsking?.()
       release()
       return commitment
     }
@@ -409,7 +412,10 @@ export class Sync {
   /** True if the given local changes are durable and visible to readers on the node `nodeId`. */
   #isCommittedAt(nodeId: string, changes: ReadonlyMap<string, number>, seq: number): boolean {
     if (nodeId === this.#options.store.nodeId) return true
-    return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
+    const session = this.#admitted.get(nodeId)?.session
+    return (
+      (session?.has(changes, seq) ?? this.#options.unlinkedReplicas?.has(nodeId, changes)) === true
+    )
   }
 
   /** Corrects the local clock by a peer's, then fixes the timestamps of writes made while it was ahead. */

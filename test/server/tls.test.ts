@@ -138,6 +138,19 @@ test.each([true, false])(
   },
 )
 
+test('a leader calls the nodes of the pivot protocol by HTTPS if it is told to', async () => {
+  const tls = await files(first)
+  const shared = { keys: ['users/*'], nativeLink: false, tls: { ...tls, ca: tls.cert } }
+  const leader = await runningNode({ ...shared, nodesKey: 'things/*', nodeHttps: true })
+  const node = await runningNode({ ...shared, leader: leader.url, nodeCheckIntervalMs: 3_600_000 })
+  await expect.poll(() => node.pivot.status.leaders[0]?.healthy, PATIENCE).toBe(true)
+  const { hostname: ip, port } = new URL(node.url)
+  await leader.state.set('things/node', { ip, port })
+  await leader.state.text.set('users/1', '1')
+  await expect.poll(async () => (await node.store.read('users/1'))?.data, PATIENCE).toBe('1')
+  expect(leader.pivot.status.nodes).toMatchObject([{ healthy: true }])
+})
+
 test('a cluster with its registry at a node, and its events, goes over TLS with certificates', async () => {
   const tls = await files(first)
   const strict = { ...tls, ca: tls.cert, requestClientCertificate: true }

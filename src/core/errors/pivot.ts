@@ -6,6 +6,12 @@ export const pivotErrors = {
     message: (url: string, why: string) =>
       `'${excerpt(url)}' does not do what was asked: ${excerpt(why)}; check what it is and what it shares`,
   },
+  PIVOT_KEYS_MISSING: {
+    status: 409,
+    message: (url: string) =>
+      `'${excerpt(url)}' speaks only the pivot protocol, which shares nothing but named keys; ` +
+      "give each of its keys by --key, such as --key 'stock/*'",
+  },
   KEY_NOT_SHARED: {
     status: 422,
     message: (path: string) =>

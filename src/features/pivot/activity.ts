@@ -1,4 +1,5 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
+import { untilDone } from '../../core/once.ts'
 import { stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, SequencedEntry } from '../../store/store.ts'
@@ -41,7 +42,10 @@ export class Activity {
   #saved: Last = { all: 0n, go: 0n }
   #saving = Promise.resolve()
   /** Changes that arrived while the saved state was being loaded; undefined afterwards. */
-  #bufferedChanges: SequencedEntry[] | undefined = []
+  #bufferedChanges: SequencedEntry[] | undefined
+  #isOpen = false
+  /** The highest bump that was asked for before the saved state was loaded. */
+  #earlyBump: bigint | undefined
 
   constructor(key: PivotKey) {
     this.#key = key
@@ -50,10 +54,13 @@ export class Activity {
 
   /**
    * Loads the saved time of the last change, and brings it up to date from the change feed. The caller must already be
-   * passing new changes to `note`, or some would be missed.
+   * passing new changes to `note`, or some would be missed. The first poll does this if nobody has.
    */
-  async open(): Promise<void> {
+  readonly open = untilDone(() => this.#load())
+
+  async #load(): Promise<void> {
     const { store } = this.#key
+    this.#bufferedChanges = []
     const note = await readNote(store, this.#noteName)
     if (note !== undefined) {
       const [last, seq, go] = readTuple(unpack(note), 'activity')
@@ -70,12 +77,16 @@ export class Activity {
     }
     const early = this.#bufferedChanges ?? []
     this.#bufferedChanges = undefined
+    this.#isOpen = true
     for (const change of early) if (change.seq > this.#seq) this.note(change)
+    if (this.#earlyBump !== undefined) this.bump(this.#earlyBump)
   }
 
   note(change: SequencedEntry & Partial<Pick<Change, 'before' | 'after'>>): void {
-    if (this.#bufferedChanges !== undefined) {
-      this.#bufferedChanges.push(change)
+    if (!this.#isOpen) {
+      this.#bufferedChanges?.push(change)
+      // The feed won't show again that a deferred version became visible.
+      if (this.#bufferedChanges === undefined) this.#earlyBump ??= 0n
       return
     }
     const { seq, entry, before, after } = change
@@ -90,6 +101,10 @@ export class Activity {
    * @param above a timestamp that the new last-change time must exceed
    */
   bump(above = 0n): void {
+    if (!this.#isOpen) {
+      this.#earlyBump = later(this.#earlyBump ?? 0n, above)
+      return
+    }
     const isAhead = above > this.#key.store.time() + MAX_AHEAD_NS
     const least = isAhead ? 0n : above + 1n
     const { all, go } = this.#last
@@ -101,6 +116,7 @@ export class Activity {
    * time after a crash.
    */
   async lastEntry(): Promise<Last> {
+    await this.open()
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())
     }

@@ -18,10 +18,19 @@ export function diagnosePivot(node: string, status: PivotStatus): Diagnosis {
         'Those of two nodes overwrite each other. Replace the Go leader first, or change each entry on one node only.',
     })
   }
+  const unshared = leaders.flatMap((leader) => leader.unshared)
+  if (unshared.length > 0) {
+    findings.push({
+      ...{ kind: 'not-shared', urgency: 'now', node },
+      says: `does not share ${listed(unshared)} with its Go leader: these entries stay where they are.`,
+      advice:
+        'Give the leader the same keys. The pivot protocol carries a path, or a glob that ends in /*, but no **.',
+    })
+  }
   if (withheld > 0) {
     findings.push({
       ...{ kind: 'withheld', urgency: 'later', node },
-      says: `withholds ${counted(withheld, 'entry', 'entries')} that its Go leader lacks since a restart.`,
+      says: `withholds ${counted(withheld, 'entry', 'entries')} that its Go leader has deleted or lost.`,
       advice:
         'GET /_skerry/pivot/removed lists them. If they were deleted, POST /_skerry/pivot/drop. If the leader lost them, POST /_skerry/pivot/release.',
     })

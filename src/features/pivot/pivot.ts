@@ -1,17 +1,19 @@
 import { listJson, type ListOptions } from './protocol/list.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { matches } from '../../core/path.ts'
+import { assertPattern, isGlob, matches, pathFault } from '../../core/path.ts'
 import type { Commit, Store, Writer } from '../../store/store.ts'
+import type { UnlinkedReplicas } from '../../sync/peers/unlinked.ts'
 import { Activity } from './activity.ts'
 import { type Caller, type HttpClient, LOCAL_CALLER } from './protocol/http.ts'
-import { ANONYMOUS, originatorName } from './protocol/address.ts'
+import { ANONYMOUS, originatorName, peerName } from './protocol/address.ts'
 import { Follower, type FollowerOptions, type FollowerStatus } from './following/follower.ts'
 import { type PivotKey, polledKey, readKey } from './protocol/keys.ts'
 import { Leader, type LeaderOptions } from './leading/leader.ts'
 import { DeltaFeed } from './protocol/delta.ts'
 import type { NodeHealth } from './leading/nodes.ts'
 import type { PivotPeer } from './protocol/peers.ts'
+import { Receipts } from './protocol/receipts.ts'
 import { Receiver, type PostResult, type Target } from './protocol/receiver.ts'
 import { Registrars } from './leading/registrars.ts'
 import { type MergeWarning, Unmerged } from './unmerged.ts'
@@ -25,6 +27,8 @@ export interface PivotOptions
       'env' | 'peers' | 'keys' | 'nodesKey' | 'extraNodes' | 'own' | 'checkIntervalMs'
     >,
     Pick<FollowerOptions, 'pollIntervalMs' | 'syncAtStart'> {
+  /** The node's further keys, which the protocol can't express. Default: none. */
+  readonly inexpressible?: readonly Pick<PivotKey, 'path' | 'leader'>[]
   /** The HTTP client for calling followers. Their addresses come from stored data, and are not trusted. */
   readonly nodeHttp: HttpClient
   /** The HTTP client for calling leaders. Their addresses come from the configuration. */
@@ -54,7 +58,7 @@ export interface PivotStatus {
    */
   readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
   readonly leaders: readonly FollowerStatus[]
-  /** The number of entries that a restarted Go leader lacks, and that wait for {@link Pivot.decide}. */
+  /** The number of entries that a Go leader has deleted or lost, and that wait for {@link Pivot.decide}. */
   readonly withheld: number
   readonly cannotMerge: readonly MergeWarning[]
   /**
@@ -83,6 +87,12 @@ export interface PostRequest {
   readonly admit?: ((path: string, data: string, before: Entry | undefined) => string) | undefined
 }
 
+/** Describes a peer's delete of a glob. */
+export interface DeleteRequest extends Pick<PostRequest, 'originator' | 'by'> {
+  /** Throws for a path that the peer may not delete. Default: it may delete all. */
+  readonly allow?: ((path: string) => void) | undefined
+}
+
 export interface AttachOptions {
   /** Called with the path of each entry that was written, wherever the write came from. */
   readonly afterWrite?: (path: string) => void
@@ -96,6 +106,9 @@ const PRUNE_INTERVAL_MS = 3_600_000
  */
 export class Pivot {
   readonly #options: PivotOptions
+  /** The keys that other nodes may read and write here. A key that goes one way is only for its leader. */
+  readonly #served: readonly PivotKey[]
+  readonly #receipts = new Receipts()
   readonly #activities: ReadonlyMap<PivotKey, Activity>
   readonly #deltas: ReadonlyMap<PivotKey, DeltaFeed>
   readonly #receiver: Receiver
@@ -128,8 +141,9 @@ export class Pivot {
       },
     })
     this.#options = options
-    this.#activities = new Map(keys.map((key) => [key, new Activity(key)]))
-    this.#deltas = new Map(keys.map((key) => [key, new DeltaFeed(key, env)]))
+    this.#served = keys.filter(({ direction }) => direction === undefined)
+    this.#activities = new Map(this.#served.map((key) => [key, new Activity(key)]))
+    this.#deltas = new Map(this.#served.map((key) => [key, new DeltaFeed(key, env)]))
     const stores = new Set(keys.map(({ store }) => store))
     this.#removed = new Map(
       [...stores].map((store) => [store, new RemovedEntries(store, env, keepRemovedMs)]),
@@ -140,12 +154,13 @@ export class Pivot {
       bumpLastEntry(key)
       this.#leader.notifyAll(key)
     })
-    const { nodesKey, sharedWith = () => [] } = options
+    const { nodesKey, sharedWith = () => [], inexpressible = [] } = options
+    const receipts = this.#receipts
     const led = keys.filter(({ leader }) => leader === undefined).map(({ path }) => path)
     const registrars = nodesKey && new Registrars({ store: nodesKey.store, keys: led, sharedWith })
     this.#leader = new Leader({
       ...options,
-      ...{ http: nodeHttp, registrars, changed, bumpLastEntry },
+      ...{ http: nodeHttp, keys: this.#served, registrars, receipts, changed, bumpLastEntry },
       lastEntry: async (key) => (await this.#activities.get(key)!.lastEntry()).go,
     })
     const leaders = new Set(keys.flatMap(({ leader }) => leader ?? []))
@@ -153,7 +168,8 @@ export class Pivot {
       (url) =>
         new Follower({
           ...options,
-          ...{ http: leaderHttp, url, changed },
+          ...{ http: leaderHttp, url, receipts, changed },
+          inexpressible: inexpressible.flatMap(({ path, leader }) => (leader === url ? path : [])),
           keys: keys.filter(({ leader }) => leader === url),
           removedOf: (store) => this.#removed.get(store)!,
         }),
@@ -166,13 +182,15 @@ export class Pivot {
     await this.#unmerged.open()
     for (const store of this.#removed.keys()) if (!this.#attached.has(store)) this.attach(store)
     for (const removed of this.#removed.values()) await removed.open()
-    for (const activity of this.#activities.values()) await activity.open()
+    // Opening reads the feed. Keys with several globs are seldom polled, so they wait for that.
+    for (const [key, activity] of this.#activities) if (!key.isNested) await activity.open()
     for (const follower of this.#followers) await follower.open()
   }
 
   /** Starts notifying and checking this node's followers. */
   async start(): Promise<void> {
     await this.#leader.start()
+    await this.#dropGlobTombstones().catch((error: unknown) => this.#options.warn?.(error))
     this.#prune()
   }
 
@@ -184,6 +202,37 @@ export class Pivot {
     const follower = this.#followers.find((one) => one.url === url)
     if (byPivot) follower?.activate()
     else await follower?.suspend()
+  }
+
+  /** The peers of this protocol as the commit level of a write sees them. */
+  get replicas(): UnlinkedReplicas {
+    const [leader, followers, receipts] = [this.#leader, this.#followers, this.#receipts]
+    return {
+      get sharing() {
+        const leaders = followers.map(({ url, countedKeys: keys }) => ({
+          nodeId: peerName(url),
+          keys,
+        }))
+        return [...leaders, ...leader.counted]
+      },
+      ask: (changes, progressed) => {
+        if (
+          !this.#options.peers.any &&
+          !followers.some(({ countedKeys }) => countedKeys.length > 0)
+        ) {
+          return () => undefined
+        }
+        const paths = [...changes.keys()]
+        const stop = receipts.await(paths)
+        receipts.listener = progressed
+        leader.confirm(paths)
+        for (const follower of followers) {
+          follower.confirmEarlier(changes).catch((error: unknown) => this.#options.warn?.(error))
+        }
+        return stop
+      },
+      has: (peer, changes) => receipts.has(peer, changes),
+    }
   }
 
   get leaders(): string[] {
@@ -232,7 +281,7 @@ export class Pivot {
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
   async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity & { place: string }> {
-    const key = polledKey(this.#options.keys, base) ?? notShared(base)
+    const key = polledKey(this.#served, base) ?? notShared(base)
     if (await this.#leader.refuses(key, caller)) throw skerryError('KEY_HELD', key.path)
     const { place } = this.#deltas.get(key)!
     const { all, go } = await this.#activities.get(key)!.lastEntry()
@@ -241,7 +290,7 @@ export class Pivot {
 
   /** Returns the replicated path or glob that covers the requested path `target`; undefined if there is none. */
   keyOf(target: string): string | undefined {
-    return readKey(this.#options.keys, target)?.path
+    return readKey(this.#served, target)?.path
   }
 
   /**
@@ -249,7 +298,7 @@ export class Pivot {
    * if no pattern matches.
    */
   keyOfBase(base: string): string | undefined {
-    return polledKey(this.#options.keys, base)?.path
+    return polledKey(this.#served, base)?.path
   }
 
   /**
@@ -262,12 +311,12 @@ export class Pivot {
     originator: unknown,
     { caller = LOCAL_CALLER, since, admit, ...options }: ListRequest = {},
   ): Promise<string | undefined> {
-    const key = readKey(this.#options.keys, target) ?? notShared(target)
-    const { isGlob, path, store } = key
+    const key = readKey(this.#served, target) ?? notShared(target)
+    const { path, store } = key
     const { peers } = this.#options
     const reader = originatorName(originator)
     await (reader === ANONYMOUS ? peers.read(key) : peers.recordContact(reader, [key]))
-    if (isGlob && since !== undefined) {
+    if (key.isGlob && since !== undefined) {
       const leave = await admit?.()
       const delta = await this.#deltas.get(key)!.since(since)
       if (delta !== undefined) return delta
@@ -276,7 +325,7 @@ export class Pivot {
     }
     await this.#leader.collectBefore(key, caller)
     await admit?.()
-    if (!isGlob) {
+    if (!key.isGlob) {
       const [entry] = (await store.list(path)).entries
       return entry && pivotJson(entry)
     }
@@ -322,9 +371,22 @@ export class Pivot {
     caller = LOCAL_CALLER,
   ): Promise<void> {
     const target = this.#target(path, originator)
+    const fault = pathFault(path)
+    if (fault !== undefined) throw skerryError('PATH_INVALID', path, fault)
     await this.#receiver.delete(target, time)
     // A Go node pulls only if the leader's `lastEntry` is above the time of its own delete.
     if (!caller.isSkerry) this.#activities.get(target.key)!.bump(time)
+  }
+
+  /**
+   * Serves a peer's delete of a glob, which a Go node passes on as its client gave it.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_PATH_INVALID, and errors of `allow`
+   */
+  async deleteAll(glob: string, time: bigint, request: DeleteRequest): Promise<void> {
+    const target = { ...this.#target(glob, request.originator), by: request.by }
+    assertPattern(glob)
+    await this.#receiver.deleteAll(target, time, request.allow)
+    this.#activities.get(target.key)!.bump(time)
   }
 
   /**
@@ -365,11 +427,11 @@ export class Pivot {
    * @throws SKERRY_NOT_FOUND, SKERRY_KEY_NOT_SHARED
    */
   async restore(path: string): Promise<Entry> {
-    return this.#removed.get(this.#keyCovering(path).store)!.restore(path)
+    return this.#removed.get(this.#keyCovering(path, this.#options.keys).store)!.restore(path)
   }
 
   /**
-   * Decides on the entries that a restarted Go leader lacks. `release` writes them again, so that the leader gets
+   * Decides on the entries that a Go leader has deleted or lost. `release` writes them again, so that the leader gets
    * them. `drop` accepts that they were deleted.
    * @returns the number of entries
    */
@@ -415,8 +477,17 @@ export class Pivot {
     await Promise.all(this.#followers.map((follower) => follower.stop()))
   }
 
-  #keyCovering(path: string): PivotKey {
-    return this.#options.keys.find((key) => matches(key.path, path)) ?? notShared(path)
+  /** Earlier releases stored a Go node's delete of `stock/*` as a tombstone of that name, which other nodes refuse. */
+  async #dropGlobTombstones(): Promise<void> {
+    for (const { path, isGlob: isList, store } of this.#options.peers.any ? this.#served : []) {
+      if (!isList || (await store.newest(path)) === undefined) continue
+      const stays = (name: string) => Promise.resolve(!isGlob(name))
+      await store.collect({ waitFor: [], expired: 0n, stays, keys: [], linked: false })
+    }
+  }
+
+  #keyCovering(path: string, keys = this.#served): PivotKey {
+    return keys.find((key) => matches(key.path, path)) ?? notShared(path)
   }
 
   #target(path: string, originator: unknown): Target {

@@ -19,7 +19,7 @@ export interface KeyOptions {
   /** True makes this node the leader for these paths, even if the node option `leader` is set. Default false. */
   readonly local?: boolean
   /**
-   * Makes replication of this path or glob one-way. Requires a Skerry node as the leader. Default: both ways.
+   * Makes replication of this path or glob one-way. Default: both ways.
    * - `pull`: this node only receives the leader's changes. The entries are read-only on this node.
    * - `push`: this node only sends its changes. Entries deleted on the leader remain on this node.
    */

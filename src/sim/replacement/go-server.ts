@@ -1,3 +1,4 @@
+import { matches } from '../../core/path.ts'
 import {
   type HttpAnswer,
   type HttpRequest,
@@ -62,7 +63,8 @@ export abstract class GoServer {
 
   async delete(path: string): Promise<void> {
     const now = this.now()
-    this.entries.delete(path)
+    // A glob is passed on to the leader as it is.
+    for (const held of [...this.entries.keys()]) if (matches(path, held)) this.entries.delete(held)
     this.deletes.set(this.#baseOf(path), now)
     await this.#announce(path, now)
   }
@@ -239,11 +241,13 @@ export abstract class GoServer {
     const activity = /^\/_pivot\/activity\/(.+)$/.exec(path)?.[1]
     if (activity !== undefined) {
       const key = this.#options.keys.find((one) => baseOf(one) === activity)
-      if (key !== undefined) await this.#beforeRead(key)
+      if (key === undefined) return NO_ROUTE
+      await this.#beforeRead(key)
       return { status: 200, body: `{"lastEntry":${this.activity(activity)}}` }
     }
     const target = /^\/_pivot\/pivot\/(.+)$/.exec(path)?.[1] ?? ''
     if (method === 'GET') {
+      if (!this.#options.keys.includes(target)) return NO_ROUTE
       // A peer's read pulls first too, which deletes the entries that the leader lacks.
       await this.#beforeRead(target)
       return this.#get(target)
@@ -267,7 +271,7 @@ export abstract class GoServer {
 
   async #take(path: string, body: string, originator: string) {
     // The Go routes accept only letters and digits in paths.
-    if (!/^[a-zA-Z*\d/]+$/.test(path)) return { status: 404, body: '404 page not found' }
+    if (!/^[a-zA-Z*\d/]+$/.test(path)) return NO_ROUTE
     const [, created = '', updated = '', , data = ''] = [...body.matchAll(ENTRY)][0] ?? []
     this.entries.set(path, { created: BigInt(created), updated: BigInt(updated), data })
     this.deletes.delete(this.#baseOf(path))
@@ -278,7 +282,7 @@ export abstract class GoServer {
   #drop(target: string, originator: string) {
     const slash = target.lastIndexOf('/')
     const path = target.slice(0, slash)
-    if (!/^[a-zA-Z*\d/]+$/.test(path)) return { status: 404, body: '404 page not found' }
+    if (!/^[a-zA-Z*\d/]+$/.test(path)) return NO_ROUTE
     this.deletes.set(this.#baseOf(path), BigInt(target.slice(slash + 1)))
     if (!this.entries.delete(path)) return { status: 500, body: '' }
     void this.#trigger(this.#keyOf(path), originator)
@@ -302,6 +306,7 @@ export abstract class GoServer {
 }
 
 const OK = { status: 200, body: '' }
+const NO_ROUTE = { status: 404, body: '404 page not found' }
 
 /**
  * Matches an entry in a JSON response. A regular expression suffices, since the test data has no
@@ -312,7 +317,7 @@ const ENTRY =
 
 function jsonOf(path: string, { created, updated, data }: GoEntry): string {
   const index = path.slice(path.lastIndexOf('/') + 1)
-  return `{"created":${created},"updated":${updated},"index":"${index}","data":${data}}`
+  return `{"created":${created},"updated":${updated},"index":"${index}","path":"${path}","data":${data}}`
 }
 
 function baseOf(key: string): string {

@@ -3,7 +3,7 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
-import type { KnownPeers } from '../peers/known.ts'
+import type { UnlinkedReplicas } from '../peers/unlinked.ts'
 
 /** Limit on the writes that wait for acknowledgements from replicas at the same time. */
 export const MAX_WAITING_COMMITS = 10_000
@@ -158,7 +158,7 @@ export class Commits {
 export function commitGroups(
   changes: ReadonlyMap<string, number>,
   { durable, nodeId }: Pick<Store, 'durable' | 'nodeId'>,
-  { sharing }: Pick<KnownPeers, 'sharing'>,
+  { sharing }: Pick<UnlinkedReplicas, 'sharing'>,
   unreached: readonly string[],
 ): CommitGroup[] {
   const always = durable ? [nodeId, ...unreached] : unreached

@@ -24,3 +24,16 @@ export const NO_UNLINKED_PEERS: UnlinkedPeers = {
   drop: () => Promise.resolve(false),
   waitFor: () => [],
 }
+
+/** The peers of the pivot protocol that count for the commit level of a write. */
+export interface UnlinkedReplicas {
+  readonly sharing: readonly { readonly nodeId: string; readonly keys: readonly string[] }[]
+  /**
+   * Begins to find out which of them have these changes (path → sequence number).
+   * @param progressed called with a peer that has received some
+   * @returns a function to call when the write no longer waits
+   */
+  ask(changes: ReadonlyMap<string, number>, progressed: (peer: string) => void): () => void
+  /** True if the peer is known to have changes that were asked about. */
+  has(peer: string, changes: ReadonlyMap<string, number>): boolean
+}

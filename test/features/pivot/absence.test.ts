@@ -17,6 +17,9 @@ const findings: PullFindings = {
   ...{ lastEntry: 120n, listed: 3, hasUnchangedEntry: true, missing: 90n, incarnation: undefined },
 }
 const process = { ...record, incarnation: 'process1' }
+const cut = { ...record, incarnation: '~1' }
+const counted = { ...cut, changes: 5n }
+const replaced = { incarnation: '~2', hasUnchangedEntry: false }
 const skerry = { ...record, incarnation: 'epoch1.run1' }
 
 test.each<[string, PullRecord | undefined, Partial<PullFindings>, string]>([
@@ -24,7 +27,7 @@ test.each<[string, PullRecord | undefined, Partial<PullFindings>, string]>([
   ['a witness, and lastEntry grew', record, {}, 'deleted'],
   ['a witness, and lastEntry stayed', record, { lastEntry: 100n }, 'deleted'],
   ['a witness, but lastEntry fell', record, { lastEntry: 99n }, 'rewound'],
-  ['no witness', record, { hasUnchangedEntry: false }, 'rewound'],
+  ['no witness', record, { hasUnchangedEntry: false }, 'doubted'],
   ['empty, above all', record, { hasUnchangedEntry: false, listed: 0 }, 'deleted'],
   [
     'empty, lastEntry stayed',
@@ -36,7 +39,7 @@ test.each<[string, PullRecord | undefined, Partial<PullFindings>, string]>([
     'empty, something seen is newer',
     record,
     { hasUnchangedEntry: false, listed: 0, missing: 130n },
-    'rewound',
+    'doubted',
   ],
   ['never pulled before', undefined, {}, 'rewound'],
   ['the same process', process, { incarnation: 'process1', hasUnchangedEntry: false }, 'deleted'],
@@ -71,6 +74,31 @@ test.each<[string, PullRecord | undefined, Partial<PullFindings>, string]>([
   ['a later run on the same data', skerry, { incarnation: 'epoch1.run2' }, 'unproven'],
   ['a later run, lastEntry fell', skerry, { incarnation: 'epoch1.run2', lastEntry: 9n }, 'rewound'],
   ['a Skerry leader with another epoch', skerry, { incarnation: 'epoch2.run2' }, 'rewound'],
+  ['a reconnect', cut, { incarnation: '~2' }, 'doubted'],
+  ['a reconnect, no witness', cut, replaced, 'doubted'],
+  ['a reconnect to a process that told before', process, replaced, 'doubted'],
+  [
+    'a reconnect, and another key is gone',
+    cut,
+    { ...replaced, hasLostAnotherKey: true },
+    'rewound',
+  ],
+  ['a reconnect, lastEntry fell', cut, { ...replaced, lastEntry: 0n }, 'rewound'],
+  ['the count fell', counted, { ...replaced, changes: 4n }, 'rewound'],
+  ['the count grew, no witness', counted, { ...replaced, changes: 6n }, 'doubted'],
+  [
+    'the count grew, lastEntry fell',
+    counted,
+    { ...replaced, changes: 6n, lastEntry: 9n },
+    'doubted',
+  ],
+  ['the count grew, and a witness', counted, { incarnation: '~2', changes: 6n }, 'deleted'],
+  [
+    'the count grew over a restart',
+    { ...process, changes: 5n },
+    { incarnation: 'process2', changes: 6n },
+    'doubted',
+  ],
   ['still under repair', { ...record, rewound: true }, {}, 'rewound'],
 ])('%s', (_name, known, seen, verdict) => {
   expect(judgeAbsence(known, { ...findings, ...seen })).toBe(verdict)

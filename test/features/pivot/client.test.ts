@@ -60,15 +60,23 @@ test('a request without an answer ends at its time limit, or when the client is 
   await client.close().then(() => waiting)
 })
 
-test('one socket tells the process of a Go server for as long as it stays open', async () => {
-  const { sockets, client, url } = await serving()
-  const opened: WebSocket[] = []
-  sockets.on('connection', (socket) => socket.send(VERSION.replace('1f', `${opened.push(socket)}`)))
-  const names = [await client.processAt!(url), await client.processAt!(url)]
-  opened[0]!.terminate()
-  expect([...names, await client.processAt!(url)]).toEqual(['1', '1', '2'])
-  await Promise.all([once(opened[1]!, 'close'), client.close()])
-})
+test.each([
+  ['keeps', () => 1, ['1', '1', '1']],
+  ['forgets', (sockets: number) => sockets, ['~3', '~3', '~6']],
+])(
+  'the id of a Go server that %s versions says whether only a restart changes it',
+  async (_, versionOf, ids) => {
+    const { sockets, client, url } = await serving()
+    const opened: WebSocket[] = []
+    sockets.on('connection', (socket) =>
+      socket.send(VERSION.replace('1f', `${versionOf(opened.push(socket))}`)),
+    )
+    const names = [await client.processAt!(url), await client.processAt!(url)]
+    opened[2]!.terminate()
+    expect([...names, await client.processAt!(url)]).toEqual(ids)
+    await Promise.all([once(opened[5]!, 'close'), client.close()])
+  },
+)
 
 test('a socket that is being opened when the client is closed does not stay', async () => {
   const { client, url, accepted } = await serving()
@@ -89,8 +97,12 @@ test('a server that tells no version is known by a socket to its clock, and the 
   })
   const name = await client.processAt!(url)
   await closed.get('/skerry/process')
-  expect([...closed.keys(), await client.processAt!(url)]).toEqual(['/skerry/process', '/', name])
-  expect(name).toBeDefined()
+  expect([...[...closed.keys()].slice(1), await client.processAt!(url)]).toEqual([
+    '/skerry/process',
+    '/',
+    name,
+  ])
+  expect(name).toMatch(/^~/)
 })
 
 test.each([

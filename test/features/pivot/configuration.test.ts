@@ -150,7 +150,7 @@ test('httpClient: whatever a node asks of leaders and nodes goes through it, and
 test.each<[ServerOptions, string]>([
   [{ keys: [{ path: 'a/*', local: true }, 'a/*'], leader: 'a:1' }, 'another leader'],
   [{ keys: ['**'], nativeLink: false }, "'**'"],
-  [{ keys: ['a/*/b/*'], nativeLink: false }, "'a/*/b/*'"],
+  [{ keys: ['a/*/b'], nativeLink: false }, "'a/*/b'"],
   [{ keys: [{ path: 'a/*', clusterUrl: 'ftp://b' }], leader: 'a:1' }, 'clusterUrl'],
   [{ keys: [{ path: 'a/*', leader: 'b:1' }] as never, leader: 'a:1' }, 'leader'],
   [{ keys: [{ path: 'a/*', local: 'yes' }] as never, leader: 'a:1' }, 'local'],

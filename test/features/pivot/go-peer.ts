@@ -14,8 +14,10 @@ import { type HttpAnswer, ORIGINATOR_HEADER } from '../../../src/features/pivot/
 export interface GoPeerOptions extends GoServerOptions {
   /** How far its clock is off, in ms. */
   readonly clockOffsetMs?: number
-  /** Which of its sockets are open to others. Default: all. */
+  /** Which of its sockets are open to others. `clock` is a server with `Static`. Default: all. */
   readonly sockets?: 'all' | 'clock' | 'none'
+  /** True to forget the version of a path when its last subscriber leaves, as ooo does since May 2026. */
+  readonly forgetsVersions?: boolean
 }
 
 /**
@@ -30,8 +32,8 @@ export class GoPeer extends GoServer {
   #server: Server | undefined
   #sockets: WebSocketServer | undefined
   #port = 0
-  /** The version of paths without writes: the time of the first subscription in this process. */
-  #process = 0n
+  /** The versions of paths without writes: the time of their first subscription in this process. */
+  readonly #versions = new Map<string | undefined, { time: bigint; subscribers: number }>()
 
   constructor(options: GoPeerOptions) {
     super(options)
@@ -80,7 +82,7 @@ export class GoPeer extends GoServer {
   forget(): void {
     this.entries.clear()
     this.deletes.clear()
-    this.#process = 0n
+    this.#versions.clear()
     for (const socket of this.#sockets?.clients ?? []) socket.terminate()
   }
 
@@ -89,12 +91,22 @@ export class GoPeer extends GoServer {
     if (sockets === 'none') return
     this.#sockets = new WebSocketServer({
       server,
-      verifyClient: ({ req }: { req: IncomingMessage }) => sockets === 'all' || req.url === '/',
+      verifyClient: ({ req }: { req: IncomingMessage }) =>
+        req.url === '/' || (sockets === 'all' && !req.url!.startsWith('/_')),
     })
-    this.#sockets.on('connection', (socket, { url }) => {
+    this.#sockets.on('connection', (socket, { url, socket: connection }) => {
       if (url === '/') return socket.send(Buffer.from(String(this.now())))
-      if (this.#process === 0n) this.#process = this.now()
-      const version = this.#process.toString(16)
+      const known = this.#versions.get(url) ?? { time: this.now(), subscribers: 0 }
+      if (known.subscribers++ === 0 && this.#options.forgetsVersions) known.time = this.now()
+      this.#versions.set(url, known)
+      // Like ooo, it ends a subscription before it closes the connection.
+      let isOpen = true
+      const end = () => {
+        if (isOpen) known.subscribers--
+        isOpen = false
+      }
+      connection.prependOnceListener('end', end).once('close', end)
+      const version = known.time.toString(16)
       socket.send(`{"snapshot":true,"version":"${version}","data":{"created":0}}`)
     })
   }

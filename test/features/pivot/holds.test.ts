@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { Receipts } from '../../../src/features/pivot/protocol/receipts.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import { HOLD_LIMIT_MS } from '../../../src/features/pivot/leading/holds.ts'
@@ -35,6 +36,7 @@ async function leaderReading() {
     return { status: 200, body }
   }
   const leader = new Leader({
+    receipts: new Receipts(),
     ...{ env, http: { request, close: () => Promise.resolve() }, keys: [users] },
     ...{ peers: new PivotPeers(store), nodesKey: undefined, extraNodes: [RETURNING, OTHER] },
     ...{ own: () => undefined, checkIntervalMs: 30_000 },

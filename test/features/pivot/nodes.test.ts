@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { Receipts } from '../../../src/features/pivot/protocol/receipts.ts'
 import { LocalStore } from '../../../src/store/local.ts'
 import { MemoryEngine } from '../../../src/store/memory.ts'
 import type { HttpAnswer, HttpRequest } from '../../../src/features/pivot/protocol/http.ts'
@@ -34,6 +35,7 @@ async function leaderOfOne() {
     close: () => Promise.resolve(),
   }
   const leader = new Leader({
+    receipts: new Receipts(),
     ...{ env, http, keys, peers: new PivotPeers(store), nodesKey: undefined },
     ...{ extraNodes: [NODE], own: () => undefined, checkIntervalMs: CHECK_INTERVAL_MS },
     ...{ bumpLastEntry: () => undefined, lastEntry: async () => 0n, changed: () => undefined },
@@ -47,6 +49,7 @@ async function leaderOfOne() {
 }
 
 const TOLD = '/_pivot/synchronize/pivot?key='
+const POLLED = ['/_pivot/activity/users', '/_pivot/activity/settings']
 const NOTHING = [
   ['users/*', 0, false],
   ['settings', 0, false],
@@ -61,7 +64,13 @@ test('a node is checked every 30 s, told of each key at first, and of changes at
   ])
   await expect.poll(lag).toEqual(NOTHING)
   expect(health()).toMatchObject({ healthy: true, compatible: true, reason: '' })
-  expect(network.asked).toEqual(['/', '/_pivot/version', `${TOLD}users/*`, `${TOLD}settings`])
+  expect(network.asked).toEqual([
+    '/',
+    '/_pivot/version',
+    ...POLLED,
+    `${TOLD}users/*`,
+    `${TOLD}settings`,
+  ])
   network.asked.length = 0
   env.advance(CHECK_INTERVAL_MS - 1)
   expect(network.asked).toEqual([])
@@ -92,7 +101,7 @@ test('an unhealthy node is checked and not told; once it is back it is told of e
   network.answer = (route) => Promise.resolve(answer(route))
   env.advance(CHECK_INTERVAL_MS)
   await expect.poll(lag).toEqual(NOTHING)
-  const told = ['/', '/', '/_pivot/version', `${TOLD}users/*`, `${TOLD}settings`]
+  const told = ['/', '/', '/_pivot/version', ...POLLED, `${TOLD}users/*`, `${TOLD}settings`]
   expect(network.asked).toEqual(told)
   expect(health().healthy).toBe(true)
 })

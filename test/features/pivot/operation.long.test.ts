@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { createServer, type Server } from '../../../src/index.ts'
+import type { Server } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { Fleet, KEYS, type Member, type TransportChoice, TRANSPORTS } from './fleet.ts'
@@ -198,16 +198,13 @@ function perimeter(choice: TransportChoice): void {
     await shows(stranger, { 'users/u1': '"forged"' })
   })
 
-  test('ignored globs: a key with several globs is kept in step, or refused at once', async () => {
+  test('ignored globs: a key with several globs is kept in step', async () => {
     const keys = ['users/*/posts/*']
-    if (!choice.nativeLink) {
-      const refused = createServer({ memory: true, keys, nativeLink: false })
-      await expect(refused).rejects.toThrow('without native links a key is one path')
-      return
-    }
-    const leader = await runningNode({ keys })
-    const node = await runningNode({ keys, leader: leader.url })
+    const { nativeLink } = choice
+    const leader = await runningNode({ keys, nativeLink })
+    const node = await runningNode({ keys, nativeLink, leader: leader.url })
     await leader.state.text.set('users/1/posts/2', '"post"')
+    await node.pivot.pull(undefined)
     await node.state.text.set('users/2/posts/1', '"reply"')
     const all = { 'users/1/posts/2': '"post"', 'users/2/posts/1': '"reply"' }
     await shows(leader, all)

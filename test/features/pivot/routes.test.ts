@@ -1,12 +1,9 @@
 import Fastify from 'fastify'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { isExpressible } from '../../../src/features/pivot/protocol/keys.ts'
 import { PivotGate } from '../../../src/features/pivot/server/gate.ts'
 import { pivotOperatorRoutes } from '../../../src/features/pivot/server/operator.ts'
-import {
-  isPivotKey,
-  resolvePivot,
-  withNodesKey,
-} from '../../../src/features/pivot/server/options.ts'
+import { resolvePivot, withNodesKey } from '../../../src/features/pivot/server/options.ts'
 import { pivotRoutes } from '../../../src/features/pivot/server/routes.ts'
 import { openAccess } from '../../../src/server/access/access.ts'
 import { addressList } from '../../../src/server/access/addresses.ts'
@@ -106,12 +103,19 @@ test('nodes are checked every 3 s and leaders polled every 30 s, unless one inte
   expect([...intervals(), ...intervals(7)]).toEqual([3000, 30_000, 7, 7])
 })
 
-test('the key where nodes register is shared once, and one-way keys never by this protocol', () => {
+test('the key where nodes register is shared once', () => {
   const shared = (path: string) =>
     withNodesKey({ keys: [{ path }], nodesKey: 'things/*', nativeLink: true } as never).keys.length
   expect(['a', 'things/*', '**'].map(shared)).toEqual([2, 1, 1])
-  expect([isPivotKey({ path: 'a' }), isPivotKey({ path: 'a', direction: 'pull' })]).toEqual([
-    true,
-    false,
-  ])
+})
+
+test.each([
+  ['a/*/*', true],
+  ['a/*/b/*', true],
+  ['users/*/*', false],
+  ['a/*/b', false],
+  ['a/**', false],
+  ['*/*', false],
+])('beside users/*, the protocol can express %s: %s', (path, can) => {
+  expect(isExpressible(path, [{ path: 'users/*' }, { path }])).toBe(can)
 })

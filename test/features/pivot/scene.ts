@@ -41,7 +41,7 @@ function goPeer() {
     if (answer !== undefined) return answer
     if (asked.method !== 'GET') return peer.take()
     const about = `{"protocol":"2.0","lastEntry":${peer.lastEntry}}`
-    return ok(line.endsWith('*') ? `[${peer.list.join()}]` : about)
+    return ok(/\/pivot\/.*\*$/.test(line) ? `[${peer.list.join()}]` : about)
   }
   const processAt = () => Promise.resolve(peer.process)
   return { peer, http: { request, processAt, close: vi.fn(() => Promise.resolve()) } }

@@ -3,8 +3,7 @@ import { expect, test } from 'vitest'
 import type { FollowedKey } from '../../../src/features/pivot/following/follower.ts'
 import type { PivotStatus } from '../../../src/features/pivot/pivot.ts'
 import { pivotLags, pivotMetrics } from '../../../src/features/pivot/server/metrics.ts'
-import { pivotStatus, StatusBoard } from '../../../src/features/pivot/server/status.ts'
-import type { PeerStatus } from '../../../src/sync/status.ts'
+import { pivotStatus, standingOf, StatusBoard } from '../../../src/features/pivot/server/status.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { passTime } from '../../rules/time.ts'
 
@@ -31,7 +30,7 @@ function leader(name: string, active: boolean, more: Partial<FollowedKey> = {}) 
     ...{ undeliverable: { count: 0, named: [] }, ...more },
   }
   const health = { healthy: true, lastCheck: 0n, failures: 0, lastError: undefined }
-  return { leader: `http://${name}`, active, ...health, keys: [key] }
+  return { leader: `http://${name}`, active, ...health, keys: [key], unshared: [] }
 }
 
 test('the status has times as text, lastEntry as digits, and null for what is unknown', () => {
@@ -82,14 +81,14 @@ test('lag is listed for nodes, and for leaders that are followed or still lack s
 
 test('pivot/status has up to 100 lagging keys of each linked peer, and changes only with them', async () => {
   const env = new VirtualEnv()
-  const board = await StatusBoard.open(env, () => EMPTY)
+  const board = await StatusBoard.open(env, () => EMPTY, standingOf([], true))
   const lag = [lagOf(0), ...Array.from({ length: 101 }, () => lagOf(0, true))]
   const peers = [true, false].map((forgotten) => ({ peer: 'a', linked: true, forgotten, lag }))
   const shown = () => passTime(env, 100).then(() => board.state.get('pivot/status'))
-  board.followLinks(() => peers as unknown as PeerStatus[])
+  board.followLinks(() => ({ peers, addresses: { linked: [] } }) as never)
   const first = await shown()
   expect(JSON.parse(first!.data!)).toEqual({
-    ...EMPTY,
+    ...{ ...EMPTY, role: 'pivot', pivotHealthy: true },
     linkedPeers: [{ peer: 'a', linked: true, lag: lag.slice(1, 101) }],
   })
   board.changed()

@@ -325,7 +325,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     }),
     [
       'now cannot-merge: office can’t pass counts and patches of stock/* through its pivot peers: SKERRY_PIVOT_CANNOT_MERGE. [What to do]',
-      'later withheld: office withholds 5 entries that its Go leader lacks since a restart. [What to do]',
+      'later withheld: office withholds 5 entries that its Go leader has deleted or lost. [What to do]',
     ],
   ],
   [

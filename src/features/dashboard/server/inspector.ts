@@ -1,6 +1,6 @@
 import { runThrough } from '../../../core/backlog.ts'
 import { type Entry, isTombstone, stampOf } from '../../../core/entry.ts'
-import { EVERYTHING, matches } from '../../../core/path.ts'
+import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import { BTree } from '../../../core/tree.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
 import type { EntryStore } from '../../../store/entry-store.ts'
@@ -100,7 +100,8 @@ export class Inspector {
     const slice = new TimeSlice(env)
     for await (const chunk of store.deletions?.() ?? latestDeletions(store)) {
       await slice.each(chunk, (deletion) => {
-        if (isAsked(deletion.path)) newest.set(deletion, undefined)
+        // Earlier releases stored a Go node's delete of a glob under that glob.
+        if (!isGlob(deletion.path) && isAsked(deletion.path)) newest.set(deletion, undefined)
         if (newest.size > MAX_DELETIONS) newest.delete(newest.maxKey()!)
       })
     }

@@ -9,9 +9,10 @@ import { peerName } from '../protocol/address.ts'
 import type { HttpClient } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
+import type { Receipts } from '../protocol/receipts.ts'
 import { isRefusal, Outbox, type Undeliverable } from './outbox.ts'
 import { Puller } from './pull.ts'
-import { Remote } from './remote.ts'
+import { Remote, Unshared } from './remote.ts'
 import type { RemovedEntries } from './removed.ts'
 
 /** Minimum interval between pulls triggered by local reads. */
@@ -31,7 +32,10 @@ export interface FollowerOptions {
   /** The leader's base URL. */
   readonly url: string
   readonly keys: readonly PivotKey[]
+  /** The node's further keys with this leader, which the protocol can't express. */
+  readonly inexpressible: readonly string[]
   readonly peers: PivotPeers
+  readonly receipts: Receipts
   readonly removedOf: (store: Store) => RemovedEntries
   readonly own: () => string | undefined
   /** Interval between polls of the leader, in case a notification is lost. */
@@ -69,6 +73,8 @@ export interface FollowerStatus {
   readonly failures: number
   readonly lastError: string | undefined
   readonly keys: readonly FollowedKey[]
+  /** The keys whose entries don't travel, because the protocol can't express them or the leader does not have them. */
+  readonly unshared: readonly string[]
 }
 
 interface Followed {
@@ -84,6 +90,8 @@ interface Followed {
   notified: boolean
   /** The leader's entries as of the last pull, by path. The follower does not push these versions back. */
   listed: ReadonlyMap<string, Entry> | undefined
+  /** True if the leader did not share the key when last asked. Only polls ask again. */
+  isUnshared: boolean
 }
 
 interface Waiter {
@@ -116,18 +124,23 @@ export class Follower {
   #stopped = false
 
   constructor(options: FollowerOptions) {
-    const { env, http, url, own, keys, removedOf } = options
+    const { env, http, url, own, keys, removedOf, receipts } = options
     this.#options = options
     this.url = url
     const leader = peerName(url)
     const remote = new Remote(http, url, own)
+    const siblings = (): Puller[] => this.#followed.map(({ puller }) => puller)
     this.#allKeys = keys.map((key) => {
-      const push = (entry: Entry) => remote.push(entry)
+      const push = (entry: Entry) => remote.push(entry, key)
       const hidden = (): void => void (this.#needsRestamp = true)
-      const outbox = new Outbox({ env, leader, push, hidden }, key)
+      const delivered = (path: string, seq: number): void => {
+        if (options.peers.isLinked(key)) receipts.note(leader, path, seq)
+      }
+      const outbox = new Outbox({ env, leader, push, hidden, delivered }, key)
       const removed = removedOf(key.store)
-      const puller = new Puller({ env, key, remote, leader, outbox, removed })
-      return { key, outbox, puller, behind: true, notified: false, listed: undefined }
+      const puller = new Puller({ env, key, remote, leader, outbox, removed, siblings })
+      const flags = { behind: true, notified: false, isUnshared: false }
+      return { key, outbox, puller, ...flags, listed: undefined }
     })
     this.#followed = this.#allKeys
     this.#survey = new LagSurvey(env, () =>
@@ -176,14 +189,20 @@ export class Follower {
 
   follow(store: Store, changes: readonly Change[]): void {
     const leader = peerName(this.url)
+    const { receipts, peers } = this.#options
     let hasChanges = false
     for (const change of changes) {
-      if (change.from === leader) continue
+      if (change.from === leader) {
+        // The leader's newer version may have replaced a write before it was sent.
+        if (peers.isLinked({ store })) receipts.note(leader, change.entry.path, change.seq)
+        continue
+      }
       const followed = this.#keyCovering(store, change.entry.path)
       if (followed === undefined) continue
       followed.outbox.note(change)
       hasChanges ||= this.#followed.includes(followed)
     }
+    receipts.announce(leader)
     if (hasChanges && this.#isActive && this.#failures === 0) this.#wake()
   }
 
@@ -231,6 +250,7 @@ export class Follower {
   }
 
   get status(): FollowerStatus {
+    const unshared = this.#allKeys.flatMap(({ key, isUnshared }) => (isUnshared ? key.path : []))
     return {
       leader: this.url,
       active: this.#isActive,
@@ -238,6 +258,7 @@ export class Follower {
       lastCheck: this.#lastCheck,
       failures: this.#failures,
       lastError: this.#lastError,
+      unshared: this.#followsLinkable ? [...this.#options.inexpressible, ...unshared] : [],
       keys: this.#allKeys.map(({ key, outbox, puller }) => {
         const undeliverable = [...outbox.undeliverable]
         return {
@@ -256,6 +277,34 @@ export class Follower {
   /** True if the changes under `key` reach the leader by the pivot protocol, and not by a link. */
   carries(key: PivotKey): boolean {
     return this.#isFollowed && this.#followed.some((followed) => followed.key === key)
+  }
+
+  /** The keys for which the leader counts in a commit level: all that it should get, unless a link carries them. */
+  get countedKeys(): string[] {
+    if (!this.#followsLinkable) return []
+    const { keys, inexpressible, peers } = this.#options
+    return [...keys.filter((key) => peers.isLinked(key)).map(({ path }) => path), ...inexpressible]
+  }
+
+  /** Notes which of these changes the leader had received before a write began to wait for them. */
+  async confirmEarlier(changes: ReadonlyMap<string, number>): Promise<void> {
+    const { peers, receipts } = this.#options
+    const leader = peerName(this.url)
+    for (const { key, outbox } of this.#allKeys.filter(({ key }) => peers.isLinked(key))) {
+      for (const [path, seq] of changes) {
+        if (seq > outbox.cursor || !matches(key.path, path)) continue
+        const stored = await key.store.placed(path)
+        if (stored && outbox.isAcknowledged(stored, outbox.cursor)) receipts.note(leader, path, seq)
+      }
+    }
+    receipts.announce(leader)
+  }
+
+  /** True if this protocol, and not a link, serves the keys in the node's own store. */
+  get #followsLinkable(): boolean {
+    const { peers } = this.#options
+    const isActive = this.#isActive && this.#followed.some(({ key }) => peers.isLinked(key))
+    return isActive || peers.has(peerName(this.url))
   }
 
   measureLag(): Promise<void> {
@@ -307,7 +356,7 @@ export class Follower {
   }
 
   #hasWork(): boolean {
-    return this.#duePulls.size > 0 || this.#followed.some(({ outbox }) => !outbox.isEmpty)
+    return this.#duePulls.size > 0 || this.#followed.some(hasUnsent)
   }
 
   async #run(): Promise<void> {
@@ -379,7 +428,7 @@ export class Follower {
     }
     for (let more = true; more && !this.#stopped && this.#isActive;) {
       for (const followed of this.#followed) await attempt(followed, () => this.#pull(followed))
-      const pushing = this.#followed.filter((one) => !one.outbox.isEmpty && !failed.has(one))
+      const pushing = this.#followed.filter((one) => hasUnsent(one) && !failed.has(one))
       for (const followed of pushing) await attempt(followed, () => this.#push(followed))
       // Records each round, since those with a busy leader never end.
       if (refusal === undefined) this.#recordResult(undefined)
@@ -393,22 +442,30 @@ export class Follower {
     const waiters = this.#duePulls.get(followed)
     if (waiters === undefined && !followed.behind) return
     this.#duePulls.delete(followed)
-    const { behind, notified } = followed
+    const { notified, isUnshared } = followed
+    if (isUnshared && !notified && !followed.behind) return
+    const behind = followed.behind || isUnshared
     // Clear the flags first, so that a request during the pull causes another. A failure sets `behind` again.
     followed.behind = false
     followed.notified = false
     try {
       const listed = await followed.puller.pull(behind ? 'behind' : notified ? 'notified' : 'read')
       if (behind) followed.listed = listed
+      followed.isUnshared = false
     } catch (error) {
-      for (const { reject } of waiters ?? []) reject(error)
-      throw error
+      if (!(error instanceof Unshared)) {
+        for (const { reject } of waiters ?? []) reject(error)
+        throw error
+      }
+      followed.isUnshared = true
     }
+    if (followed.isUnshared !== isUnshared) this.#options.changed()
     for (const { resolve } of waiters ?? []) resolve()
   }
 
   async #push(followed: Followed): Promise<void> {
-    await followed.outbox.drain(followed.listed)
+    const announce = () => this.#options.receipts.announce(peerName(this.url))
+    await followed.outbox.drain(followed.listed).finally(announce)
     if (!followed.outbox.isEmpty) return
     followed.listed = undefined
     // Pull again, to record the leader's current list and to confirm that it has the resent entries.
@@ -445,4 +502,8 @@ export class Follower {
       this.#wake()
     })
   }
+}
+
+function hasUnsent({ outbox, isUnshared }: Followed): boolean {
+  return !isUnshared && !outbox.isEmpty
 }

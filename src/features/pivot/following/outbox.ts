@@ -2,6 +2,7 @@ import { pack, readCount, readText, readTuple, unpack } from '../../../core/code
 import { type Entry, tombstone } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
+import { isSameJson } from '../../../core/json.ts'
 import { isWaiting, wholeStamp } from '../../../core/members/members.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { matches } from '../../../core/path.ts'
@@ -16,7 +17,7 @@ export interface Undeliverable {
   readonly seq: number
   /**
    * The HTTP status of the leader's refusal of this write. Two values are special. 0: the write was not sent, because
-   * its timestamp is in the future. 200: the leader stored the write, but hides it from readers.
+   * its timestamp is in the future or its key is pulled. 200: the leader stored the write, but hides it from readers.
    */
   readonly status: number
   readonly reason: string
@@ -58,6 +59,8 @@ export interface OutboxHost {
    * clock is ahead.
    */
   hidden(): void
+  /** Called when the leader has the version with this sequence number. */
+  delivered?(path: string, seq: number): void
 }
 
 /**
@@ -192,6 +195,16 @@ export class Outbox {
     }
   }
 
+  /** Takes the entries that the leader now lists with the same value off the undeliverable ones. */
+  async settle(listed: ReadonlyMap<string, Entry>): Promise<void> {
+    for (const path of [...this.#undeliverable.keys()]) {
+      const theirs = listed.get(path)
+      const own = theirs && (await this.#key.store.placed(path))
+      if (own?.entry.data && isSameJson(own.entry.data, theirs!.data!))
+        await this.#markDelivered(own)
+    }
+  }
+
   async save(): Promise<void> {
     if (this.#cursor > this.#savedCursor) await this.#saveCursor()
   }
@@ -259,21 +272,27 @@ export class Outbox {
   ): Promise<void> {
     const { entry, seq } = placed
     const theirs = listed?.get(entry.path)
-    if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#markDelivered(entry.path)
+    if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#markDelivered(placed)
     // Additions that wait for their entry are no delete of it.
-    if (isWaiting(entry) && wholeStamp(entry) === 0n) return this.#markDelivered(entry.path)
+    if (isWaiting(entry) && wholeStamp(entry) === 0n) return this.#markDelivered(placed)
     // Skip the delete of an entry that the leader lacks: Go leaders would answer 500.
     if (listed !== undefined && theirs === undefined && entry.data === null) {
-      return this.#markDelivered(entry.path)
+      return this.#markDelivered(placed)
     }
-    const shown = await this.#key.store.read(entry.path)
+    const { store, direction } = this.#key
+    if (direction === 'pull') {
+      if (entry.data === null) return this.#markDelivered(placed)
+      return this.#recordUndeliverable({ path: entry.path, seq, status: 0, reason: PULLED_REASON })
+    }
+    const shown = await store.read(entry.path)
     if (isDeferred(entry, shown)) {
       return this.#recordUndeliverable({ path: entry.path, seq, status: 0, reason: AHEAD_REASON })
     }
     const pushed = await this.#host.push(entry)
     if (pushed.status === 'delivered') {
-      if (pushed.deleted !== undefined) await this.#applyRemoteDelete(entry.path, pushed.deleted)
-      return this.#markDelivered(entry.path)
+      if (pushed.deleted !== undefined && direction !== 'push')
+        await this.#applyRemoteDelete(entry.path, pushed.deleted)
+      return this.#markDelivered(placed)
     }
     if (pushed.status === 'hidden') {
       this.#host.hidden()
@@ -292,7 +311,8 @@ export class Outbox {
     await this.#key.store.merge([tombstone(path, at, '')], { peer: this.#host.leader })
   }
 
-  async #markDelivered(path: string): Promise<void> {
+  async #markDelivered({ entry: { path }, seq }: SequencedEntry): Promise<void> {
+    this.#host.delivered?.(path, seq)
     if (!this.#undeliverable.delete(path)) return
     await this.#key.store.saveNotes([{ name: this.#notePrefix + path }])
   }
@@ -328,5 +348,7 @@ const HIDDEN = 200
 const HIDDEN_REASON =
   'the leader has it and shows it to nobody: its stamp is ahead of the clock there, or it may undo a forgotten ' +
   'delete; see `skerry withheld` there'
+
+const PULLED_REASON = 'the leader lacks it, and its key is pulled, so it stays on this node'
 
 const AHEAD_REASON = 'its stamp is too far ahead; it goes out when its time has come'

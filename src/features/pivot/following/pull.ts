@@ -1,15 +1,16 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../../core/codec.ts'
 import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
+import { isSameJson } from '../../../core/json.ts'
 import type { SequencedEntry } from '../../../store/store.ts'
 import { judgeAbsence, type PullRecord, type Verdict } from './absence.ts'
 import { mergeEntries } from '../protocol/collect.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { isDelta, type Delta, runOf } from '../protocol/delta.ts'
-import type { Outbox } from './outbox.ts'
+import { isRefusal, type Outbox } from './outbox.ts'
 import type { RemovedEntries } from './removed.ts'
 import { Resends } from './resends.ts'
-import type { Remote } from './remote.ts'
+import { type Remote, Unshared } from './remote.ts'
 import { isSameWrite } from '../protocol/wire.ts'
 import { readNote } from '../../../store/reading.ts'
 
@@ -20,6 +21,8 @@ export interface PullerOptions {
   readonly leader: string
   readonly outbox: Outbox
   readonly removed: RemovedEntries
+  /** Lists the pullers of all keys with this leader. */
+  readonly siblings: () => readonly Puller[]
 }
 
 /**
@@ -37,6 +40,7 @@ interface ListFingerprint {
 /** The replication state captured at the start of a pull, before the leader's entries are requested. */
 interface PullStart {
   readonly lastEntry: bigint
+  readonly changes: bigint | undefined
   readonly cursor: number
   readonly incarnation: string | undefined
 }
@@ -68,9 +72,10 @@ export class Puller {
   async open(): Promise<void> {
     const note = await readNote(this.#options.key.store, this.#noteName)
     if (note === undefined) return
-    const [lastEntry, seq, cursor, rewound, incarnation] = readTuple(unpack(note), 'pull')
+    const [lastEntry, seq, cursor, rewound, incarnation, changes] = readTuple(unpack(note), 'pull')
     this.#record = {
       lastEntry: readStamp(lastEntry, 'last entry'),
+      changes: typeof changes === 'string' ? BigInt(changes) : undefined,
       seq: readCount(seq, 'sequence'),
       cursor: readCount(cursor, 'cursor'),
       rewound: rewound === true,
@@ -115,11 +120,12 @@ export class Puller {
     // Read the cursor first: writes acknowledged later may be missing from the list.
     const { cursor } = outbox
     const fullPullsAsked = this.#fullPullsAsked
-    const { lastEntry, place } = await remote.activity(key)
+    const { lastEntry, place, changes } = await remote.activity(key)
+    if (key.direction === 'push') return undefined
     const trustsLastEntry = place !== undefined || reason === 'read'
     const isUnchanged = trustsLastEntry && this.#record?.lastEntry === lastEntry
     if (isUnchanged && reason !== 'behind' && !this.isRewound) return undefined
-    const start = { lastEntry, cursor, incarnation: await this.#incarnationAt(place) }
+    const start = { lastEntry, changes, cursor, incarnation: await this.#incarnationAt(place) }
     const hasGoneBack = this.isRewound || lastEntry < (this.#record?.lastEntry ?? 0n)
     const isFull = hasGoneBack || fullPullsAsked !== this.#fullPullsDone
     const response = await remote.list(key, isFull ? undefined : this.#position)
@@ -136,6 +142,7 @@ export class Puller {
       if (this.#resends.isEmpty) this.#lastList = { hash, seq: key.store.seq }
       this.#fullPullsDone = fullPullsAsked
     }
+    if (key.direction === 'pull') await outbox.settle(response.entries)
     this.#position = place
     return isDelta(response) ? undefined : response.entries
   }
@@ -146,14 +153,14 @@ export class Puller {
   }
 
   /** Merges the leader's changes since the last pull. A delta lists its deletes explicitly. */
-  async #mergeDelta(delta: Delta, { lastEntry, cursor, incarnation }: PullStart): Promise<void> {
+  async #mergeDelta(delta: Delta, start: PullStart): Promise<void> {
     const { key, leader } = this.#options
     const { entries, deleted } = delta
     const lost = await mergeEntries(key, [...entries.values()], leader)
-    this.#resend(await this.#findLostWrites(lost, cursor))
+    this.#resend(await this.#findLostWrites(lost, start.cursor))
     const tombstones = [...deleted].map(([path, time]) => tombstone(path, time, ''))
     if (tombstones.length > 0) await key.store.merge(tombstones, { peer: leader })
-    await this.#save({ lastEntry, cursor, incarnation, seq: key.store.seq, rewound: false })
+    await this.#save({ ...start, seq: key.store.seq, rewound: false })
   }
 
   /**
@@ -162,22 +169,25 @@ export class Puller {
    */
   async #mergeFullList(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
     const { key, remote, leader, removed } = this.#options
-    const { lastEntry, cursor } = start
+    const { cursor } = start
     // Check before merging: a newly merged entry proves nothing about the last pull.
     const hasUnchangedEntry = await this.#hasUnchangedEntry(listed)
     const lost = await mergeEntries(key, [...listed.values()], leader)
     const overruled = await this.#findLostWrites(lost, cursor)
     const missing = await this.#findUnlisted(listed, cursor)
-    // Identify the leader again: another process may have served the list.
-    const incarnation =
-      missing.length > 0
-        ? await this.#incarnationAt((await remote.activity(key)).place)
-        : start.incarnation
-    const verdict = judgeAbsence(this.#record, {
-      ...{ lastEntry, incarnation, hasUnchangedEntry },
+    // Ask again: another process may have served the list, or a delete may have come just before it.
+    const after = missing.length > 0 ? await remote.activity(key) : undefined
+    const incarnation = after ? await this.#incarnationAt(after.place) : start.incarnation
+    const { lastEntry, changes } = after ?? start
+    const findings = {
+      ...{ lastEntry, changes, incarnation, hasUnchangedEntry },
       listed: listed.size,
       missing: highest(missing),
-    })
+    }
+    let verdict = judgeAbsence(this.#record, findings)
+    if (verdict === 'doubted' && (await this.#hasLostAnotherKey())) {
+      verdict = judgeAbsence(this.#record, { ...findings, hasLostAnotherKey: true })
+    }
     const isGone = verdict === 'deleted' || verdict === 'doubted'
     if (isGone) await removed.remove(missing, leader, verdict === 'doubted')
     await this.#recordVerdict(verdict, start)
@@ -187,13 +197,24 @@ export class Puller {
     this.#resend([...overruled, ...lacked])
   }
 
-  async #recordVerdict(
-    verdict: Verdict,
-    { lastEntry, cursor, incarnation }: PullStart,
-  ): Promise<void> {
+  /** True if the leader knows of no change under a key that had some. Even a delete of all its entries leaves a time. */
+  async #hasLostAnotherKey(): Promise<boolean> {
+    for (const other of this.#options.siblings()) {
+      const { key, remote } = other.#options
+      if (other === this || !other.lastEntry || key.isNested) continue
+      const activity = await remote.activity(key).catch((error: unknown) => {
+        // The leader may have ceased to share that key.
+        if (!(error instanceof Unshared || isRefusal(error))) throw error
+      })
+      if (activity?.lastEntry === 0n) return true
+    }
+    return false
+  }
+
+  async #recordVerdict(verdict: Verdict, start: PullStart): Promise<void> {
     const before = this.#record
     const rewound = verdict === 'rewound'
-    const seen = { lastEntry, seq: this.#options.key.store.seq, cursor, rewound, incarnation }
+    const seen = { ...start, seq: this.#options.key.store.seq, rewound }
     // Keep the record from before the loss until the leader has everything again.
     await this.#save(rewound && before !== undefined ? { ...before, rewound } : seen)
     if (rewound && before?.rewound !== true) this.#rewinds++
@@ -213,6 +234,10 @@ export class Puller {
     const overruled: string[] = []
     for (const listed of lost) {
       const stored = await key.store.placed(listed.path)
+      if (stored !== undefined && key.direction === 'pull') {
+        await this.#overrule(stored.entry, listed)
+        continue
+      }
       if (stored === undefined || !outbox.isAcknowledged(stored, cursor)) continue
       const stamp = stampOf(stored.entry)
       if (stamp === stampOf(listed) && (await removed.wasRemoved(listed.path, stamp))) {
@@ -223,6 +248,13 @@ export class Puller {
       }
     }
     return overruled
+  }
+
+  /** Lets the leader's version of a pulled key replace a newer one of this node. */
+  async #overrule(own: Entry, listed: Entry): Promise<void> {
+    const { key, leader } = this.#options
+    if (own.data !== null && isSameJson(own.data, listed.data!)) return
+    await key.store.merge([{ ...listed, updated: stampOf(own) + 1n }], { peer: leader })
   }
 
   async #hasUnchangedEntry(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
@@ -252,8 +284,8 @@ export class Puller {
   }
 
   async #save(record: PullRecord): Promise<void> {
-    const { lastEntry, seq, cursor, rewound, incarnation } = record
-    const value = pack([lastEntry, seq, cursor, rewound, incarnation ?? null])
+    const { lastEntry, seq, cursor, rewound, incarnation = null, changes } = record
+    const value = pack([lastEntry, seq, cursor, rewound, incarnation, changes?.toString() ?? null])
     await this.#options.key.store.saveNotes([{ name: this.#noteName, value }])
     this.#record = record
   }

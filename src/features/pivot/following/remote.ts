@@ -11,12 +11,13 @@ import {
   REQUEST_TIMEOUT_MS,
   SKERRY_AGENT,
 } from '../protocol/http.ts'
-import { urlPath } from '../../../core/path.ts'
-import type { PivotKey } from '../protocol/keys.ts'
+import { lastSegment, literalPrefix, pathJson, urlPath } from '../../../core/path.ts'
+import { isPlain, type PivotKey } from '../protocol/keys.ts'
 import { type Delta, parseDeltaOrList } from '../protocol/delta.ts'
 import type { Pushed } from './outbox.ts'
 import {
   ANY_PATH,
+  isMissing,
   type LeaderActivity,
   type Listed,
   parseActivity,
@@ -26,9 +27,6 @@ import {
   PIVOT_ROUTE,
   pivotJson,
 } from '../protocol/wire.ts'
-
-/** Matches the body of the 500 response by which a pivot server reports a missing entry. */
-const MISSING = /\bnot found\b/i
 
 const TRANSIENT = new Set([408, 425, 429])
 
@@ -40,10 +38,18 @@ export interface ListAnswer extends Listed {
   readonly text: string
 }
 
+/** The statuses with which Go servers and Skerry nodes answer for a key that they don't have. */
+const UNKNOWN_KEY = new Set([400, 404, 422])
+
+/** The leader does not share a key that goes one way, or has several globs. That is no failure of the leader. */
+export class Unshared extends Error {}
+
 export class Remote {
   readonly url: string
   readonly #http: HttpClient
   readonly #ownAddress: () => string | undefined
+  /** The keys with several globs that the leader names as pivot of January 2026 does. */
+  readonly #namedEarly = new Set<PivotKey>()
 
   /**
    * @param own returns this node's `host:port`, if known. The leader uses it to avoid notifying this node of its own
@@ -65,9 +71,17 @@ export class Remote {
     return this.#parse(answer, parseVersion)
   }
 
-  async activity({ base }: PivotKey): Promise<LeaderActivity> {
-    const answer = await this.#get(`${PIVOT_ROUTE}/activity/${urlPath(base)}`, MAX_ANSWER_BYTES)
-    return this.#parse(answer, parseActivity)
+  /** @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED, {@link Unshared} */
+  async activity(key: PivotKey): Promise<LeaderActivity> {
+    const poll = (base: string) =>
+      this.#get(`${PIVOT_ROUTE}/activity/${urlPath(base)}`, MAX_ANSWER_BYTES)
+    const early = key.isNested ? await poll(earlyBase(key)) : undefined
+    if (early !== undefined && !UNKNOWN_KEY.has(early.status)) {
+      this.#namedEarly.add(key)
+      return this.#parse(early, parseActivity)
+    }
+    this.#namedEarly.delete(key)
+    return this.#parse(shared(key, await poll(key.base)), parseActivity)
   }
 
   /** Returns an id of the Go leader's process, to detect restarts; undefined if it can't be determined. */
@@ -81,7 +95,8 @@ export class Remote {
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
   async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | Delta> {
-    const route = `${PIVOT_ROUTE}/pivot/${urlPath(key.path)}`
+    const target = this.#namedEarly.has(key) ? `${earlyBase(key)}/*` : key.path
+    const route = `${PIVOT_ROUTE}/pivot/${urlPath(target)}`
     if (!key.isGlob) {
       const answer = await this.#get(route, MAX_LIST_BYTES)
       if (isMissing(answer)) return { entries: new Map(), refused: 0, text: '' }
@@ -89,14 +104,20 @@ export class Remote {
     }
     const query = since === undefined ? '' : `since=${encodeURIComponent(since)}&`
     const answer = await this.#get(`${route}?${query}${ANY_PATH}`, MAX_LIST_BYTES)
-    return this.#parse(answer, (text) => ({ ...parseDeltaOrList(text, key), text }))
+    const list = this.#parse(shared(key, answer), (text) => ({
+      ...parseDeltaOrList(text, key),
+      text,
+    }))
+    // A Go server answers with the list of `items/*` for anything below `items`.
+    if (key.isNested && list.refused > 0 && list.entries.size === 0) throw new Unshared()
+    return list
   }
 
   /**
    * Sends a version to the leader.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED if a retry may succeed
    */
-  async push(entry: Entry): Promise<Pushed> {
+  async push(entry: Entry, key: PivotKey): Promise<Pushed> {
     const own = this.#ownAddress()
     const isDelete = entry.data === null
     const suffix = isDelete ? `/${stampOf(entry)}` : ''
@@ -107,7 +128,7 @@ export class Remote {
         ...(isDelete ? {} : { 'content-type': 'application/json' }),
         ...(own === undefined ? {} : { [ORIGINATOR_HEADER]: own }),
       },
-      ...(isDelete ? {} : { body: pivotJson(entry) }),
+      ...(isDelete ? {} : { body: postedJson(entry, key) }),
       timeoutMs: REQUEST_TIMEOUT_MS,
       maxBytes: MAX_ANSWER_BYTES,
     })
@@ -152,8 +173,22 @@ export class Remote {
   }
 }
 
-function isMissing({ status, body }: HttpAnswer): boolean {
-  return status === 500 && MISSING.test(body.slice(0, 200))
+/** The name of a key at pivot of January 2026, which leaves out its first glob instead of its last ones. */
+function earlyBase({ path }: PivotKey): string {
+  return path.replace('/*', '')
+}
+
+function shared(key: PivotKey, answer: HttpAnswer): HttpAnswer {
+  if (!isPlain(key) && UNKNOWN_KEY.has(answer.status)) throw new Unshared()
+  return answer
+}
+
+/** Some versions of pivot store a posted entry under its `index`, so that names all segments from the first glob on. */
+function postedJson(entry: Entry, key: PivotKey): string {
+  const json = pivotJson(entry)
+  if (!key.isNested) return json
+  const index = pathJson(entry.path.slice(literalPrefix(key.path).length))
+  return json.replace(`"index":${pathJson(lastSegment(entry.path))}`, () => `"index":${index}`)
 }
 
 /**

@@ -9,6 +9,7 @@ import { Holds } from './holds.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { type NodeHealth, type NodePeerOptions, NodePeer, UNKNOWN } from './nodes.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
+import type { Receipts } from '../protocol/receipts.ts'
 import type { Registrars } from './registrars.ts'
 
 /** Limit on the followers that a leader notifies of changes; further ones are only counted. */
@@ -30,6 +31,7 @@ export interface LeaderOptions {
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
+  readonly receipts: Receipts
   /** The path pattern and the store of the entries in which followers register their addresses. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
   /** Restricts each registered follower to the write permissions of whoever registered it. Default: no restriction. */
@@ -63,6 +65,7 @@ export class Leader {
   #barred: readonly string[] = []
   #ignored = 0
   #cancel: CancelTimer = () => undefined
+  #isStarted = false
   #stopped = false
 
   constructor(options: LeaderOptions) {
@@ -81,6 +84,7 @@ export class Leader {
     }
     await this.#options.registrars?.load([...this.#registered.keys()])
     this.#reconcileNodes()
+    this.#isStarted = true
     this.#schedule()
   }
 
@@ -145,6 +149,27 @@ export class Leader {
       ...{ reason: BARRED, lag: [], barredKeys: this.#ledKeys.map(({ path }) => path) },
     }))
     return [...[...this.#nodes.values()].map(({ health }) => health), ...barred]
+  }
+
+  /** The followers that count in commit levels, each with its keys: those that have answered and are still registered. */
+  get counted(): { nodeId: string; keys: readonly string[] }[] {
+    const registered = new Set([...this.#nodes.keys()].map(peerName))
+    return this.#options.peers.sharing
+      .filter(
+        ({ name, answered = [] }) =>
+          answered.length > 0 && (registered.has(name) || !this.#isStarted),
+      )
+      .map(({ name, answered = [] }) => ({ nodeId: name, keys: answered }))
+  }
+
+  /** Has the followers that count fetch these paths, and then reads whether they have them. */
+  confirm(paths: readonly string[]): void {
+    const counted = new Map(this.counted.map(({ nodeId, keys }) => [nodeId, keys]))
+    const keys = this.#options.keys.filter((key) => paths.some((path) => matches(key.path, path)))
+    for (const node of this.#nodes.values()) {
+      const own = counted.get(peerName(node.address)) ?? []
+      for (const key of keys) if (own.includes(key.path)) node.recordChanges(key, 0)
+    }
   }
 
   carries(key: PivotKey): boolean {

@@ -4,7 +4,8 @@ import { messageOf } from '../../../core/errors.ts'
 import { type HttpClient, MAX_ANSWER_BYTES, NOTIFY_TIMEOUT_MS } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { peerName } from '../protocol/address.ts'
-import { activityOf } from '../protocol/collect.ts'
+import { activityOf, confirmAt, sharesKey } from '../protocol/collect.ts'
+import type { Receipts } from '../protocol/receipts.ts'
 import type { KeyLag } from '../../../sync/peers/lag.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
 import { parseVersion, PIVOT_PROTOCOL, PIVOT_ROUTE } from '../protocol/wire.ts'
@@ -38,6 +39,7 @@ export interface NodePeerOptions {
   readonly keys: readonly PivotKey[]
   readonly barredKeys: readonly string[]
   readonly peers: PivotPeers
+  readonly receipts: Receipts
   readonly checkIntervalMs: number
   changed(): void
   lastEntry(key: PivotKey): Promise<bigint>
@@ -297,6 +299,9 @@ export class NodePeer {
       await this.#get(`${PIVOT_ROUTE}/synchronize/pivot?key=${urlPath(key.path)}`)
       this.#recordResponse(key, this.#isSkerry || this.#hasPolled)
       this.#setHealth(true, '')
+      const counts = !this.#isLinking && this.#options.peers.isLinked(key)
+      // The next health check notifies it again.
+      if (counts && !(await confirmAt(this.#options, this.address, key))) this.#addToBacklog(key, 0)
     } catch (error) {
       this.#backlogs.set(key, this.#backlog(key))
       throw error
@@ -353,6 +358,7 @@ export class NodePeer {
       this.#isCollected = true
       this.#hasRefusedPoll = false
       this.#markLagUnknown()
+      if (!offersLink) await this.#recordAnswered()
     } else if (!isSkerry) await this.#collectUnsent()
     for (const key of this.#backlogs.keys()) this.#keysToNotify.add(key)
     this.#setHealth(true, '')
@@ -371,6 +377,16 @@ export class NodePeer {
       await this.#options.collect(this.address, key, false)
       this.#addToBacklog(key, 0)
     }
+  }
+
+  /** Finds out which keys the follower shares. Writes to others don't wait for it. */
+  async #recordAnswered(): Promise<void> {
+    const { http, peers } = this.#options
+    const answered: PivotKey[] = []
+    for (const key of this.keys) {
+      if (await sharesKey(http, this.address, key)) answered.push(key)
+    }
+    await peers.recordAnswered(peerName(this.address), answered)
   }
 
   /** Saves the follower in the peer list before first contacting it, so that this node keeps tombstones for it. */

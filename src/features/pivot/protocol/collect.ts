@@ -1,4 +1,5 @@
 import { type Entry, stampOf } from '../../../core/entry.ts'
+import { matches } from '../../../core/path.ts'
 import { peerName } from './address.ts'
 import {
   REQUEST_TIMEOUT_MS,
@@ -8,7 +9,16 @@ import {
   NOTIFY_TIMEOUT_MS,
 } from './http.ts'
 import type { PivotKey } from './keys.ts'
-import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './wire.ts'
+import type { Receipts } from './receipts.ts'
+import {
+  ANY_PATH,
+  isForGo,
+  isMissing,
+  isSameWrite,
+  parseActivity,
+  parseList,
+  PIVOT_ROUTE,
+} from './wire.ts'
 
 const BATCH = 500
 
@@ -22,15 +32,7 @@ export async function collectFrom(
   address: string,
   key: PivotKey,
 ): Promise<boolean> {
-  const { status, body } = await http.request({
-    method: 'GET',
-    url: `http://${address}${PIVOT_ROUTE}/pivot/${key.path}`,
-    timeoutMs: REQUEST_TIMEOUT_MS,
-    maxBytes: MAX_LIST_BYTES,
-  })
-  // A Go node answers 500 for a single entry that does not exist.
-  const text = status !== 200 ? '[]' : key.isGlob ? body : `[${body}]`
-  const { entries } = parseList(text, key)
+  const entries = (await listOf(http, address, key)) ?? new Map<string, Entry>()
   const outdated = await mergeEntries(key, [...entries.values()], peerName(address))
   for (const lost of outdated) {
     // A Go node accepts only later stamps, so the winner of a tie is written again.
@@ -48,18 +50,82 @@ export async function collectFrom(
 }
 
 /**
+ * Fetches a follower's entries under one path or glob; undefined if it refuses.
+ * @param query appended to the URL
+ */
+async function listOf(http: HttpClient, address: string, key: PivotKey, query = '') {
+  const answer = await http.request({
+    method: 'GET',
+    url: `http://${address}${PIVOT_ROUTE}/pivot/${key.path}${query}`,
+    timeoutMs: REQUEST_TIMEOUT_MS,
+    maxBytes: MAX_LIST_BYTES,
+  })
+  if (answer.status === 200)
+    return parseList(key.isGlob ? answer.body : `[${answer.body}]`, key).entries
+  return !key.isGlob && isMissing(answer) ? new Map<string, Entry>() : undefined
+}
+
+/**
+ * Reads which of the awaited versions under `key` a follower has. Its answer to a notification proves nothing, since a
+ * Go node also answers 200 if its pull failed.
+ * @returns true if it lacks none
+ */
+export async function confirmAt(
+  { http, receipts }: { readonly http: HttpClient; readonly receipts: Receipts },
+  address: string,
+  key: PivotKey,
+): Promise<boolean> {
+  const paths = receipts.paths.filter((path) => matches(key.path, path))
+  if (paths.length === 0) return true
+  // Read first, so that later writes don't make the follower seem behind.
+  const wanted = await Promise.all(paths.map((path) => key.store.placed(path)))
+  const entries = await listOf(http, address, key, `?${ANY_PATH}`)
+  if (entries === undefined) return false
+  const held = wanted.filter(
+    (own) => own !== undefined && holds(entries.get(own.entry.path), own.entry),
+  )
+  for (const own of held) receipts.note(peerName(address), own!.entry.path, own!.seq)
+  receipts.announce(peerName(address))
+  return held.length === wanted.length
+}
+
+/** True if a peer's entry is the version `own`, or a later one. */
+function holds(theirs: Entry | undefined, own: Entry): boolean {
+  if (theirs === undefined) return own.data === null
+  return stampOf(theirs) > stampOf(own) || isSameWrite(theirs, own)
+}
+
+/**
  * Asks a follower when its data under a replicated path or glob last changed. Used for followers that run the legacy Go
  * server. Such a follower pulls changes only if its leader reports a later time than its own.
  */
 export async function activityOf(
   http: HttpClient,
   address: string,
-  { base }: PivotKey,
+  key: PivotKey,
 ): Promise<bigint> {
-  const url = `http://${address}${PIVOT_ROUTE}/activity/${base}`
-  const asked = { method: 'GET', url, timeoutMs: NOTIFY_TIMEOUT_MS } as const
-  const { status, body } = await http.request({ ...asked, maxBytes: MAX_ANSWER_BYTES })
+  const { status, body } = await poll(http, address, key)
   return status === 200 ? parseActivity(body).lastEntry : 0n
+}
+
+/** True unless a follower refuses a poll of the key, as it does for one that it does not share. */
+export async function sharesKey(
+  http: HttpClient,
+  address: string,
+  key: PivotKey,
+): Promise<boolean> {
+  const { status } = await poll(http, address, key)
+  return status < 400 || status >= 500
+}
+
+function poll(http: HttpClient, address: string, { base }: PivotKey) {
+  const url = `http://${address}${PIVOT_ROUTE}/activity/${base}`
+  return http.request({
+    method: 'GET',
+    url,
+    timeoutMs: NOTIFY_TIMEOUT_MS,
+    maxBytes: MAX_ANSWER_BYTES,
+  })
 }
 
 /**

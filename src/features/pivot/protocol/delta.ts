@@ -5,7 +5,7 @@ import { lastSegment, matches, pathFault, pathJson } from '../../../core/path.ts
 import { TimeSlice } from '../../../core/time-slice.ts'
 import type { Change } from '../../../store/store.ts'
 import type { PivotKey } from './keys.ts'
-import { type Listed, parseList, pivotJson } from './wire.ts'
+import { type Listed, listedPath, parseList, pivotJson } from './wire.ts'
 import { feedPages } from '../../../store/reading.ts'
 
 /**
@@ -72,7 +72,7 @@ export class DeltaFeed {
       if (shown !== undefined) entries.push(pivotJson(shown))
       // A deferred version may hide a delete, which only the full list would show.
       else if (entry.data !== null) return undefined
-      else deleted.push(`{"index":${pathJson(lastSegment(entry.path))},"time":${stampOf(entry)}}`)
+      else deleted.push(`{${nameJson(key, entry.path)},"time":${stampOf(entry)}}`)
     }
     return `{"entries":[${entries.join(',')}],"deleted":[${deleted.join(',')}]}`
   }
@@ -95,6 +95,10 @@ export class DeltaFeed {
   }
 }
 
+function nameJson({ isNested }: PivotKey, path: string): string {
+  return isNested ? `"path":${pathJson(path)}` : `"index":${pathJson(lastSegment(path))}`
+}
+
 function splitCursor(place: string): [prefix: string, seq: number] {
   const split = place.lastIndexOf('.')
   return [place.slice(0, split), Number(place.slice(split + 1))]
@@ -114,9 +118,8 @@ export function parseDeltaOrList(text: string, key: PivotKey): Listed | Delta {
   const deleted = new Map<string, bigint>()
   for (const element of jsonElements(members.get('deleted') ?? '[]')) {
     const each = jsonMembers(element)
-    const index = JSON.parse(each.get('index') ?? '""') as unknown
-    const path = `${key.base}/${String(index)}`
-    if (String(index).includes('/') || pathFault(path) !== undefined) continue
+    const path = listedPath(each, key)
+    if (path === undefined || pathFault(path) !== undefined) continue
     deleted.set(path, parseInt64(each.get('time') ?? ''))
   }
   return { ...parseList(members.get('entries') ?? '[]', key), deleted }

@@ -20,12 +20,15 @@ export interface HttpClient {
   request(request: HttpRequest): Promise<HttpAnswer>
   /**
    * Returns an id for the running process of the Go server at `url`; undefined if unknown. An unchanged id proves that
-   * the server has not restarted.
+   * the server has not restarted. A changed one proves that it has, unless either id begins with `~`.
    */
   processAt?(url: string): Promise<string | undefined>
   /** Aborts the requests in flight, and closes the client. */
   close(): Promise<void>
 }
+
+/** Begins the id of a process that may also change when only the connection was lost. */
+export const FLEETING = '~'
 
 /** Timeout of a pull or push request, the same as in the Go library pivot. */
 export const REQUEST_TIMEOUT_MS = 30_000

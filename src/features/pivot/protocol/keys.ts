@@ -1,26 +1,54 @@
-import { depthOf, isGlob } from '../../../core/path.ts'
+import { depthOf, isCollection, isGlob } from '../../../core/path.ts'
 import type { Store } from '../../../store/store.ts'
+import type { Direction } from '../../../sync/protocol/sharing.ts'
 
-/** A set of entries replicated by the pivot protocol: one path, or all paths directly below a prefix. */
+/** A set of entries replicated by the pivot protocol: one path, or a glob that ends in `/*`. */
 export interface PivotKey {
   /** The path or glob, such as `settings` or `users/*`. */
   readonly path: string
+  /** The name of the key in a poll. */
   readonly base: string
   readonly isGlob: boolean
+  /** True for a key with several globs. Its entries are told apart by their paths, and not by their indexes. */
+  readonly isNested: boolean
   readonly store: Store
   /** The URL of the leader for this replicated path or glob; undefined if this node is that leader. */
   readonly leader: string | undefined
+  /** Set if changes only come from the leader, or only go to it. */
+  readonly direction?: Direction | undefined
 }
 
-/** True if the pivot protocol can replicate this pattern: a plain path, or one with a single trailing `/*`. */
+/** True if every pivot server can share this pattern: a plain path, or one with a single trailing `/*`. */
 export function isPivotPath(path: string): boolean {
-  if (!isGlob(path)) return true
-  return path.endsWith('/*') && !path.slice(0, -2).includes('*')
+  return !isGlob(path) || (path !== '*' && isCollection(path))
 }
 
-export function pivotKey(path: string, store: Store, leader: string | undefined): PivotKey {
-  const glob = isGlob(path)
-  return { path, base: glob ? path.slice(0, -2) : path, isGlob: glob, store, leader }
+/** True if the protocol can express `path` beside the node's other keys. A poll names a key without its last globs. */
+export function isExpressible(path: string, all: readonly { readonly path: string }[]): boolean {
+  if (isPivotPath(path)) return true
+  if (!path.endsWith('/*') || path.startsWith('*')) return false
+  return !all.some(
+    (other) => other.path.length < path.length && baseOf(other.path) === baseOf(path),
+  )
+}
+
+export function pivotKey(
+  path: string,
+  store: Store,
+  leader: string | undefined,
+  direction?: Direction,
+): PivotKey {
+  const form = { base: baseOf(path), isGlob: isGlob(path), isNested: !isPivotPath(path) }
+  return { path, ...form, store, leader, direction }
+}
+
+/** True for a key that a Go server could have in its own configuration, whatever its version. */
+export function isPlain({ isNested, direction }: PivotKey): boolean {
+  return !isNested && direction === undefined
+}
+
+function baseOf(path: string): string {
+  return path.replace(/(\/\*)+$/, '')
 }
 
 /** Finds the replicated path or glob named `base`. A glob is named without its `/*`: `users` means `users/*`. */

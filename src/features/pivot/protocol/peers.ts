@@ -24,6 +24,8 @@ export interface PivotPeer {
   readonly keys: readonly string[]
   /** Time of the last contact with the peer, in Unix nanoseconds. Updated at most once an hour. */
   readonly since: bigint
+  /** The keys for which a follower of this node has answered a poll. It counts in the commit levels of these. */
+  readonly answered?: readonly string[]
 }
 
 /**
@@ -47,7 +49,7 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /** True if WebSocket replication can carry this path or glob. That requires it to be in the node's main store. */
-  isLinked({ store }: PivotKey): boolean {
+  isLinked({ store }: Pick<PivotKey, 'store'>): boolean {
     return store === this.#store
   }
 
@@ -79,6 +81,16 @@ export class PivotPeers implements UnlinkedPeers {
     await this.#record(name, keys, ({ since }) => now - since > CONTACT_NS)
   }
 
+  /** Records the keys that a known follower says it has. */
+  async recordAnswered(name: string, keys: readonly PivotKey[]): Promise<void> {
+    const answered = keys.filter((key) => this.isLinked(key)).map(({ path }) => path)
+    await this.#inTurn(async () => {
+      const known = this.#peers.get(name)
+      if (known && answered.join() !== known.answered?.join())
+        await this.#put({ ...known, answered })
+    })
+  }
+
   /**
    * Records that a peer has pulled the path or glob `key` without naming itself, so that tombstones are kept for it.
    * Does nothing if a known peer replicates `key`, since tombstones are then kept anyway.
@@ -100,7 +112,7 @@ export class PivotPeers implements UnlinkedPeers {
     return this.#inTurn(async () => {
       const known = this.#peers.get(name)
       if (known === undefined || known.keys.length === 0) return false
-      await this.#put({ ...known, keys: [] })
+      await this.#put({ ...known, keys: [], answered: [] })
       return true
     })
   }
@@ -132,15 +144,18 @@ export class PivotPeers implements UnlinkedPeers {
       const isTooMany = known === undefined && this.sharing.length >= MAX_PIVOT_PEERS
       const as = isTooMany ? ANONYMOUS : name
       const all = [...new Set([...(this.#peers.get(as)?.keys ?? []), ...keys])]
-      await this.#put({ name: as, keys: all, since: this.#store.time() })
+      await this.#put({ ...this.#peers.get(as), name: as, keys: all, since: this.#store.time() })
     })
   }
 
   async #put(peer: PivotPeer): Promise<void> {
-    const { name, keys, since } = peer
+    const { name, keys, since, answered = [] } = peer
     const evicted = this.#evictable(name)
     const gone = evicted === undefined ? [] : [{ name: NOTES + evicted }]
-    await this.#store.saveNotes([...gone, { name: NOTES + name, value: pack([keys, since]) }])
+    await this.#store.saveNotes([
+      ...gone,
+      { name: NOTES + name, value: pack([keys, since, answered]) },
+    ])
     if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(name, peer)
   }
@@ -153,11 +168,12 @@ export class PivotPeers implements UnlinkedPeers {
 
   async #load(): Promise<void> {
     for (const { name, value } of await this.#store.notes(NOTES)) {
-      const [keys, since] = readTuple(unpack(value), 'pivot peer')
+      const [keys, since, answered = []] = readTuple(unpack(value), 'pivot peer')
       const peer = name.slice(NOTES.length)
       this.#peers.set(peer, {
         name: peer,
         keys: readTuple(keys, 'keys').map((key) => readText(key, 'key')),
+        answered: readTuple(answered, 'keys').map((key) => readText(key, 'key')),
         since: readStamp(since, 'since'),
       })
     }

@@ -4,6 +4,8 @@ import type { PivotKey } from './keys.ts'
 import type { PivotPeers } from './peers.ts'
 import { isSameWrite } from './wire.ts'
 
+const DELETES_AT_ONCE = 500
+
 export interface Target {
   readonly key: PivotKey
   readonly path: string
@@ -88,6 +90,30 @@ export class Receiver {
       return this.#restampWinner(target)
     }
     await this.#merge(target, tombstone(path, time, ''))
+  }
+
+  /**
+   * Applies a peer's delete of the glob `target.path` to the entries that were written before `time`.
+   * @param allow throws for a path that must stay; nothing is deleted then
+   */
+  async deleteAll(target: Target, time: bigint, allow?: (path: string) => void): Promise<void> {
+    const { key, from: peer, by } = target
+    await this.#peers.recordContact(peer, [key])
+    const paths: string[] = []
+    await key.store.visit(target.path, (entry) => {
+      if (stampOf(entry) >= time) return
+      allow?.(entry.path)
+      paths.push(entry.path)
+    })
+    for (let at = 0; at < paths.length; at += DELETES_AT_ONCE) {
+      const part = paths.slice(at, at + DELETES_AT_ONCE)
+      await key.store.merge(
+        part.map((path) => tombstone(path, time, '')),
+        { peer, by },
+      )
+    }
+    // The sender has also deleted what is newer, and must fetch that again.
+    this.#notifyAll(key)
   }
 
   async #merge(target: Target, entry: Entry): Promise<void> {

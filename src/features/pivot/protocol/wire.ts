@@ -1,7 +1,7 @@
 import { headFault } from '../../../core/codec.ts'
 import { type Entry, entryJson, entryOf, stampOf } from '../../../core/entry.ts'
 import { SkerryError } from '../../../core/errors.ts'
-import { isNarrow } from '../../../core/path.ts'
+import { isNarrow, matches } from '../../../core/path.ts'
 import {
   isSameJson,
   jsonElements,
@@ -11,6 +11,7 @@ import {
   stringEnd,
 } from '../../../core/json.ts'
 import { scanEntry } from '../../../core/json-scan.ts'
+import type { HttpAnswer } from './http.ts'
 import type { PivotKey } from './keys.ts'
 
 /** The version of the pivot protocol. Go servers require this exact string. */
@@ -79,6 +80,11 @@ function hasInfinity(json: string): boolean {
   return false
 }
 
+/** True for the 500 by which a pivot server reports a missing entry. */
+export function isMissing({ status, body }: HttpAnswer): boolean {
+  return status === 500 && /\bnot found\b/i.test(body.slice(0, 200))
+}
+
 export interface Listed {
   readonly entries: Map<string, Entry>
   readonly refused: number
@@ -115,27 +121,42 @@ export function parsePosted(text: string, path: string): Entry {
   return entry
 }
 
-function listedEntry(text: string, { base, path, isGlob }: PivotKey): Entry | undefined {
+function listedEntry(text: string, key: PivotKey): Entry | undefined {
   try {
-    const index = JSON.parse(jsonMembers(text).get('index') ?? '""') as unknown
-    if (typeof index !== 'string' || index.includes('/')) return undefined
-    return parsePosted(text, isGlob ? `${base}/${index}` : path)
+    const path = listedPath(jsonMembers(text), key)
+    return path === undefined ? undefined : parsePosted(text, path)
   } catch {
     return undefined
   }
+}
+
+/** Returns the path of an item in a list of `key`; undefined if it names none under that key. */
+export function listedPath(
+  members: ReadonlyMap<string, string>,
+  key: PivotKey,
+): string | undefined {
+  const name = JSON.parse(members.get(key.isNested ? 'path' : 'index') ?? '""') as unknown
+  if (typeof name !== 'string') return undefined
+  if (key.isNested) return matches(key.path, name) ? name : undefined
+  if (name.includes('/')) return undefined
+  return key.isGlob ? `${key.base}/${name}` : key.path
 }
 
 export interface LeaderActivity {
   readonly lastEntry: bigint
   /** The leader's current position in its change feed; undefined for a Go leader. */
   readonly place: string | undefined
+  /** The sum of the version vector that later versions of pivot keep with their data. It grows with each change. */
+  readonly changes?: bigint | undefined
 }
 
 /** Parses a leader's response to a poll for changes, ignoring unknown fields. */
 export function parseActivity(text: string): LeaderActivity {
   const members = jsonMembers(text)
   const place = members.get('place')
+  const counts = members.get('vv')?.match(/(?<=":\s*)\d+/g)
   return {
+    changes: counts?.reduce((sum, count) => sum + BigInt(count), 0n),
     lastEntry: parseInt64(members.get('lastEntry') ?? ''),
     place: place === undefined ? undefined : String(JSON.parse(place)),
   }

@@ -1,7 +1,7 @@
 import { httpUrl } from '../../../core/address.ts'
-import { EVERYTHING, isGlob } from '../../../core/path.ts'
-import { isPivotPath } from '../protocol/keys.ts'
-import type { KeyOptions, ResolvedKey } from '../../../server/options/keys.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import { isExpressible, isPivotPath } from '../protocol/keys.ts'
+import type { KeyOptions } from '../../../server/options/keys.ts'
 import { invalid } from '../../../server/options/kinds.ts'
 import type { Checked } from '../../../server/options/option.ts'
 import type { AllOptions, OptionTable, ResolvedOptions } from '../../../server/options/resolve.ts'
@@ -43,7 +43,7 @@ export function withNodesKey(options: AllOptions): AllOptions {
     if (path === nodesKey)
       invalid('nodesKey', path, 'nodes register in the store of the node; give the key no store')
   }
-  if (!nativeLink) keys.forEach(assertNamed)
+  if (!nativeLink) for (const key of keys) assertNamed(key, keys)
   const isShared = keys.some(({ path }) => path === nodesKey || path === EVERYTHING)
   return nodesKey === undefined || isShared
     ? options
@@ -54,16 +54,11 @@ export function withNodesKey(options: AllOptions): AllOptions {
  * Throws if a path or glob can't be replicated over HTTP with the pivot protocol. Without this check, a node with
  * WebSocket replication turned off would silently keep those entries local.
  */
-function assertNamed(key: KeyOptions): void {
-  if (isPivotKey(key)) return
+function assertNamed(key: KeyOptions, all: readonly KeyOptions[]): void {
+  if (isExpressible(key.path, all)) return
   const why =
-    'without native links a key is one path, or ends in its only *; name it, or leave nativeLink on'
+    'without native links a key is one path, or begins with a name of its own and ends in /*; name it, or leave nativeLink on'
   invalid('keys', key.path, why)
-}
-
-export function isPivotKey({ path, direction }: KeyOptions | ResolvedKey): boolean {
-  if (direction !== undefined) return false
-  return path !== EVERYTHING && (!isGlob(path) || isPivotPath(path))
 }
 
 function hostAndPort(address: string): string {

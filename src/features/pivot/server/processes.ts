@@ -1,13 +1,14 @@
 import { randomUUID } from 'node:crypto'
 import type { SecureContextOptions } from 'node:tls'
 import { WebSocket } from 'ws'
+import { FLEETING } from '../protocol/http.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 
 const ANSWER_LIMIT_MS = 2000
 
 /**
- * A path that nobody writes on a Go server. The version number that the server reports for it changes only with a
- * restart, so it identifies the process.
+ * A path that nobody writes on a Go server. The version that the server reports for it is the time of its first
+ * subscription, so it identifies the process. Since May 2026, ooo forgets it when the last subscriber leaves.
  */
 const QUIET_PATH = '/skerry/process'
 
@@ -40,18 +41,20 @@ interface Contact {
 export class ProcessNames {
   readonly #credentials: SocketCredentials
   readonly #contacts = new Map<string, Contact>()
+  /** A path to which nobody else subscribes, to see whether a server forgets versions. */
+  readonly #ownPath = `${QUIET_PATH}/${randomUUID().slice(0, 8)}`
   #closed = false
 
   constructor(credentials: SocketCredentials) {
     this.#credentials = credentials
   }
 
-  /** Returns an id of the server process at this URL, which changes with each restart; undefined if unknown. */
+  /** Returns an id of the server process at this URL, as `HttpClient.processAt` describes. */
   async nameOf(url: string): Promise<string | undefined> {
     const known = this.#contacts.get(url)
     if (known !== undefined && (await answers(known.socket))) return known.name
     this.#drop(url)
-    const contact = (await this.#open(url, QUIET_PATH)) ?? (await this.#open(url, CLOCK_PATH))
+    const contact = await this.#connect(url)
     if (contact === undefined) return undefined
     this.#drop(url)
     this.#contacts.set(url, contact)
@@ -65,6 +68,32 @@ export class ProcessNames {
     for (const url of this.#contacts.keys()) this.#drop(url)
   }
 
+  async #connect(url: string): Promise<Contact | undefined> {
+    const first = await this.#glance(url)
+    const isLasting = first !== undefined && first === (await this.#glance(url))
+    const quiet = await this.#open(url, QUIET_PATH)
+    if (quiet !== undefined && isLasting) return quiet
+    const contact = quiet ?? (await this.#open(url, CLOCK_PATH))
+    return contact && { socket: contact.socket, name: FLEETING + contact.name }
+  }
+
+  /** Reads the version of this node's own path, and waits until the server has ended the subscription. */
+  async #glance(url: string): Promise<string | undefined> {
+    const { socket, name } = (await this.#open(url, this.#ownPath)) ?? {}
+    if (socket?.readyState !== WebSocket.OPEN) return undefined
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => {
+        resolve(undefined)
+        socket.terminate()
+      }, ANSWER_LIMIT_MS)
+      socket.once('close', () => {
+        clearTimeout(timer)
+        resolve(name)
+      })
+      socket.close()
+    })
+  }
+
   #drop(url: string): void {
     this.#contacts.get(url)?.socket.terminate()
     this.#contacts.delete(url)
@@ -72,6 +101,7 @@ export class ProcessNames {
 
   /** Opens a WebSocket to a Go server and awaits its first message. Undefined on a timeout or refusal. */
   #open(base: string, path: string): Promise<Contact | undefined> {
+    if (this.#closed) return Promise.resolve(undefined)
     const { headersFor, tls } = this.#credentials
     const url = base + path
     const socket = new WebSocket(url.replace(/^http/, 'ws'), {

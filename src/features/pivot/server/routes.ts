@@ -5,7 +5,7 @@ import { SMALL_BYTES } from '../../../server/access/capacity.ts'
 import { type Caller, isSkerryAgent, ORIGINATOR_HEADER } from '../protocol/http.ts'
 import type { Pivot } from '../pivot.ts'
 import { PIVOT_PROTOCOL, PIVOT_ROUTE } from '../protocol/wire.ts'
-import { EVERYTHING } from '../../../core/path.ts'
+import { EVERYTHING, isGlob } from '../../../core/path.ts'
 import type { Verb } from '../../../server/access/access.ts'
 import { clientOf } from '../../../server/access/client.ts'
 import { type Access, MONITORS, writerIn } from '../../../server/access/policy.ts'
@@ -116,12 +116,18 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
   const deleting = asksOn('delete', (request) => deletionOf(request).path)
   app.delete(`${PIVOT_ROUTE}/pivot/*`, deleting, async (request, reply) => {
     const { path, time: digits } = deletionOf(request)
-    gate.assertDeletable(request, path)
+    const allow = (each: string): void => gate.assertDeletable(request, each)
+    if (!isGlob(path)) allow(path)
     const time = parseInt64(digits)
     if (time < 0n) throw skerryError('REQUEST_INVALID', 'the time of a delete is negative')
-    await withRoom(request, await pivot.lengthOf(path), () =>
-      pivot.delete(path, time, request.headers[ORIGINATOR_HEADER], callerOf(request)),
-    )
+    const originator = request.headers[ORIGINATOR_HEADER]
+    if (isGlob(path))
+      await pivot.deleteAll(path, time, { originator, allow, by: writerIn(request) })
+    else {
+      await withRoom(request, await pivot.lengthOf(path), () =>
+        pivot.delete(path, time, originator, callerOf(request)),
+      )
+    }
     return reply.send()
   })
 }

@@ -1,32 +1,38 @@
 import { httpUrl } from '../../../core/address.ts'
-import { skerryError } from '../../../core/errors.ts'
+import { messageOf, skerryError } from '../../../core/errors.ts'
 import { addressList } from '../../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext, PeerProtocol } from '../../../server/feature.ts'
 import { hostAndPort, isWildcard } from '../../../server/http/address.ts'
-import type { Store } from '../../../store/store.ts'
 import type { Channel, Transport } from '../../../sync/protocol/transport.ts'
 import { diagnosePivot } from '../findings.ts'
 import { Remote } from '../following/remote.ts'
 import { Pivot } from '../pivot.ts'
 import type { HttpClient } from '../protocol/http.ts'
-import { pivotKey } from '../protocol/keys.ts'
+import { isExpressible, isPlain, type PivotKey, pivotKey } from '../protocol/keys.ts'
 import { PivotPeers } from '../protocol/peers.ts'
+import { PIVOT_PROTOCOL } from '../protocol/wire.ts'
 import { peerClient } from './client.ts'
 import { PivotGate } from './gate.ts'
 import { pivotLags, pivotMetrics } from './metrics.ts'
 import { operations } from './operations.ts'
 import { pivotOperatorRoutes } from './operator.ts'
-import { isPivotKey, resolvePivot } from './options.ts'
+import { resolvePivot } from './options.ts'
 import { pivotRoutes } from './routes.ts'
-import { pivotStatus, StatusBoard } from './status.ts'
+import { pivotStatus, standingOf, StatusBoard } from './status.ts'
 
 const ONLY_PIVOT = 'it takes no native links, and is followed by the pivot protocol'
+
+/** Matches the error of a dial that an HTTP server has answered. */
+const ANSWERED = /Unexpected server response/
 
 interface Side {
   readonly pivot: Pivot
   readonly board: StatusBoard
   readonly peers: PivotPeers
   readonly leaderHttp: HttpClient
+  readonly keys: readonly PivotKey[]
+  /** The URLs of the leaders of all keys, also of those that this protocol can't express. */
+  readonly leaders: readonly string[]
 }
 
 export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
@@ -40,7 +46,7 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
     name: 'pivot',
     members: { pivot },
     operations,
-    protocol: protocolOf(side, store, nativeLink),
+    protocol: protocolOf(side, context),
     status,
     diagnose: () => diagnosePivot(store.nodeId, pivot.status),
     setup: ({ metrics }) => pivotMetrics(metrics, status),
@@ -77,16 +83,21 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
   const { secrets, peerTls: tls } = accessControl
   const peers = new PivotPeers(store)
   const leaderHttp = resolved.httpClient ?? peerClient({ headersFor, tls })
+  const all = resolved.keys
+  const keys = all
+    .filter(({ path }) => isExpressible(path, all))
+    .map((key) => pivotKey(key.path, key.store ?? store, key.leader, key.direction))
+  const nodeHttp =
+    resolved.httpClient ?? peerClient({ networks, headersFor: secrets && headersFor, tls })
   // The board needs the `Pivot`, so it is created afterwards.
   let board: StatusBoard | undefined = undefined
   const pivot = new Pivot({
     env,
     peers,
     leaderHttp,
-    nodeHttp: resolved.httpClient ?? peerClient({ networks, headersFor: secrets && headersFor }),
-    keys: resolved.keys
-      .filter(isPivotKey)
-      .map((key) => pivotKey(key.path, key.store ?? store, key.leader)),
+    nodeHttp: resolved.nodeHttps ? byHttps(nodeHttp) : nodeHttp,
+    keys,
+    inexpressible: all.filter(({ path }) => !isExpressible(path, all)),
     nodesKey: nodesKey === undefined ? undefined : { path: nodesKey, store },
     extraNodes: resolved.extraNodeUrls,
     sharedWith: (peer) => board?.keysWith(peer) ?? [],
@@ -100,23 +111,36 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
     warn: (error) => context.options.logger?.warn({ err: error }, 'pivot'),
   })
   await pivot.open()
-  board = await StatusBoard.open(env, () => pivot.status)
-  return { pivot, board, peers, leaderHttp }
+  board = await StatusBoard.open(env, () => pivot.status, standingOf(all, resolved.nativeLink))
+  const leaders = all.flatMap(({ leader }) => leader ?? [])
+  return { pivot, board, peers, leaderHttp, keys, leaders }
 }
 
-function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol {
+function byHttps(client: HttpClient): HttpClient {
+  return {
+    request: (asked) => client.request({ ...asked, url: asked.url.replace(/^http:/, 'https:') }),
+    close: () => client.close(),
+  }
+}
+
+function protocolOf(side: Side, context: NodeContext): PeerProtocol {
   const { pivot, board, peers } = side
+  const { store } = context
+  const { nativeLink, logger } = context.options
   return {
     board: board.state,
-    adapt(options, linked) {
-      board.followLinks(linked)
+    adapt(options, sync) {
+      board.followLinks(sync)
       return {
         ...options,
         ...(!nativeLink && { leader: undefined, leaderKeys: undefined, branches: undefined }),
         transport: withPivotFallback(side, options.transport),
         unlinkedPeers: peers,
+        unlinkedReplicas: pivot.replicas,
         onEvent: (event) => {
-          options.onEvent?.(event)
+          if (event.type === 'unreached' && event.reason === ONLY_PIVOT) {
+            logger?.info({ url: event.url }, 'following the leader by the pivot protocol')
+          } else options.onEvent?.(event)
           board.changed()
         },
       }
@@ -135,17 +159,31 @@ function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol
  * Wraps a replication transport with a fallback to the pivot HTTP protocol, for leaders without WebSocket replication.
  * Each connection attempt checks the leader's support again, so a Skerry node can replace a Go server.
  */
-function withPivotFallback({ pivot, leaderHttp }: Side, links: Transport): Transport {
+function withPivotFallback(
+  { pivot, leaderHttp, keys, leaders }: Side,
+  links: Transport,
+): Transport {
+  const versionAt = (url: string) => new Remote(leaderHttp, url, () => undefined).version()
+  /** Follows a leader by this protocol, and then throws, so that it is dialed again later. */
+  async function fallBack(url: string): Promise<never> {
+    if (!pivot.leaders.includes(url)) throw skerryError('PIVOT_KEYS_MISSING', url)
+    await pivot.follow(url, true)
+    throw new Error(ONLY_PIVOT)
+  }
   return {
     dial: async (address: string): Promise<Channel> => {
       const url = httpUrl(address)
-      if (url === undefined || !pivot.leaders.includes(url)) return links.dial(address)
-      const { offersLink } = await new Remote(leaderHttp, url, () => undefined).version()
-      if (!offersLink) {
-        await pivot.follow(url, true)
-        throw skerryError('PEER_UNREACHABLE', url, ONLY_PIVOT)
-      }
-      const channel = await links.dial(address)
+      if (url === undefined || !leaders.includes(url)) return links.dial(address)
+      // Other keys are seldom meant for a Go leader, and a proxy before a Skerry leader may pass nothing but links.
+      const asksFirst = keys.some((key) => key.leader === url && isPlain(key))
+      if (asksFirst && !(await versionAt(url)).offersLink) return fallBack(url)
+      const channel = await links.dial(address).catch(async (error: unknown) => {
+        if (asksFirst || !ANSWERED.test(messageOf(error))) throw error
+        // If the leader does not speak this protocol either, the error of the dial says more.
+        const version = await versionAt(url).catch(() => undefined)
+        if (version?.protocol !== PIVOT_PROTOCOL || version.offersLink) throw error
+        return fallBack(url)
+      })
       await pivot.follow(url, false)
       return channel
     },

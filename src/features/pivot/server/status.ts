@@ -1,9 +1,13 @@
+import { httpUrl } from '../../../core/address.ts'
 import { type Env, NS_PER_MS } from '../../../core/env.ts'
 import { STATUS_PATH } from '../../../core/path.ts'
 import { State } from '../../../state/state.ts'
 import { LocalStore } from '../../../store/local.ts'
 import { MemoryEngine } from '../../../store/memory.ts'
 import type { PivotStatus as Status } from '../pivot.ts'
+import type { ResolvedKey } from '../../../server/options/keys.ts'
+import type { Sync } from '../../../sync/sync.ts'
+import { peerName } from '../protocol/address.ts'
 import type { SyncStatus } from '../../../sync/status.ts'
 
 /** Formats nanoseconds as RFC 3339; null for 0. */
@@ -53,6 +57,31 @@ function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number
   return [{ peer, linked, lag: behind.slice(0, MAX_SHOWN_LAGS) }]
 }
 
+/** The parts of the native links that the board shows. */
+type Links = Pick<Sync, 'peers' | 'addresses'>
+
+type Standing = (
+  status: Status,
+  links: Links | undefined,
+) => { role: string; pivotHealthy: boolean }
+
+/** Returns a function that tells, in the words of pivot, whether a node leads or follows, and reaches all its leaders. */
+export function standingOf(keys: readonly ResolvedKey[], nativeLink: boolean): Standing {
+  const urls = new Set(keys.map(({ leader }) => leader))
+  const leads = urls.delete(undefined)
+  const role = urls.size === 0 ? 'pivot' : leads ? 'mixed' : 'node'
+  return ({ leaders, peers }, links) => {
+    const isFollowed = ({ leader, active }: Status['leaders'][number]) =>
+      active || !nativeLink || peers.some(({ name }) => name === peerName(leader))
+    const followed = leaders.filter(isFollowed)
+    const dialers = links?.addresses.linked.filter(
+      ({ url, leads }) => leads || urls.has(httpUrl(url)),
+    )
+    const areLinked = dialers?.every(({ link }) => link?.open) ?? urls.size === 0
+    return { role, pivotHealthy: areLinked && followed.every(({ healthy }) => healthy) }
+  }
+}
+
 /** Minimum interval between updates of the published status. */
 const PUBLISH_INTERVAL_MS = 100
 
@@ -65,31 +94,33 @@ export class StatusBoard {
   readonly #store: LocalStore
   readonly #env: Env
   readonly #status: () => Status
-  #peers: () => SyncStatus['peers'] = () => []
+  readonly #standing: Standing
+  #links: () => Links | undefined = () => undefined
   #cancelPublish: (() => void) | undefined
   #closed = false
 
-  static async open(env: Env, status: () => Status): Promise<StatusBoard> {
+  static async open(env: Env, status: () => Status, standing: Standing): Promise<StatusBoard> {
     const store = await LocalStore.open(new MemoryEngine(), env)
-    const board = new StatusBoard(store, env, status)
+    const board = new StatusBoard(store, env, status, standing)
     await board.#publish()
     return board
   }
 
-  constructor(store: LocalStore, env: Env, status: () => Status) {
+  constructor(store: LocalStore, env: Env, status: () => Status, standing: Standing) {
     this.#store = store
     this.#env = env
     this.#status = status
+    this.#standing = standing
     this.state = new State({ store, env })
   }
 
-  followLinks(peers: () => SyncStatus['peers']): void {
-    this.#peers = peers
+  followLinks(links: () => Links): void {
+    this.#links = links
     this.changed()
   }
 
   keysWith(nodeId: string): readonly string[] {
-    return this.#peers().find(({ peer }) => peer === nodeId)?.keys ?? []
+    return this.#links()?.peers.find(({ peer }) => peer === nodeId)?.keys ?? []
   }
 
   changed(): void {
@@ -109,8 +140,13 @@ export class StatusBoard {
   }
 
   async #publish(): Promise<void> {
-    const linkedPeers = this.#peers().flatMap(linkedPeer)
-    const text = JSON.stringify({ ...pivotStatus(this.#status()), linkedPeers })
+    const [status, links] = [this.#status(), this.#links()]
+    const linkedPeers = links?.peers.flatMap(linkedPeer) ?? []
+    const text = JSON.stringify({
+      ...this.#standing(status, links),
+      ...pivotStatus(status),
+      linkedPeers,
+    })
     await this.#store.write([
       { path: STATUS_PATH, decide: (held) => (held?.data === text ? undefined : text) },
     ])

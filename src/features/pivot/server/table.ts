@@ -21,6 +21,11 @@ export const pivotOptions = group('Pivot protocol', {
     flag: 'extraNode',
     default: [],
   },
+  nodeHttps: {
+    kind: toggle,
+    text: 'Call the nodes of the pivot protocol by HTTPS, as `Config.SSL` of pivot does.',
+    default: false,
+  },
   nodeCheckIntervalMs: {
     kind: whole('<ms>', 1),
     text: 'How often nodes of the pivot protocol are checked, and leaders asked for news.',

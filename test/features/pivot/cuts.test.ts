@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest'
+import { parseActivity } from '../../../src/features/pivot/protocol/wire.ts'
+import { runningNode } from '../../server/running.ts'
+import { becomes, holds, shows } from '../../server/shown.ts'
+import { GoPeer, type GoPeerOptions } from './go-peer.ts'
+import { LEADER, ok, scene } from './scene.ts'
+import { goEntry } from './scripted-peer.ts'
+
+const LEADERS: [string, Omit<GoPeerOptions, 'keys'>][] = [
+  ['ooo of January', {}],
+  ['later ooo', { forgetsVersions: true }],
+  ['a static server', { sockets: 'clock' }],
+  ['a leader without sockets', { sockets: 'none' }],
+]
+
+/** Replaces the only order at a Go leader while its node can't reach it. */
+async function afterCut(kind: Omit<GoPeerOptions, 'keys'>, lose: (leader: GoPeer) => unknown) {
+  const keys = ['orders/*', 'things/*']
+  const leader = await GoPeer.start({ keys, ...kind })
+  await leader.set('orders/first', '1')
+  await leader.set('things/shop', '0')
+  const node = await runningNode({ keys, leader: leader.url, nodeCheckIntervalMs: 3_600_000 })
+  await becomes(() => node.pivot.status.leaders[0]?.healthy)
+  await leader.stop()
+  await lose(leader)
+  await leader.set('orders/second', '2')
+  await leader.listen()
+  await becomes(() => node.pivot.synchronize().catch(() => false))
+  return { leader, node }
+}
+
+test.each(LEADERS)('a delete during a cut stands under %s', async (_, kind) => {
+  const { leader, node } = await afterCut(kind, (go) => go.delete('orders/first'))
+  await shows(node, { 'orders/first': undefined, 'orders/second': '2' })
+  expect(await node.pivot.removed('**', 9)).toMatchObject([{ entry: { path: 'orders/first' } }])
+  expect(leader.requests.filter((request) => request.startsWith('POST'))).toEqual([])
+})
+
+test.each(LEADERS)('%s that was wiped and written to gets its entries back', async (_, kind) => {
+  const { leader, node } = await afterCut(kind, (go) => go.forget())
+  await holds(leader, { 'orders/first': '1', 'orders/second': '2', 'things/shop': '0' })
+  expect(node.pivot.status.withheld).toBe(0)
+})
+
+test('a version vector that fell shows a loss, also to a node that has restarted', async () => {
+  const { peer, pivot, start, pass } = await scene(LEADER)
+  let vv = '{"leader":4,"10.0.0.2:8800":3}'
+  peer.answer = (line) =>
+    line.includes('activity') ? ok(`{"lastEntry":${peer.lastEntry},"vv":${vv}}`) : undefined
+  Object.assign(peer, { process: '~1', lastEntry: 10n, list: [goEntry('a', 10)] })
+  await pivot.pull(undefined).then(() => pivot.stop())
+  Object.assign(peer, { process: '~2', lastEntry: 20n, list: [goEntry('b', 20)] })
+  vv = '{"leader":6}'
+  await start().then(() => pass())
+  expect(peer.sent('POST')).toContain('POST /pivot/users/a')
+})
+
+test.each([
+  ['{"lastEntry":1}', undefined],
+  ['{"lastEntry":1,"vv":null}', undefined],
+  ['{"lastEntry":1,"vv":{"leader":4,"[::1]:8800": 3}}', 7n],
+])('%s counts %s changes', (text, changes) => {
+  expect(parseActivity(text).changes).toBe(changes)
+})
