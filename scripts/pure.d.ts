@@ -8,3 +8,9 @@ declare class AbortController {
   readonly signal: AbortSignal
   abort(): void
 }
+
+// The same holds for decoding text.
+declare class TextDecoder {
+  constructor(encoding: string, options: { fatal: boolean })
+  decode(bytes: Uint8Array, options: { stream: boolean }): string
+}

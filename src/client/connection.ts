@@ -16,7 +16,7 @@ import {
 } from './platform.ts'
 import { httpUrlOf } from './url.ts'
 
-/** The time to wait for the app's access token. After that, the client opens the last user's offline storage. */
+/** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
 const TOKEN_WAIT_MS = 2000
 
 /** The time without any message from the node after which the client sends a ping. */
@@ -58,6 +58,8 @@ export interface Hello {
   readonly alone?: boolean
   /** True if the node can send long messages in pieces. */
   readonly pieces?: boolean
+  /** True if the node takes restamped writes under a new client id, also below stamps that it has taken before. */
+  readonly renames?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
@@ -80,6 +82,8 @@ export interface Target {
   readonly urls: readonly string[]
   readonly tokens: () => Tokens | Promise<Tokens>
   readonly WebSocket: SocketClass
+  /** True if the token identifies the device rather than a person. */
+  readonly device?: boolean
 }
 
 /** The socket to a node. It reconnects with jittered backoff, or at once when the device or browser tab wakes up. */
@@ -157,8 +161,10 @@ export class Connection {
     this.#dialing = true
     const target = this.#target
     this.#cancelTimer()
-    // Reads from local storage must not wait for a slow token.
-    const cancel = after(TOKEN_WAIT_MS, () => this.#user.identified(undefined))
+    // A person's slow token may be that of somebody else than last time, so only a device's storage opens without it.
+    const cancel = after(TOKEN_WAIT_MS, () => {
+      if (this.#target.device) this.#user.identified(undefined)
+    })
     try {
       const tokens = await target.tokens()
       // Somebody may have signed in meanwhile.
@@ -186,11 +192,18 @@ export class Connection {
     const hello = JSON.parse(members.get('hello')!) as Omit<Hello, 'time'>
     this.#socket = socket
     this.#ended = new AbortController()
-    this.endpoint = {
+    let renewal: Promise<void> | undefined
+    const renew = async (): Promise<void> => {
+      endpoint.token = (await this.#target.tokens())(url)
+    }
+    const endpoint = {
       url: httpUrlOf(url),
       token: tokens(url),
       signal: this.#ended.signal,
+      // Many transfers meet the expiry at once, and a refresh token may work only once.
+      renewToken: () => (renewal ??= renew().finally(() => (renewal = undefined))),
     }
+    this.endpoint = endpoint
     this.#joiner = hello.joins ? new Joining((text) => socket.send(text)) : undefined
     this.#refusal = undefined
     this.#retries = 0

@@ -8,7 +8,7 @@ import { liveUrl } from './url.ts'
 export type Addresses = string | readonly string[]
 
 export interface ClientOptions {
-  /** A token, or a function that supplies one for each connection. Default none. */
+  /** A token, or a function that supplies one for each connection, and when a file's transfer meets an expired one. */
   readonly token?: string | ((node: string) => string | Promise<string>)
   /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
   readonly WebSocket?: SocketClass

@@ -7,6 +7,8 @@ export interface FileReference {
   readonly size: number
   /** The media type, such as `image/jpeg`. */
   readonly type: string
+  /** The name under which a download is saved, such as `report.docx`. Add it yourself: `{ ...file, name }`. */
+  readonly name?: string
 }
 
 /** A node's answer to a piece of a file. */
@@ -35,6 +37,10 @@ const WORTHWHILE = { bytes: 32 * 1024, roundTrips: 5 }
 const REFERENCE = /"\$file"\s*:\s*"([0-9a-f]{64})"/g
 const PASSIVE_TYPE =
   /^((image|audio|video)\/[\w.-]+|text\/(plain|csv)|application\/pdf)(; ?[\w-]+=[\w.-]+)*$/
+const CHARSET = /;\s*charset="?([\w.-]+)/i
+
+/** The bytes at the beginning of a text by which its encoding is judged. */
+const SNIFFED_BYTES = 64 * 1024
 
 export function fileTarget(path: string, file?: string): string {
   return `${FILES_ROUTE}/${urlPath(path)}${file === undefined ? '' : `?file=${encodeURIComponent(file)}`}`
@@ -51,10 +57,10 @@ export function filesIn(json: string | null | undefined): string[] {
   ]
 }
 
-/** Lists the references in parsed data. Whoever wrote the entry chose their `size` and `type`. */
+/** Lists the references in parsed data. Whoever wrote the entry chose their `size`, `type` and `name`. */
 export function referencesIn(data: unknown): FileReference[] {
   if (typeof data !== 'object' || data === null) return []
-  const { $file, size, type } = data as Record<string, unknown>
+  const { $file, size, type, name } = data as Record<string, unknown>
   const inner = Object.values(data).flatMap(referencesIn)
   if (typeof $file !== 'string' || !FILE_HASH.test($file)) return inner
   return [
@@ -62,15 +68,38 @@ export function referencesIn(data: unknown): FileReference[] {
       $file,
       size: typeof size === 'number' ? size : 0,
       type: typeof type === 'string' ? type : UNKNOWN_TYPE,
+      ...(typeof name === 'string' && { name }),
     },
     ...inner,
   ]
 }
 
-/** Replaces any media type that a browser might run. */
-export function passiveType(type: string): string {
+/**
+ * Returns the media type with which to show a file: none that a browser might run, and for a text with its encoding.
+ * @param beginning reads up to that many bytes from the start of the file
+ */
+export async function passiveType(
+  type: string,
+  beginning: (bytes: number) => Promise<Uint8Array>,
+): Promise<string> {
+  const bare = type.split(';')[0]!.trim()
+  if (!PASSIVE_TYPE.test(bare)) return UNKNOWN_TYPE
   // A list of codecs is cut off, since browsers take what follows a comma for another type.
-  return [type, type.split(';')[0]!].find((each) => PASSIVE_TYPE.test(each)) ?? UNKNOWN_TYPE
+  if (!bare.startsWith('text/')) return PASSIVE_TYPE.test(type) ? type : bare
+  // Without a charset, browsers assume a legacy encoding. That is their best guess only for what is no UTF-8.
+  const charset = CHARSET.exec(type)?.[1] ?? (isUtf8(await beginning(SNIFFED_BYTES)) && 'utf-8')
+  return charset ? `${bare}; charset=${charset}` : bare
+}
+
+function isUtf8(beginning: Uint8Array): boolean {
+  try {
+    new TextDecoder('utf-8', { fatal: true }).decode(beginning, {
+      stream: beginning.length === SNIFFED_BYTES,
+    })
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Sizes the pieces of a transfer that sends one at a time. They shrink when other traffic fills the line. */

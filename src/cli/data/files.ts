@@ -1,7 +1,10 @@
 import type { Command } from 'commander'
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import { createReadStream, existsSync } from 'node:fs'
-import { open, rename, rm, stat } from 'node:fs/promises'
+import { mkdtemp, open, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileFailure } from '../file.ts'
 import { print } from '../output.ts'
 import { addRemoteFlags, plainPath, Remote, type RemoteFlags, withQuery } from '../remote.ts'
@@ -17,7 +20,11 @@ import {
 import { PRIVATE_FILE } from '../../core/mode.ts'
 import { appendInSteps } from '../../runtime/large-file.ts'
 
+/** The number of pieces that may bring an upload no further. */
+const MAX_STALLS = 10
+
 interface Flags extends RemoteFlags {
+  readonly name?: string
   readonly type?: string
   readonly path?: string
   readonly hash?: string
@@ -25,11 +32,17 @@ interface Flags extends RemoteFlags {
 
 export function addFile(program: Command): void {
   const group = program.command('file').description('put or get a file that an entry refers to')
-  const failing = (file: string) => (error: unknown) => Promise.reject(fileFailure(file, error))
+  // A reader that closes the pipe, as `head` does, is no failure.
+  const failing = (file: string) => (error: NodeJS.ErrnoException) =>
+    Promise.reject(error.code === 'EPIPE' ? error : fileFailure(file, error))
   addRemoteFlags(group.command('put'))
     .description('store a file and print its reference; run it again to resume')
-    .argument('<file>', 'the file to send')
-    .option('--type <type>', 'its media type; by default that of its extension')
+    .argument('<file>', 'the file to send; - for stdin')
+    .option('--name <name>', 'the name under which downloads are saved')
+    .option(
+      '--type <type>',
+      'its media type; by default that of the extension of the file or of --name',
+    )
     .option(
       '--path <path>',
       'an entry that has the reference already, as after an import',
@@ -39,37 +52,60 @@ export function addFile(program: Command): void {
   addRemoteFlags(group.command('get'))
     .description('save the file of an entry; run it again to resume')
     .argument('<path>', 'the entry that refers to it', plainPath)
-    .argument('<file>', 'where to')
+    .argument('<file>', 'where to; - for stdout')
     .option('--hash <hash>', 'the $file of the reference; by default the first in the entry')
     .action((path: string, file: string, flags: Flags) =>
-      get(path, file, flags).catch(failing(file)),
+      (file === '-' ? printFile(path, flags) : get(path, file, flags)).catch(failing(file)),
     )
 }
 
 async function put(file: string, flags: Flags): Promise<void> {
   const remote = new Remote(flags)
-  const [$file, { size }] = [await hashOf(file), await stat(file)]
-  const target = withQuery(FILES_ROUTE, { file: $file, size: `${size}`, path: flags.path })
+  const stored = await asPlainFile(file, (plain) => upload(remote, plain, flags.path))
+  // Take the default export: in the bundle, a CommonJS package has no others.
+  const { lookup } = (await import('mime-types')).default
+  const { name, type = lookup(file) || lookup(name ?? '') || UNKNOWN_TYPE } = flags
+  await print(JSON.stringify({ ...stored, type, name }))
+}
+
+/** Copies stdin or a pipe to a temporary file for `use`, since an upload reads its source twice. */
+async function asPlainFile<T>(file: string, use: (plain: string) => Promise<T>): Promise<T> {
+  if (file !== '-' && (await stat(file)).isFile()) return use(file)
+  const folder = await mkdtemp(join(tmpdir(), 'skerry-file-'))
+  try {
+    await writeFile(join(folder, 'copy'), file === '-' ? process.stdin : createReadStream(file))
+    return await use(join(folder, 'copy'))
+  } finally {
+    await rm(folder, { recursive: true })
+  }
+}
+
+async function upload(remote: Remote, file: string, path: string | undefined) {
+  const { size, mtimeMs } = await stat(file)
+  const $file = await hashOf(file)
+  const target = withQuery(FILES_ROUTE, { file: $file, size: `${size}`, path })
   const pace = new Pace()
   const handle = await open(file)
   try {
-    for (let at = 0, length = 0; ; length = Math.min(pace.bytes, size - at)) {
+    for (let at = 0, length = 0, stalls = 0; ; length = Math.min(pace.bytes, size - at)) {
       const { buffer: body } = await handle.read(Buffer.alloc(length), 0, length, at)
+      const now = await handle.stat()
+      if (now.size !== size || now.mtimeMs !== mtimeMs)
+        throw skerryError('FILE_FAILED', file, 'it changed during the upload')
       const sentMs = performance.now()
       const headers = { [OFFSET_HEADER]: `${at}`, 'content-type': UNKNOWN_TYPE }
-      const progress = JSON.parse(
+      const { received, complete } = JSON.parse(
         await remote.text('POST', target, { body, headers }),
       ) as UploadProgress
-      if (progress.complete) break
+      if (complete) return { $file, size }
+      if (!(received > at) && ++stalls > MAX_STALLS)
+        throw skerryError('FILE_FAILED', file, `the node keeps nothing beyond byte ${received}`)
       pace.note(length, performance.now() - sentMs)
-      at = progress.received
+      at = received
     }
   } finally {
     await handle.close()
   }
-  // Take the default export: in the bundle, a CommonJS package has no others.
-  const { lookup } = (await import('mime-types')).default
-  await print(JSON.stringify({ $file, size, type: flags.type ?? (lookup(file) || UNKNOWN_TYPE) }))
 }
 
 async function get(path: string, file: string, flags: Flags): Promise<void> {
@@ -77,7 +113,7 @@ async function get(path: string, file: string, flags: Flags): Promise<void> {
     throw skerryError('FILE_FAILED', file, 'it is no plain file')
   const remote = new Remote(flags)
   let answer = await remote.ask('GET', fileTarget(path, flags.hash))
-  const hash = /[0-9a-f]{64}/.exec(answer.headers.etag ?? '')?.[0] ?? ''
+  const hash = hashIn(answer.headers.etag)
   const part = `${file}.${hash.slice(0, 12)}.part`
   // Ask for the last byte again, since a range can't be empty.
   const at = existsSync(part) ? (await stat(part)).size - 1 : 0
@@ -96,6 +132,21 @@ async function get(path: string, file: string, flags: Flags): Promise<void> {
   if ((await hashOf(part)) === hash) return rename(part, file)
   await rm(part)
   throw skerryError('FILE_DAMAGED', hash)
+}
+
+/** Streams a file to stdout. Damage shows only at its end, by the exit status. */
+async function printFile(path: string, flags: Flags): Promise<void> {
+  const answer = await new Remote(flags).ask('GET', fileTarget(path, flags.hash))
+  const [hash, sum] = [hashIn(answer.headers.etag), createHash('sha256')]
+  for await (const bytes of answer.pieces()) {
+    sum.update(bytes)
+    if (!process.stdout.write(bytes)) await once(process.stdout, 'drain')
+  }
+  if (sum.digest('hex') !== hash) throw skerryError('FILE_DAMAGED', hash)
+}
+
+function hashIn(etag = ''): string {
+  return /[0-9a-f]{64}/.exec(etag)?.[0] ?? ''
 }
 
 async function hashOf(file: string): Promise<string> {

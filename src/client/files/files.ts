@@ -6,7 +6,7 @@ export interface ClientFiles {
   /**
    * Stores a file, and returns the reference to write into an entry. In offline mode, resolves once the file is on this
    * device, and otherwise once the node has it.
-   * @throws ClientError
+   * @throws ClientError; SKERRY_FILE_UNREADABLE if its source changes, SKERRY_TRANSFER_STALLED after 30 s without progress
    * @example await client.set('checks/17', { photo: await client.files.put(input.files[0]) })
    */
   put(blob: Blob): Promise<FileReference>

@@ -17,7 +17,7 @@ import { after } from '../platform.ts'
 const REQUEST_MS = 60_000
 const RETRY_MS = 500
 
-/** A transfer fails once it has reached no node for this long. */
+/** A transfer fails once it has made no progress for this long. One try counts as a third at most, so there are three. */
 const PATIENCE_MS = 30_000
 
 /** The node to which the client is connected. */
@@ -26,6 +26,8 @@ export interface Endpoint {
   readonly token: string | undefined
   /** Aborts when the connection ends. */
   readonly signal: AbortSignal
+  /** Asks the app for its token again, and puts that into `token`. A socket outlives its token, but a request doesn't. */
+  renewToken(): Promise<void>
 }
 
 /** Returns the node to ask, or undefined to wait for one. Throws to end the transfer. */
@@ -44,12 +46,54 @@ interface Asked {
   readonly body?: Blob
 }
 
+interface Answer {
+  readonly response: Response
+  readonly body: Blob
+  /** The address of the node that answered. */
+  readonly url: string
+}
+
+/**
+ * Reads a Blob into memory. `fetch` would take a failure to read it for one of the network.
+ * @throws SKERRY_FILE_UNREADABLE
+ */
+export async function bytesOf(blob: Blob): Promise<Uint8Array<ArrayBuffer>> {
+  try {
+    return new Uint8Array(await blob.arrayBuffer())
+  } catch (error) {
+    throw clientError('FILE_UNREADABLE', (error as Error).name)
+  }
+}
+
 /** Hashes in pieces. `crypto.subtle` needs all bytes at once, and pages without HTTPS lack it. */
 export async function referenceTo(blob: Blob): Promise<FileReference> {
   const sum = sha256.create()
   for (let at = 0; at < blob.size; at += MAX_PIECE_BYTES)
-    sum.update(new Uint8Array(await blob.slice(at, at + MAX_PIECE_BYTES).arrayBuffer()))
+    sum.update(await bytesOf(blob.slice(at, at + MAX_PIECE_BYTES)))
   return { $file: bytesToHex(sum.digest()), size: blob.size, type: blob.type || UNKNOWN_TYPE }
+}
+
+/** Ends a transfer that gets no further. An answer alone is no progress: a node may answer and still keep nothing. */
+class Patience {
+  readonly #furthest = new Map<string, number>()
+  #stalledMs = 0
+  #sinceMs = performance.now()
+
+  /** Notes how far the transfer has come. Each node has its own count, since another one begins from zero. */
+  reached(url: string, bytes: number): void {
+    this.#sinceMs = performance.now()
+    if (bytes <= (this.#furthest.get(url) ?? 0)) return
+    this.#furthest.set(url, bytes)
+    this.#stalledMs = 0
+  }
+
+  /** Pauses after a try that brought nothing, or throws `failure` if that has gone on for too long. */
+  async stalled(failure: ClientError): Promise<void> {
+    this.#stalledMs += Math.min(PATIENCE_MS / 3, performance.now() - this.#sinceMs) + RETRY_MS
+    if (this.#stalledMs >= PATIENCE_MS) throw failure
+    await new Promise<void>((resolve) => after(RETRY_MS, resolve))
+    this.#sinceMs = performance.now()
+  }
 }
 
 /** Moves files over HTTP beside the socket. Its pieces take up to a second, so they build no queue in front of entries. */
@@ -67,21 +111,27 @@ export class FileLine {
       paths = [],
     } = upload
     const named = paths.map((path) => `&path=${encodeURIComponent(path)}`).join('')
+    const patience = new Patience()
     for (let at: number | undefined; ;) {
       // Begin with an empty piece, also after a cut: its answer says where to go on.
-      const { response, body } = await this.#ask(
+      let isQuestion = at === undefined
+      const { response, body, url } = await this.#ask(
         `${FILES_ROUTE}?file=${$file}&size=${size}${named}`,
-        async (isRetry) => ({
-          headers: { [OFFSET_HEADER]: `${at ?? 0}`, 'content-type': UNKNOWN_TYPE },
-          body:
-            at === undefined || isRetry
-              ? new Blob([])
-              : await upload.read(at, Math.min(size, at + this.#pace.bytes)),
-        }),
+        patience,
+        async (isRetry) => {
+          isQuestion ||= isRetry
+          const end = Math.min(size, at! + this.#pace.bytes)
+          return {
+            headers: { [OFFSET_HEADER]: `${at ?? 0}`, 'content-type': UNKNOWN_TYPE },
+            body: new Blob(isQuestion ? [] : [await bytesOf(await upload.read(at!, end))]),
+          }
+        },
       )
       const { received, complete } = await jsonOf<UploadProgress>(response, body)
       if (complete) return
       if (!(received <= size)) throw clientError('ANSWER_INVALID', 'it names no offset')
+      if (isQuestion || received > at!) patience.reached(url, received)
+      else await patience.stalled(stalled(`the node keeps nothing beyond byte ${received}`))
       upload.progressed((at = received))
     }
   }
@@ -93,14 +143,17 @@ export class FileLine {
   async download(path: string, { $file, type }: FileReference, waits: boolean): Promise<Blob> {
     const target = fileTarget(path, $file) + (waits ? '' : '&waitMs=0')
     const parts: Blob[] = []
+    const patience = new Patience()
     for (let at = 0, arrived = 0, size = Infinity; at < size;) {
-      const { response, body } = await this.#ask(target, async () => ({
+      const { response, body, url } = await this.#ask(target, patience, async () => ({
         headers: { range: `bytes=${at}-${at + this.#pace.bytes - 1}` },
       }))
       const { status, headers } = response
-      const before = arrived
-      arrived = Number(headers.get(OFFSET_HEADER))
-      if (waits && arrived > before) continue
+      const atNode = Number(headers.get(OFFSET_HEADER))
+      if (waits && atNode > arrived) {
+        patience.reached(`${url} arriving`, (arrived = atNode))
+        continue
+      }
       // An empty file has no range.
       if (status === 416) break
       if (!response.ok) await jsonOf(response, body)
@@ -109,6 +162,8 @@ export class FileLine {
       parts.push(body)
       at += body.size
       size = Number(headers.get('content-range')?.split('/')[1] ?? 0)
+      if (body.size > 0 || at >= size) patience.reached(url, at)
+      else await patience.stalled(stalled(`the node sends nothing beyond byte ${at}`))
     }
     const blob = new Blob(parts, { type })
     if ((await referenceTo(blob)).$file !== $file) throw clientError('FILE_DAMAGED', $file)
@@ -116,46 +171,77 @@ export class FileLine {
   }
 
   /** Sends a request, again and again while the network fails. */
-  async #ask(target: string, make: (isRetry: boolean) => Promise<Asked>) {
-    for (let waitedMs = 0; waitedMs < PATIENCE_MS; waitedMs += RETRY_MS) {
+  async #ask(
+    target: string,
+    patience: Patience,
+    make: (isRetry: boolean) => Promise<Asked>,
+  ): Promise<Answer> {
+    for (let isRetry = false; ; isRetry = true) {
       const endpoint = this.#route()
-      if (endpoint !== undefined) {
-        const asked = await make(waitedMs > 0)
-        const sentMs = performance.now()
-        const answer = await exchange(endpoint, target, asked)
-        if (answer?.response.ok)
-          this.#pace.note((asked.body ?? answer.body).size, performance.now() - sentMs)
-        if (answer) return answer
-        this.#pace = new Pace()
+      if (endpoint === undefined) {
+        await patience.stalled(clientError('OFFLINE', 'the file was not transferred'))
+        continue
       }
-      await new Promise<void>((resolve) => after(RETRY_MS, resolve))
+      const asked = await make(isRetry)
+      const sentMs = performance.now()
+      const answer = await exchange(endpoint, target, asked)
+      if (typeof answer !== 'string') {
+        if (answer.response.ok)
+          this.#pace.note((asked.body ?? answer.body).size, performance.now() - sentMs)
+        return answer
+      }
+      this.#pace = new Pace()
+      await patience.stalled(stalled(answer))
     }
-    throw clientError('OFFLINE', 'the file was not transferred')
   }
 }
 
-/** Sends one request. Resolves to undefined if the network fails, or a proxy or a rate limit asks for another try. */
+function stalled(why: string): ClientError {
+  return clientError('TRANSFER_STALLED', why)
+}
+
+/**
+ * Sends one request, and once more if the node refuses a token that the app has renewed since. Resolves to the reason
+ * if the network fails, or a proxy or a rate limit asks for another try.
+ */
 async function exchange(
-  { url, token, signal }: Endpoint,
+  endpoint: Endpoint,
   target: string,
   { headers, body }: Asked,
-) {
+): Promise<Answer | string> {
+  const { url, signal, token } = endpoint
   const request = new AbortController()
   const abort = () => request.abort()
   const cancel = after(signal.aborted ? 0 : REQUEST_MS, abort)
   // One signal serves all transfers, so listen to a child of it where the platform has those: Node warns of many listeners.
   const ended = AbortSignal.any?.([signal]) ?? signal
   ended.addEventListener('abort', abort)
-  try {
+  const send = async (bearer: string | undefined): Promise<Answer> => {
     const response = await fetch(url + target, {
       ...(body && { method: 'POST', body }),
       ...{ cache: 'no-store' as const, signal: request.signal },
-      headers: { ...headers, ...(token && { authorization: `Bearer ${token}` }) },
+      headers: { ...headers, ...(bearer && { authorization: `Bearer ${bearer}` }) },
     })
-    const answer = { response, body: await response.blob() }
-    return [429, 502, 504].includes(response.status) ? undefined : answer
-  } catch {
-    return undefined
+    return { response, body: await response.blob(), url }
+  }
+  let step = `the request to ${url}`
+  try {
+    let answer = await send(token)
+    if (answer.response.status === 401) {
+      step = 'the token function'
+      await new Promise((resolve, reject) => {
+        request.signal.addEventListener('abort', reject)
+        endpoint.renewToken().then(resolve, reject)
+      })
+      step = `the request to ${url}`
+      if (endpoint.token !== token) answer = await send(endpoint.token)
+    }
+    const { status } = answer.response
+    return [429, 502, 504].includes(status) ? `${url} answers with the status ${status}` : answer
+  } catch (error) {
+    if (request.signal.aborted) return `${step} got no answer`
+    const { cause = error } = Object(error) as Error
+    return `${step} failed with ${String(cause)}`
   } finally {
     cancel()
     ended.removeEventListener('abort', abort)

@@ -3,7 +3,7 @@ import { serial } from '../../core/serial.ts'
 import { clientError } from '../error.ts'
 import { nextChange, NO_FILES, type SyncStatus } from '../status.ts'
 import { toBase64 } from './base64.ts'
-import { FileLine, referenceTo, type Route } from './line.ts'
+import { bytesOf, FileLine, referenceTo, type Route } from './line.ts'
 
 /** The files of the signed-in user on this device. */
 export interface LocalFiles {
@@ -59,7 +59,8 @@ export class Transfers {
     const blob = await this.get(path, file)
     // An object URL has the origin of the page, where an opened SVG would run its scripts. A data URL has none.
     if (blob.type === SVG) return `data:${SVG};base64,${await toBase64(blob)}`
-    return URL.createObjectURL(new Blob([blob], { type: passiveType(blob.type) }))
+    const type = await passiveType(blob.type, (bytes) => bytesOf(blob.slice(0, bytes)))
+    return URL.createObjectURL(new Blob([blob], { type }))
   }
 
   async #assertOnline(): Promise<void> {

@@ -75,6 +75,15 @@ export const clientErrors = {
     status: 422,
     message: (file: string) => `the bytes don't have the hash ${file}; put the file again`,
   },
+  FILE_UNREADABLE: {
+    status: 400,
+    message: (why: string) =>
+      `the file can't be read, as when it changed after it was chosen (${why}); choose it again`,
+  },
+  TRANSFER_STALLED: {
+    status: 503,
+    message: (why: string) => `the file makes no progress: ${why}; try again to resume`,
+  },
   BATCH_UNSUPPORTED: {
     status: 400,
     message: () => 'the node takes no batch or add from a client; upgrade it',

@@ -1,9 +1,9 @@
 import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
-import { matches } from '../../core/path.ts'
+import { covers, matches } from '../../core/path.ts'
 import type { Annotation } from '../../store/store.ts'
 import type { Bearer, FileContext } from './context.ts'
-import type { Fact } from './ledger.ts'
+import { damagedName, type Fact } from './ledger.ts'
 
 /** The most references of one writer that wait for their files. */
 const MAX_CLAIMS = 20_000
@@ -19,13 +19,25 @@ export class Attachments {
     this.#context = context
   }
 
-  /** Resolves to the size of a file that is here and attached to the path; otherwise to undefined. */
+  /** Resolves to the size of a file that is attached to the path, and is here with that size; otherwise to undefined. */
   async sizeAt(path: string, file: string): Promise<number | undefined> {
     const { ledger, volume } = this.#context
-    return (await ledger.has({ kind: 'attachment', file, path })) ? volume.size(file) : undefined
+    const attachment = await ledger.get({ kind: 'attachment', file, path })
+    const size = attachment && (await volume.size(file))
+    return size === (attachment?.size ?? size) ? size : undefined
   }
 
-  /** Makes claims of the references that a write adds. So whoever edits an entry vouches for none that was there. */
+  /** True if the file is attached to the path, but its bytes are known to be wrong. */
+  async isDamagedAt(path: string, file: string): Promise<boolean> {
+    const { ledger, volume } = this.#context
+    const attachment = await ledger.get({ kind: 'attachment', file, path })
+    if (attachment === undefined) return false
+    const size = await volume.size(file)
+    if (size !== undefined) return size !== (attachment.size ?? size)
+    return (await volume.size(damagedName(file))) !== undefined
+  }
+
+  /** Makes claims of the references that a write adds. So editing an entry gives nobody new access to its files. */
   annotate(
     { path, data }: Entry,
     before: Entry | undefined,
@@ -43,56 +55,79 @@ export class Attachments {
     if (claims.length === 0) return undefined
     const saved = (): void => {
       ledger.saved(claims)
-      for (const { file } of claims) this.settle(file).catch(failed)
+      this.settle(claims.map(({ file }) => file)).catch(failed)
     }
     return { notes: ledger.notesOf(claims), saved }
   }
 
-  /** Takes a claim that a follower could not decide. */
-  async claim(bearer: Bearer, path: string, file: string): Promise<void> {
-    await this.#context.ledger.save(this.#claimsOf(bearer, path, [file]))
-    await this.settle(file)
+  /**
+   * Takes a claim that a linked node could not decide.
+   * @param from the id of that node if it is an equal peer, which may pass the claim round in a circle
+   */
+  async claim(bearer: Bearer, path: string, file: string, from?: string): Promise<void> {
+    const { ledger } = this.#context
+    const isAsStrong = ({ reads, path: at }: Fact): boolean =>
+      at === path && bearer.reads.every((glob) => reads!.some((own) => covers(own, glob)))
+    if (from !== undefined && (await ledger.list('claim', file)).some(isAsStrong)) return
+    const claims = this.#claimsOf(bearer, path, [file])
+    await ledger.save(from === undefined ? claims : claims.map((claim) => ({ from, ...claim })))
+    await this.settle([file])
   }
 
-  /** Attaches a file to paths that the bearer may write. False if it has to send the bytes first. */
+  /** True if the file is here, and the bearer may attach it to these paths without sending its bytes. */
+  async mayAttach(bearer: Bearer, paths: readonly string[], file: string): Promise<boolean> {
+    if ((await this.#context.volume.size(file)) === undefined) return false
+    const needsRight = paths.length === 0 || (await this.#unattached(paths, file)).length > 0
+    return !needsRight || (await this.#possession(bearer, file)) !== undefined
+  }
+
+  /** Attaches a file that was just checked to paths that the bearer may write. False if it has been removed since. */
   async attach(bearer: Bearer, paths: readonly string[], file: string): Promise<boolean> {
     const { ledger, volume } = this.#context
     const isAttached = await ledger.inTurn(async () => {
       const size = await volume.size(file)
       if (size === undefined) return false
-      const fresh: string[] = []
-      for (const path of paths)
-        if (!(await ledger.has({ kind: 'attachment', file, path }))) fresh.push(path)
-      const upload: Fact = { kind: 'upload', file, owner: bearer.owner }
-      const needsRight = fresh.length > 0 || paths.length === 0
-      if (needsRight && !(await this.#possesses(bearer, file))) return false
-      // Save known facts again, which starts their time anew.
-      if (paths.length === 0) await ledger.save([upload])
+      const fresh = await this.#unattached(paths, file)
+      // Save known facts again, so that the collector counts their idle time from now.
+      if (paths.length === 0)
+        await ledger.save([{ kind: 'upload', file, owner: bearer.owner, size }])
       for (const path of paths)
         await this.#save({ file, path, size }, fresh.includes(path) && !bearer.isLeader)
       return true
     })
-    if (isAttached) await this.settle(file)
+    if (isAttached) await this.settle([file])
     return isAttached
   }
 
-  /** Decides the claims on a file. Those that stay open go to the leader, which may have the file. */
-  settle(file: string): Promise<void> {
+  /** Renews the attachments of a file whose bytes were lost or damaged, so that the nodes which wait for it get it. */
+  async repaired({ isLeader }: Bearer, file: string, size: number): Promise<void> {
     const { ledger, goesUp } = this.#context
-    return ledger.inTurn(async () => {
+    await ledger.inTurn(async () => {
+      const facts = (await ledger.list('attachment', file)).map((fact) => ({ ...fact, size }))
+      const owed = facts.filter(({ path }) => !isLeader && goesUp(path!))
+      await ledger.save(
+        [...facts, ...owed.map((fact): Fact => ({ ...fact, kind: 'owed' }))],
+        facts.map((fact) => ({ ...fact, kind: 'wanted' })),
+      )
+    })
+  }
+
+  /** Decides the claims on these files. Those that stay open go to the leader and to equal peers, which may have them. */
+  settle(files: readonly string[]): Promise<void> {
+    const { ledger, goesUp } = this.#context
+    return ledger.inShortTurns(files, async (file) => {
       let claims = await ledger.list('claim', file)
       // One attachment may justify another claim.
       for (let before = Infinity; claims.length > 0 && claims.length < before;) {
         before = claims.length
         claims = await this.#undecided(claims, file)
       }
-      const fresh = claims.filter(({ path, isPassedOn }) => !isPassedOn && goesUp(path!))
-      await ledger.save(
-        fresh.flatMap((claim): Fact[] => [
+      return claims
+        .filter(({ isPassedOn }) => !isPassedOn)
+        .flatMap((claim): Fact[] => [
           { ...claim, isPassedOn: true },
-          { ...claim, kind: 'owed' },
-        ]),
-      )
+          ...(goesUp(claim.path!) ? [{ ...claim, kind: 'owed' as const }] : []),
+        ])
     })
   }
 
@@ -108,23 +143,22 @@ export class Attachments {
         const known = await ledger.get(fact)
         if (known) await ledger.save([{ wasShown: true, ...known }])
       })
-      await this.settle(file)
+      await this.settle([file])
     }
   }
 
   /** Notes that files are to be fetched, unless they are here. */
-  want(wanted: Iterable<readonly [path: string, file: string]>, isAhead: boolean): Promise<void> {
+  want(
+    wanted: readonly (readonly [path: string, file: string])[],
+    isAhead: boolean,
+  ): Promise<void> {
     const { ledger, store } = this.#context
-    return ledger.inTurn(async () => {
-      const facts: Fact[] = []
-      for (const [path, file] of wanted) {
-        const fact: Fact = { kind: 'wanted', file, path, isAhead }
-        const known = ledger.open.get(ledger.nameOf(fact))
-        if (known && (isAhead || !known.isAhead)) continue
-        if ((await this.sizeAt(path, file)) !== undefined) continue
-        facts.push({ from: (await store.placed(path))?.from ?? '', ...fact })
-      }
-      await ledger.save(facts)
+    return ledger.inShortTurns(wanted, async ([path, file]) => {
+      const fact: Fact = { kind: 'wanted', file, path, isAhead }
+      const known = ledger.open.get(ledger.nameOf(fact))
+      if (known && (isAhead || !known.isAhead)) return []
+      if ((await this.sizeAt(path, file)) !== undefined) return []
+      return [{ from: (await store.placed(path))?.from ?? '', ...fact }]
     })
   }
 
@@ -150,21 +184,33 @@ export class Attachments {
     const open: Fact[] = []
     for (const claim of claims) {
       const path = claim.path!
-      const isKnown = await ledger.has({ kind: 'attachment', file, path })
-      if (isKnown || (await this.#possesses(claim as Bearer, file)))
-        await this.#save({ file, path, size }, true, [claim, { ...claim, kind: 'owed' }])
+      const proof =
+        (await ledger.get({ kind: 'attachment', file, path })) ??
+        (await this.#possession(claim as Bearer, file))
+      const dropped: Fact[] = [claim, { ...claim, kind: 'owed' }]
+      // Take the size that was checked, since the disk may have cut the file short.
+      if (proof) await this.#save({ file, path, size: proof.size ?? size }, true, dropped)
       else open.push(claim)
     }
     return open
   }
 
-  async #possesses({ owner, reads }: Bearer, file: string): Promise<boolean> {
+  async #unattached(paths: readonly string[], file: string): Promise<string[]> {
+    const found: string[] = []
+    for (const path of paths)
+      if (!(await this.#context.ledger.has({ kind: 'attachment', file, path }))) found.push(path)
+    return found
+  }
+
+  /** Finds the fact by which the bearer has a file: its own upload, or an attachment that it may read. */
+  async #possession({ owner, reads }: Bearer, file: string): Promise<Fact | undefined> {
     const { ledger, isShown } = this.#context
-    if (await ledger.has({ kind: 'upload', file, owner })) return true
+    const upload = await ledger.get({ kind: 'upload', file, owner })
+    if (upload) return upload
     for (const fact of await ledger.list('attachment', file)) {
-      if (reads.some((glob) => matches(glob, fact.path!)) && (await isShown(fact))) return true
+      if (reads.some((glob) => matches(glob, fact.path!)) && (await isShown(fact))) return fact
     }
-    return false
+    return undefined
   }
 
   #save(at: { file: string; path: string; size: number }, isOwed: boolean, dropped: Fact[] = []) {

@@ -2,7 +2,7 @@ import { filesIn } from '../../core/file.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { MAX_PAGE_CHARACTERS, type Store } from '../../store/store.ts'
 import type { FileContext } from './context.ts'
-import type { Fact } from './ledger.ts'
+import { damagedName, type Fact } from './ledger.ts'
 import { partialName } from './uploads.ts'
 
 const PAGE = 100
@@ -33,7 +33,8 @@ export async function collect(
   const damaged = new Set(store.disk?.damage.paths())
   const slice = new TimeSlice(env)
   const isNeeded = async ({ file, path, ...rest }: Fact): Promise<boolean> => {
-    if (path === undefined) return false
+    // The peer keeps a claim that it has passed on, and sends it again with each link.
+    if (path === undefined || (rest.kind === 'claim' && rest.from !== undefined)) return false
     if (withheld.has(file) || damaged.has(path) || (await isReferred(store, path, file)))
       return true
     return rest.kind === 'attachment' && ledger.has({ kind: 'owed', file, path })
@@ -68,7 +69,8 @@ async function drop({ ledger, volume, store }: FileContext, fact: Fact): Promise
       ...(await ledger.list('upload', file)),
       ...(await ledger.list('attachment', file)),
     ]
-    if (holders.length === 1 && holders[0]!.idleMs !== undefined) await volume.remove(file)
+    if (holders.length === 1 && holders[0]!.idleMs !== undefined)
+      for (const name of [file, damagedName(file)]) await volume.remove(name)
   }
   await ledger.save([], kind === 'claim' ? [fact, { ...fact, kind: 'owed' }] : [fact])
 }

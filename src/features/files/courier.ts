@@ -1,3 +1,4 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { Pace } from '../../core/file.ts'
@@ -28,6 +29,8 @@ interface Job {
   /** The offset at which the peer goes on; undefined until it has said so. */
   at?: number | undefined
   refusal?: string
+  /** Set for a single question whether the peer has the file. It is not repeated. */
+  answered?: (hasIt: boolean) => void
 }
 
 /**
@@ -47,7 +50,7 @@ export class Courier {
   #answered: ((answer: Answer) => void) | undefined
   #cancelRetry: CancelTimer | undefined
   #cancelComing: CancelTimer | undefined
-  #retryMs = RETRY_MS.least
+  #retries = 0
   #isRunning = false
   #isClosed = false
 
@@ -68,7 +71,7 @@ export class Courier {
     return this.#jobs.get(this.#context.ledger.nameOf(fact))?.refusal
   }
 
-  /** Queues the request for an `owed` or `wanted` fact. */
+  /** Queues the request for an `owed`, `wanted` or `claim` fact. */
   add(fact: Fact, lane: Lane): void {
     const name = this.#context.ledger.nameOf(fact)
     const known = this.#jobs.get(name)
@@ -80,12 +83,31 @@ export class Courier {
     void this.#run()
   }
 
-  /** Stops waiting for a file that has arrived. */
+  /** Asks the peer to send a wanted file only if it has it now. Resolves to true if it will. */
+  inquire(fact: Fact): Promise<boolean> {
+    const name = this.#context.ledger.nameOf(fact)
+    if (this.#isClosed || this.#jobs.has(name)) return Promise.resolve(false)
+    return new Promise((answered) => {
+      const job: Job = { name, fact, lane: 'asked', pieces: 0, answered }
+      this.#jobs.set(name, job)
+      this.#lanes.asked.add(job)
+      void this.#run()
+    })
+  }
+
+  /** True if the peer was asked for this file. */
+  expects(path: string, file: string): boolean {
+    return this.#jobs.has(this.#context.ledger.nameOf({ kind: 'wanted', file, path }))
+  }
+
+  /** Stops waiting for a file that has arrived, and sends it at once if it was refused, as when it was damaged. */
   arrived(path: string, file: string): void {
-    const job = this.#jobs.get(this.#context.ledger.nameOf({ kind: 'wanted', file, path }))
-    if (job === undefined) return
-    this.#end(job)
-    void this.#run()
+    const jobOf = (kind: Fact['kind']) =>
+      this.#jobs.get(this.#context.ledger.nameOf({ kind, file, path }))
+    const [wanted, owed] = [jobOf('wanted'), jobOf('owed')]
+    if (wanted) this.#end(wanted)
+    if (owed && this.#refused.delete(owed)) this.#lanes[owed.lane].add(owed)
+    if (wanted ?? owed) void this.#run()
   }
 
   answer(answer: Answer): void {
@@ -99,6 +121,7 @@ export class Courier {
     this.#isClosed = true
     this.#cancelRetry?.()
     this.#cancelComing?.()
+    for (const { answered } of this.#jobs.values()) answered?.(false)
   }
 
   async #run(): Promise<void> {
@@ -136,7 +159,9 @@ export class Courier {
 
   async #want(job: Job): Promise<void> {
     if (!this.#context.ledger.open.has(job.name)) return this.#end(job)
-    const { complete } = await this.#ask(job, { does: 'want' })
+    const { complete } = await this.#ask(job, { does: job.answered ? 'inquire' : 'want' })
+    if (job.answered && !complete) return this.#end(job)
+    job.answered?.(true)
     // Keep the job known until the file is here, so that the peer is asked once.
     if (this.#lanes[job.lane].delete(job) && complete) this.#coming.add(job.name)
   }
@@ -210,10 +235,11 @@ export class Courier {
     if (this.#isToLeader) await ledger.inTurn(() => ledger.save([], [job.fact]))
     this.#end(job)
     if (this.#isToLeader) this.#context.changed()
-    if (this.#jobs.size === 0) this.#retryMs = RETRY_MS.least
+    if (this.#jobs.size === 0) this.#retries = 0
   }
 
   #end(job: Job): void {
+    job.answered?.(false)
     this.#jobs.delete(job.name)
     this.#coming.delete(job.name)
     this.#refused.delete(job)
@@ -222,15 +248,18 @@ export class Courier {
 
   #postpone(job: Job, error: unknown): void {
     if (this.#isClosed) return
+    // Earlier releases refuse the question, and so does a peer that may not pass the file on.
+    if (job.answered) return this.#end(job)
     this.#context.failed(error)
     job.refusal = error instanceof SkerryError ? error.code : 'SKERRY_FILE_FAILED'
     job.at = undefined
     this.#context.changed()
     this.#lanes[job.lane].delete(job)
     this.#refused.add(job)
-    this.#cancelRetry ??= this.#context.env.setTimer(this.#retryMs, () => {
+    const pauseMs = backoffSpanMs(this.#retries, RETRY_MS.least, RETRY_MS.most)
+    this.#cancelRetry ??= this.#context.env.setTimer(pauseMs, () => {
       this.#cancelRetry = undefined
-      this.#retryMs = Math.min(RETRY_MS.most, 2 * this.#retryMs)
+      this.#retries++
       for (const each of this.#refused) this.#lanes[each.lane].add(each)
       this.#refused.clear()
       void this.#run()

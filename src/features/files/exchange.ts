@@ -18,9 +18,14 @@ const MAX_AWAITED = 10_000
 export interface ExchangeContext extends FileContext {
   readonly attachments: Attachments
   readonly uploads: Uploads
+  /** Looks for a wanted file at the peers that are not asked as a rule. */
+  readonly search: (path: string, file: string) => void
 }
 
-/** The files of one link. A peer may send and fetch the files of the paths at which it may send and fetch entries. */
+/**
+ * The files of one link. A peer may fetch those of the shared paths that it may read, whichever way their entries go. It
+ * may send those of the entries that it sends, and those that it was asked for.
+ */
 export class Exchange {
   readonly courier: Courier
   /** The bytes so far of the files that the peer is sending, by `HASH PATH`. */
@@ -69,6 +74,8 @@ export class Exchange {
     this.#offerAll()
     if (kind === 'owed' && this.#bearer.isLeader && this.#sharing.sends(path))
       this.courier.add(fact, 'owed')
+    if (kind === 'claim' && fact.isPassedOn && this.#isEqual && this.#sharing.sends(path))
+      this.courier.add(fact, 'owed')
     if (kind === 'wanted' && this.#mayHave(fact))
       this.courier.add(fact, fact.isAhead ? 'ahead' : 'asked')
     if (kind !== 'attachment') return
@@ -76,6 +83,11 @@ export class Exchange {
     this.arriving.delete(`${file} ${path}`)
     if (this.#awaited.delete(`${file} ${path}`))
       this.courier.add({ kind: 'owed', file, path }, 'asked')
+  }
+
+  /** Asks a peer that is not asked as a rule for a wanted file. Resolves to true if it sends it. */
+  async inquire(fact: Fact): Promise<boolean> {
+    return this.#shares(fact.path!) && !this.#mayHave(fact) && this.courier.inquire(fact)
   }
 
   /** Sends the awaited files that other servers of the store have received. */
@@ -108,8 +120,11 @@ export class Exchange {
   async #answer(request: Request): Promise<Answer> {
     const { does, path, file } = request
     const { attachments, uploads, ledger, env } = this.#context
-    if (does === 'want') return { received: 0, complete: await this.#wanted(path, file) }
-    if (!this.#takes(path)) throw skerryError('FORBIDDEN', this.#link.peer!.nodeId, 'write', path)
+    const { nodeId } = this.#link.peer!
+    if (does === 'want' || does === 'inquire')
+      return { received: 0, complete: await this.#wanted(request) }
+    if (!this.#takes(path) && !(does === 'piece' && this.courier.expects(path, file)))
+      throw skerryError('FORBIDDEN', nodeId, 'write', path)
     if (does === 'claim') {
       // The claim is that of one of the peer's users, who has no part in the peer's uploads.
       const reads = sharedKeys(request.reads, this.#bearer.reads)
@@ -117,6 +132,7 @@ export class Exchange {
         { owner: `reader ${env.hash(JSON.stringify([this.#bearer.owner, reads]))}`, reads },
         path,
         file,
+        this.#isEqual ? nodeId : undefined,
       )
       return { received: 0, complete: true }
     }
@@ -127,18 +143,21 @@ export class Exchange {
     return progress
   }
 
-  async #wanted(path: string, file: string): Promise<boolean> {
-    const { attachments, store } = this.#context
-    if (!this.#sharing.sends(path))
+  async #wanted({ does, path, file }: Request): Promise<boolean> {
+    const { attachments, store, search } = this.#context
+    if (!this.#shares(path) || !this.#link.mayRead(path))
       throw skerryError('FORBIDDEN', this.#link.peer!.nodeId, 'read', path)
     const fact: Fact = { kind: 'attachment', file, path }
     this.#awaited.set(`${file} ${path}`, fact)
     if (await this.#sendIfHere(fact)) return true
-    if (this.#awaited.size > MAX_AWAITED) {
+    if (does === 'inquire' || this.#awaited.size > MAX_AWAITED) {
       this.#awaited.delete(`${file} ${path}`)
+      if (does === 'inquire') return false
       throw skerryError('FILE_NOT_HERE', path)
     }
-    if (await isReferred(store, path, file)) await attachments.want([[path, file]], false)
+    if (!(await isReferred(store, path, file))) return false
+    await attachments.want([[path, file]], false)
+    search(path, file)
     return false
   }
 
@@ -148,10 +167,21 @@ export class Exchange {
     return isHere
   }
 
-  /** True if the peer is worth asking. Followers send their files unasked, and may be thousands on metered lines. */
+  /** True if the peer is asked as a rule. Followers send their files unasked, and may be thousands on metered lines. */
   #mayHave({ path, from }: Fact): boolean {
-    const { nodeId, features } = this.#link.peer!
-    return this.#takes(path!) && (from === nodeId || !features!.includes(FOLLOWS))
+    return this.#shares(path!) && (from === this.#link.peer!.nodeId || !this.#isFollower)
+  }
+
+  get #isFollower(): boolean {
+    return this.#link.peer!.features!.includes(FOLLOWS)
+  }
+
+  get #isEqual(): boolean {
+    return !this.#bearer.isLeader && !this.#isFollower
+  }
+
+  #shares(path: string): boolean {
+    return this.#sharing.keys.some((key) => matches(key, path))
   }
 
   #takes(path: string): boolean {

@@ -1,4 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
+import type { CancelTimer } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
 import { filesIn } from '../../core/file.ts'
 import type { Diagnosis } from '../../core/fleet/findings.ts'
 import { matches } from '../../core/path.ts'
@@ -18,6 +20,9 @@ const MAX_COLLECTION_INTERVAL_MS = 3_600_000
 
 /** How often a server looks for the files of other servers on its store. */
 const POLL_MS = 500
+
+/** A search for a file begins once the usual peers have had time to send it, and is repeated at most once a minute. */
+const SEARCH = { delayMs: 1000, pauseMs: 60_000, atOnce: 1000 }
 
 /** The files that wait on a node. */
 export interface FileStatus {
@@ -46,12 +51,16 @@ export class Files {
   /** The open links to leaders, also to those that take no files. */
   readonly #toLeaders = new Set<Link>()
   readonly #stops: (() => unknown)[] = []
+  /** Cancels the timer of each running or recent search, by `HASH PATH`. */
+  readonly #searches = new Map<string, CancelTimer>()
   #isCollecting = false
   #isStopped = false
 
   constructor(context: FileContext, settings: FileSettings) {
     const attachments = new Attachments(context)
-    this.parts = { ...context, attachments, uploads: new Uploads(context, attachments) }
+    const uploads = new Uploads(context, attachments)
+    const search = (path: string, file: string) => this.#search(path, file)
+    this.parts = { ...context, attachments, uploads, search }
     this.#settings = settings
     context.ledger.listeners.add((fact) => {
       this.#startCollecting()
@@ -95,14 +104,17 @@ export class Files {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true
+    this.#isStopped = this.parts.ledger.isClosed = true
+    for (const cancel of this.#searches.values()) cancel()
     await Promise.all(this.#stops.map((stop) => stop()))
     await this.parts.ledger.inTurn(() => this.parts.volume.close?.())
   }
 
   status(): FileStatus {
     const [unsent, awaited] = [new Map<string, number>(), new Set<string>()]
-    for (const { kind, file, size } of this.parts.ledger.open.values()) {
+    for (const { kind, file, size, from } of this.parts.ledger.open.values()) {
+      // Such a claim waits on the peer that passed it on.
+      if (kind === 'claim' && from !== undefined) continue
       if (kind !== 'owed') awaited.add(file)
       else if (size !== undefined) unsent.set(file, size)
     }
@@ -134,13 +146,38 @@ export class Files {
     const { attachments, env } = this.parts
     const size = await attachments.sizeAt(path, file)
     if (size !== undefined) return size
-    await attachments.settle(file)
+    await attachments.settle([file])
     await attachments.want([[path, file]], false)
+    this.#search(path, file)
     for (const untilMs = env.monotonicMs() + waitMs; ;) {
       const found = await attachments.sizeAt(path, file)
       if (found !== undefined || this.#isStopped || env.monotonicMs() >= untilMs) return found
       await this.#news(file)
     }
+  }
+
+  /** Makes the error for a file that {@link fetch} did not get. */
+  async absence(path: string, file: string): Promise<Error> {
+    const isDamaged = await this.parts.attachments.isDamagedAt(path, file)
+    return isDamaged ? skerryError('FILE_DAMAGED', file) : skerryError('FILE_NOT_HERE', path)
+  }
+
+  /** Asks the followers for a wanted file that does not come, one after the other, so that only one sends it. */
+  #search(path: string, file: string): void {
+    const { env, ledger, failed } = this.parts
+    const [key, searches] = [`${file} ${path}`, this.#searches]
+    if (this.#exchanges.size === 0 || searches.has(key) || searches.size >= SEARCH.atOnce) return
+    const later = (delayMs: number, step: () => unknown): void => {
+      if (!this.#isStopped) searches.set(key, env.setTimer(delayMs, step))
+    }
+    const askAll = async (): Promise<void> => {
+      for (const exchange of [...this.#exchanges.values()]) {
+        const wanted = ledger.open.get(ledger.nameOf({ kind: 'wanted', file, path }))
+        if (!wanted || this.arrived(path, file) > 0 || (await exchange.inquire(wanted))) break
+      }
+      later(SEARCH.pauseMs, () => searches.delete(key))
+    }
+    later(SEARCH.delayMs, () => askAll().catch(failed))
   }
 
   /** The bytes of a wanted file that have arrived. */
@@ -169,8 +206,7 @@ export class Files {
   /** Decides the claims that a crash or a failing disk has left open. */
   async #settleAll(): Promise<void> {
     const claims = [...this.parts.ledger.open.values()].filter(({ kind }) => kind === 'claim')
-    for (const file of new Set(claims.map((claim) => claim.file)))
-      await this.parts.attachments.settle(file)
+    await this.parts.attachments.settle([...new Set(claims.map(({ file }) => file))])
   }
 
   #followRemovals(): void {

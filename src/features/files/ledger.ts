@@ -20,18 +20,23 @@ export interface Fact {
   readonly path?: string
   readonly owner?: string
   readonly reads?: readonly string[]
-  /** The size of an owed file, or of a partial one at the last collection. */
+  /** The size of the whole file. For `partial`, the bytes that had arrived at the last collection. */
   readonly size?: number
   /** For `attachment`: true if a read filter showed the reference until it left the entry. */
   readonly wasShown?: boolean
-  /** For `claim`: true once it was queued for the leader. */
+  /** For `claim`: true once it has stayed undecided here, so that linked nodes are told of it. */
   readonly isPassedOn?: boolean
   /** For `wanted`: true if no reader has asked for it. */
   readonly isAhead?: boolean
-  /** For `wanted`: the peer that sent the entry. */
+  /** For `wanted`: the peer that sent the entry. For `claim`: the equal peer that passed it on. */
   readonly from?: string
   /** The running time for which the collector has found no use for it. */
   readonly idleMs?: number
+}
+
+/** Names the bytes of a file that failed its check. They stay in the volume until it is replaced or collected. */
+export function damagedName(file: string): string {
+  return `${file}.damaged`
 }
 
 /** The kinds that stand for unfinished work. Only these are in memory too. */
@@ -39,6 +44,9 @@ const OPEN: readonly Kind[] = ['claim', 'owed', 'wanted']
 
 /** A note that changes with each save. A store without it has never seen a file. */
 const REVISION = 'files/revision'
+
+/** The time after which a long job lets uploads and downloads have a turn. */
+const TURN_MS = 20
 
 /** The facts about files, kept as notes of the store. So they are in its commits and backups. */
 export class Ledger {
@@ -51,6 +59,8 @@ export class Ledger {
   readonly #env: Env
   #loaded: string | undefined
   isUsed = false
+  /** True once the node stops. Long jobs end then, and the next start does the rest. */
+  isClosed = false
 
   constructor(store: Store, env: Env) {
     this.#store = store
@@ -97,6 +107,19 @@ export class Ledger {
   async walk(kind: Kind, visit: (facts: Fact[]) => Promise<void>): Promise<void> {
     for (const digit of '0123456789abcdef')
       await this.inTurn(async () => visit(await this.list(kind, digit)))
+  }
+
+  /** Calls `step` for each item and saves the facts that it returns, in many short turns. */
+  async inShortTurns<T>(items: readonly T[], step: (item: T) => Promise<Fact[]>): Promise<void> {
+    for (let at = 0; at < items.length && !this.isClosed;) {
+      await this.inTurn(async () => {
+        const untilMs = this.#env.monotonicMs() + TURN_MS
+        const facts: Fact[][] = []
+        do facts.push(await step(items[at++]!))
+        while (at < items.length && this.#env.monotonicMs() < untilMs)
+        await this.save(facts.flat())
+      })
+    }
   }
 
   async save(facts: readonly Fact[], dropped: readonly Fact[] = []): Promise<void> {

@@ -10,14 +10,17 @@ const MAX_READS = 1000
 
 /** A request to a peer. Each side of a link has at most one without an answer. */
 export interface Request extends Piece {
-  /** `piece` brings bytes, `want` asks the peer to send them once it has them, and `claim` passes a claim on. */
+  /**
+   * `piece` brings bytes, and `claim` passes a claim on. `want` asks the peer to get a file and send it; `inquire` only
+   * to send it if it has it now.
+   */
   readonly does: string
   readonly path: string
   /** For `claim`: what its writer may read. */
   readonly reads: readonly string[]
 }
 
-/** The answer to a request. For `want`, `complete` says that the peer has the file. */
+/** The answer to a request. For `want` and `inquire`, `complete` says that the peer has the file. */
 export interface Answer extends UploadProgress {
   /** The code of the error, if the peer refuses. */
   readonly refusal?: string | undefined

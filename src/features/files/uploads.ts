@@ -4,7 +4,7 @@ import { FairSemaphore } from '../../core/fair-semaphore.ts'
 import type { UploadProgress } from '../../core/file.ts'
 import type { Attachments } from './attachments.ts'
 import type { Bearer, FileContext } from './context.ts'
-import type { Fact } from './ledger.ts'
+import { damagedName, type Fact } from './ledger.ts'
 
 /** A piece of a file. One without bytes asks where to go on. */
 export interface Piece {
@@ -46,7 +46,9 @@ export class Uploads {
     }
     const release = await this.#locks.take(partialName(partial), 1)
     try {
-      if (await this.#attachments.attach(bearer, paths, file))
+      const attachments = this.#attachments
+      const isHere = (await attachments.mayAttach(bearer, paths, file)) && (await this.#check(file))
+      if (isHere && (await attachments.attach(bearer, paths, file)))
         return { received: size, complete: true }
       const received = await this.#append(partial, piece)
       if (received < size) return { received, complete: false }
@@ -54,7 +56,7 @@ export class Uploads {
         await this.#discard(partial)
         throw skerryError('FILE_DAMAGED', file)
       }
-      await this.#finish(bearer, paths, partial, file)
+      await this.#finish(bearer, paths, partial, piece)
       return { received, complete: true }
     } finally {
       release()
@@ -76,7 +78,7 @@ export class Uploads {
       }
       if (size === 0) await volume.append(name, 0, new Uint8Array())
       const $file = await hashOf(name)
-      await this.#finish(bearer, paths, partial, $file)
+      await this.#finish(bearer, paths, partial, { file: $file, size })
       return { $file, size }
     } catch (error) {
       await this.#discard(partial).catch(this.#context.failed)
@@ -89,6 +91,21 @@ export class Uploads {
     const { maxFileBytes, volume } = this.#context
     if (size > maxFileBytes) throw skerryError('FILE_TOO_LARGE', maxFileBytes)
     if (size - received > (await volume.room())) throw skerryError('FILES_FULL')
+  }
+
+  /** True if the stored file has its hash. Sets a damaged one aside, so that it is put or fetched again. */
+  async #check(file: string): Promise<boolean> {
+    const { volume, hashOf } = this.#context
+    // Two uploads of one file must not set aside what the other has just repaired.
+    const release = await this.#locks.take(file, 1)
+    try {
+      if ((await volume.size(file)) === undefined) return false
+      if ((await hashOf(file).catch(asDamage)) === file) return true
+      await volume.finish(file, damagedName(file))
+      return false
+    } finally {
+      release()
+    }
   }
 
   async #append(partial: Fact, { size, at, bytes }: Piece): Promise<number> {
@@ -108,12 +125,17 @@ export class Uploads {
     bearer: Bearer,
     paths: readonly string[],
     partial: Fact,
-    file: string,
+    { file, size }: Pick<Piece, 'file' | 'size'>,
   ): Promise<void> {
     const { ledger, volume } = this.#context
-    await ledger.inTurn(() => ledger.save([{ kind: 'upload', file, owner: bearer.owner }]))
+    await ledger.inTurn(() => ledger.save([{ kind: 'upload', file, owner: bearer.owner, size }]))
+    const wasHere = await this.#check(file)
     await volume.finish(partialName(partial), file)
     await ledger.save([], [partial])
+    if (!wasHere) {
+      await volume.remove(damagedName(file))
+      await this.#attachments.repaired(bearer, file, size)
+    }
     if (!(await this.#attachments.attach(bearer, paths, file)))
       throw skerryError('FILE_FAILED', file, 'it was removed on arrival')
   }
@@ -122,4 +144,10 @@ export class Uploads {
     await this.#context.volume.remove(partialName(partial))
     await this.#context.ledger.save([], [partial])
   }
+}
+
+/** Takes a file that the disk can't read for a damaged one. Any other failure, as of a database, says nothing about it. */
+function asDamage(error: Error & { code?: string }): undefined {
+  if (error.code === 'EIO') return undefined
+  throw error
 }

@@ -1,5 +1,6 @@
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
+import { matches } from '../../core/path.ts'
 import { PeerClock } from '../clock/peer-clock.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type { Traffic } from '../peers/traffic.ts'
@@ -138,6 +139,11 @@ export class Link {
   /** The place whose people the peer may get. It is `**` for a peer with the cluster secret, which may be anywhere. */
   get place(): string | undefined {
     return this.#token.place
+  }
+
+  /** False if the peer's token forbids it to read the path. */
+  mayRead(path: string): boolean {
+    return this.#token.rights?.read.some((glob) => matches(glob, path)) ?? true
   }
 
   /** The peer's clock minus this node's, in nanoseconds; undefined before it was measured. */

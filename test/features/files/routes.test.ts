@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { Readable } from 'node:stream'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 import { failure, runningNode } from '../../server/running.ts'
@@ -143,4 +144,61 @@ test('the commands put, get, back up, restore and check files', async () => {
   expect((await run(['check', `${dir}/data`])).stdout).toContain('is whole')
   writeFileSync(`${dir}/data/files/${file.$file}`, bytes.subarray(1))
   expect((await run(['check', `${dir}/data`])).stdout).toContain(`files: ${file.$file} is damaged`)
+})
+
+test('a download has a safe name, and a text its encoding', async () => {
+  const node = await runningNode()
+  const served = async (bytes: Uint8Array | string, reference: object) => {
+    await node.state.set('checks/17', { ...(await node.putFile(new Blob([bytes]))), ...reference })
+    const { headers } = await fetch(`${node.url}/_skerry/files/checks/17`, { method: 'HEAD' })
+    return { type: headers.get('content-type'), name: headers.get('content-disposition') }
+  }
+  for (const [reference, name] of [
+    [{}, 'attachment; filename="17"'],
+    [{ type: 'application/msword', name: 5 }, 'attachment; filename="17.doc"'],
+    [{ type: 'image/png', name: 'door 2.png' }, 'inline; filename="door 2.png"'],
+    [
+      { name: "Köln's.doc" },
+      `attachment; filename="K_ln's.doc"; filename*=UTF-8''K%C3%B6ln%27s.doc`,
+    ],
+    [{ name: '../a"\r\nb\u202e\ud800.doc' }, 'attachment; filename="_._a___b__.doc"'],
+    [{ name: `${'a'.repeat(9000)}.doc` }, `attachment; filename="${'a'.repeat(196)}.doc"`],
+  ] as const)
+    expect((await served('text', reference)).name).toBe(name)
+  const latin = Buffer.from('Grüße', 'latin1')
+  for (const [bytes, type, shown] of [
+    [`a${'ü'.repeat(40_000)}`, 'text/plain', 'text/plain; charset=utf-8'],
+    [latin, 'text/csv', 'text/csv'],
+    [latin, 'text/plain;charset="iso-8859-1"', 'text/plain; charset=iso-8859-1'],
+  ] as const)
+    expect((await served(bytes, { type })).type).toBe(shown)
+})
+
+test('a range of more last bytes than a file has gives all of it', async () => {
+  const node = await runningNode()
+  const last = async (size: number, bytes: number) => {
+    await stored(node, 'a', size)
+    const answer = await fetch(`${node.url}/_skerry/files/a`, {
+      headers: { range: `bytes=-${bytes}` },
+    })
+    return [answer.status, (await answer.blob()).size]
+  }
+  expect([await last(10, 3), await last(10, 11), await last(0, 5)]).toEqual([
+    [206, 3],
+    [206, 10],
+    [200, 0],
+  ])
+})
+
+test('the commands take - for stdin and stdout', async () => {
+  const node = await runningNode()
+  const stdin = vi.spyOn(process, 'stdin', 'get')
+  onTestFinished(() => stdin.mockRestore())
+  stdin.mockReturnValue(Readable.from([Buffer.from('one line\n')]) as never)
+  const put = await run(['file', 'put', '-', '--name', 'log.txt', '--url', node.url])
+  const file = JSON.parse(put.stdout) as object
+  expect(file).toMatchObject({ size: 9, type: 'text/plain', name: 'log.txt' })
+  await node.state.set('a', file)
+  const got = await run(['file', 'get', 'a', '-', '--url', node.url])
+  expect(got).toMatchObject({ code: 0, stdout: 'one line\n' })
 })

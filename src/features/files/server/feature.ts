@@ -72,7 +72,7 @@ export async function fileFeature(context: NodeContext): Promise<BuiltInFeature>
         if (!$file || !(await referenceAt(parts.node.state.text, path, $file)))
           throw skerryError('FILE_UNKNOWN', path)
         const size = await needed().fetch(path, $file, WAIT_MS)
-        if (size === undefined) throw skerryError('FILE_NOT_HERE', path)
+        if (size === undefined) throw await needed().absence(path, $file)
         return volume.read($file, 0, size)
       },
     },

@@ -1,32 +1,23 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { Readable } from 'node:stream'
-import parseRange from 'range-parser'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { Readable } from 'node:stream'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
 import {
   FILE_HASH,
-  type FileReference,
   FILES_ROUTE,
   MAX_PIECE_BYTES,
   OFFSET_HEADER,
-  passiveType,
-  SVG,
   UNKNOWN_TYPE,
 } from '../../../core/file.ts'
 import type { Demand } from '../../../server/access/policy.ts'
 import { targetPath, targetQuery } from '../../../server/http/address.ts'
-import { logged } from '../../../server/http/ending.ts'
 import type { Operation } from '../../../server/operation.ts'
-import { conditionOf, etagOf } from '../../../server/rest/conditions.ts'
 import type { State } from '../../../state/state.ts'
-import type { Volume } from '../../../store/volume.ts'
 import type { Files } from '../files.ts'
 import { assertMayUpload, bearerOf, referenceAt } from './access.ts'
+import { send } from './download.ts'
 
 /** How long a read waits for a file that is not here. */
 export const WAIT_MS = 5000
-
-/** The result of `range-parser` for a range behind the end of the file. */
-const UNSATISFIABLE = -1
 
 export const operations: Record<string, Operation> = {
   [`POST ${FILES_ROUTE}`]: {
@@ -41,7 +32,7 @@ export const operations: Record<string, Operation> = {
   [`GET ${FILES_ROUTE}/*`]: {
     summary: 'A file that the entry refers to.',
     answers: { 200: UNKNOWN_TYPE, 206: UNKNOWN_TYPE, 304: null, 416: null },
-    errors: [404, 501],
+    errors: [404, 422, 501],
     query: ['file', 'waitMs'],
     headers: ['Range', 'If-Range', 'If-None-Match'],
   },
@@ -82,12 +73,12 @@ export function fileRoutes(app: FastifyInstance, state: State, files: () => File
     )
     if (reference === undefined) throw skerryError('FILE_UNKNOWN', path)
     const size = await files().fetch(path, reference.$file, waitMs)
-    if (size !== undefined) return send(reply, volume, { ...reference, size })
+    if (size !== undefined) return send(reply, volume, path, { ...reference, size })
     void reply.headers({
       'retry-after': 1,
       [OFFSET_HEADER]: files().arrived(path, reference.$file),
     })
-    throw skerryError('FILE_NOT_HERE', path)
+    throw await files().absence(path, reference.$file)
   })
 }
 
@@ -145,37 +136,6 @@ export async function* inPieces(chunks: AsyncIterable<Uint8Array>): AsyncGenerat
     length += chunk.length
   }
   if (length > 0) yield Buffer.concat(parts)
-}
-
-function send(
-  reply: FastifyReply,
-  volume: Volume,
-  { $file, size, type }: FileReference,
-): FastifyReply {
-  const { headers, method } = reply.request
-  const etag = etagOf($file)
-  void reply.headers({
-    etag,
-    'accept-ranges': 'bytes',
-    // The bytes never change, but the right to read them may.
-    'cache-control': 'private, no-cache, no-transform',
-    'x-content-type-options': 'nosniff',
-    'content-security-policy': "sandbox; default-src 'none'; style-src 'unsafe-inline'",
-    'content-disposition': /^(image|text)\//.test(passiveType(type)) ? 'inline' : 'attachment',
-  })
-  if (conditionOf(headers)?.ifNoneMatch?.includes($file)) return reply.code(304).send()
-  const { range = '', 'if-range': known = etag } = headers
-  const ranges =
-    range.startsWith('bytes=') && known === etag ? parseRange(size, range, { combine: true }) : []
-  if (ranges === UNSATISFIABLE)
-    return reply.code(416).header('content-range', `bytes */${size}`).send()
-  // HTTP allows the whole file as the answer to malformed ranges, and to several.
-  const part = typeof ranges !== 'number' && ranges.length === 1 ? ranges[0] : undefined
-  const { start, end } = part ?? { start: 0, end: size - 1 }
-  if (part) void reply.code(206).header('content-range', `bytes ${start}-${end}/${size}`)
-  void reply.type(type === SVG ? SVG : passiveType(type)).header('content-length', end + 1 - start)
-  const bytes = method === 'HEAD' ? [] : volume.read($file, start, end + 1)
-  return reply.send(logged(reply, Readable.from(bytes, { objectMode: false })))
 }
 
 function pathOf({ raw }: FastifyRequest): string {
