@@ -8,6 +8,7 @@ import type { ClientRecord } from './storage.ts'
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
 export class Stamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
+  #takesNewNames = false
   #highestStampRead = 0n
   /** The offset in nanoseconds to add to this device's monotonic clock to get the server's time. */
   #nodeTimeAtZero = 0n
@@ -22,7 +23,10 @@ export class Stamps {
   }
 
   /** Records the server's time from the handshake. Returns that time minus the device's time, in nanoseconds. */
-  syncWith({ time, maxClockDriftMs }: Hello): bigint {
+  syncWith({ time, maxClockDriftMs, renames }: Hello): bigint {
+    this.#takesNewNames = renames === true
+    // A stamp from a fast clock would hide all stamps that are read from now on.
+    if (Number(this.#highestStampRead - time) > maxClockDriftMs * 1e6) this.#highestStampRead = 0n
     this.#maxDriftMs = maxClockDriftMs
     this.#nodeTimeAtZero = time - this.#platform.ticks()
     return time - this.#platform.wallClock()
@@ -35,6 +39,9 @@ export class Stamps {
   /**
    * Gives new timestamps to queued writes that are too far ahead of the server's clock, and keeps their order. A node
    * with a fast clock may have taken one already, so each tells how far it was set back.
+   *
+   * Such a node also takes all lower stamps of this client id for repeats. So the client goes on under a new id, if the
+   * node supports that. Otherwise its stamps stay above the last delivered one, and wait until that time has come.
    */
   corrected(
     record: ClientRecord,
@@ -44,15 +51,26 @@ export class Stamps {
     const valid = writes.filter(({ stamp }) => !judge.isAhead(stamp))
     if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
     const last = valid.at(-1)?.stamp ?? 0n
-    const mark = last > record.delivered ? last : record.delivered
+    const next = this.#takesNewNames
+      ? { ...record, client: this.#platform.randomHex(32), delivered: 0n }
+      : record
+    const mark = last > next.delivered ? last : next.delivered
     const clock = this.#clock({ ...record, mark })
+    clock.observe(record.delivered)
     clock.observe(record.mark)
     const stamped = writes.slice(valid.length).map((write): PendingWrite => {
       const stamps = partsOf(write).map(() => clock.next())
       const stamp = stamps.at(-1)!
       return { ...write, stamp, setBack: (write.setBack ?? 0n) + write.stamp - stamp }
     })
-    return [{ ...record, mark: clock.mark }, [...valid, ...stamped]]
+    if (next === record) return [{ ...record, mark: clock.mark }, [...valid, ...stamped]]
+    // Each write keeps the name of its outbox, by which nodes know whether they have it.
+    const { client } = record
+    const named = [
+      ...valid.map((write) => ({ client, outbox: client, ...write })),
+      ...stamped.map((write) => ({ outbox: client, ...write, client: next.client })),
+    ]
+    return [{ ...next, mark: clock.mark }, named]
   }
 
   #clock({ mark, offset }: ClientRecord): HybridClock {

@@ -165,7 +165,7 @@ export const stateErrors = {
   STAMP_AHEAD: {
     status: 409,
     message: (path: string) =>
-      `the write to '${path}' is stamped further ahead than clocks may drift; set the device's clock`,
+      `the write to '${path}' is stamped further ahead than clocks may drift, since the clock of the device or of the node has jumped; connect again, and stamp it anew`,
   },
   LIVE_MESSAGE_INVALID: {
     status: 400,

@@ -187,6 +187,7 @@ class LiveSocket {
       receipts: true,
       keeps: true,
       pieces: true,
+      renames: true,
       alone: this.#context.isAlone(),
       rights: grantedTo(this.#peer.principal),
       leader: this.#context.leader(),

@@ -25,7 +25,7 @@ export class Shop {
   hello(): Hello | undefined {
     if (!this.node.serving) return undefined
     const { store } = this.node
-    const limits = { maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS, batches: true }
+    const limits = { maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS, batches: true, renames: true }
     return { node: store.nodeId, epoch: store.epoch, time: store.time(), ...limits }
   }
 

@@ -1,4 +1,4 @@
-import { type Entry, tombstone } from '../../core/entry.ts'
+import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import {
   type Edit,
@@ -53,12 +53,30 @@ export function deliveredEntry(
   hand: Hand,
   context: GroupContext,
 ): Outcome {
+  const plain = mergedAt(hand.stamp, held, delivery, { hand, context })
+  const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
+  if (!hasLost || delivery.amounts || held?.from !== '' || held.visibleEntry !== undefined)
+    return plain
+  const { clock } = context
+  // This node's clock was fast, and has been set right. A write of just now is later than all that it dated then.
+  if (!clock.isAhead(stampOf(held.entry)) || clock.isBeyondDrift(clock.time() - hand.stamp))
+    return plain
+  const [outcome, entry] = mergedAt(ceilingOf(held) + 1n, held, delivery, { hand, context })
+  return entry ? [outcome, { ...entry, overrules: true }] : [outcome]
+}
+
+function mergedAt(
+  stamp: bigint,
+  held: StoredVersion | undefined,
+  delivery: Delivery,
+  { hand, context }: { hand: Hand; context: GroupContext },
+): Outcome {
   const { path, place, amounts, decide } = delivery
   const [seen, edit] = [visible(held), held && editOf(delivery, held)]
   const outbox = place?.outbox ?? hand.origin
   const minted = hand.stamp + (delivery.setBack ?? 0n)
   return writerOf(held ?? { entry: tombstone(path, 0n, ''), seq: 0, from: '' }, context).deliver({
-    stamp: hand.stamp,
+    stamp,
     author: hand,
     edit,
     amounts,
@@ -67,7 +85,7 @@ export function deliveredEntry(
     isMissing: seen === undefined,
     isFiltered: delivery.isFiltered === true,
     decide: (data) => decide(data === undefined ? seen : { ...seen!, data }),
-    wholeEntry: (data) => versionOf(path, seen, data, hand),
+    wholeEntry: (data) => versionOf(path, seen, data, { ...hand, stamp }),
   })
 }
 

@@ -43,7 +43,11 @@ export async function deliver(
     const stamp = lastStampOf(delivery)
     const spans = place && settled.get(place.outbox)
     // Ask for the write's own stamp, since a batch may be settled but for additions that wait.
-    if (spans !== undefined && includes(spans, delivery.stamp))
+    const { stamp: own, setBack = 0n } = delivery
+    // What was settled under a fast clock spans the corrected stamps too. So a restamped write that is new to this
+    // client id is a repeat only if its first stamp was settled.
+    const isNew = stamp > before && !includes(spans ?? [], own + setBack)
+    if (spans !== undefined && includes(spans, own) && !isNew)
       return { path, outcome: losses.ofRepeat(delivery) }
     if (stamp > horizon) return { path, outcome: 'ahead' }
     if (stamp <= before)

@@ -1,0 +1,96 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { MemoryEngine } from '../../../src/client/offline/engine.ts'
+import { Outbox } from '../../../src/client/offline/outbox.ts'
+import { Storage } from '../../../src/client/offline/storage.ts'
+import { SyncStatus } from '../../../src/client/status.ts'
+import { membersIn } from '../../../src/core/json.ts'
+import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
+import { runningNode } from '../../server/running.ts'
+import { ManualEnv } from '../../state/manual-env.ts'
+
+class FastEnv extends ManualEnv {
+  aheadNs = 3_600_000_000_000n
+
+  override now(): bigint {
+    return super.now() + this.aheadNs
+  }
+}
+
+/** A node whose clock is an hour fast, and a till that makes a new connection to it at each `connect`. */
+async function shop() {
+  const env = new FastEnv()
+  const node = await runningNode({}, env)
+  const storage = new Storage((begin) => begin(new MemoryEngine()))
+  const status = new SyncStatus(() => Promise.resolve(), false)
+  let outbox: Outbox | undefined
+  onTestFinished(() => outbox?.close())
+  const connect = async (line: 'works' | 'loses answers' = 'works', renames = true) => {
+    outbox?.close()
+    outbox = await Outbox.open(storage, {
+      ...{ name: 'clock', status, reconnect: () => undefined, changed: () => undefined },
+      async ask(members) {
+        const asked = membersIn(`{${members}}`)
+        const client = JSON.parse(asked.get('client')!) as string
+        const results = await node.state.text.deliver(client, readDelivery(asked.get('data')!))
+        if (line === 'works') return resultsJson(results)
+        throw new Error('the line is cut')
+      },
+    })
+    const hello = { node: '', epoch: '', maxClockDriftMs: 60_000, batches: true, renames }
+    await outbox.opened({ ...hello, time: node.store.time() })
+    return outbox
+  }
+  const dataAt = async (path: string) => (await node.state.get(path))?.data
+  return { env, node, status, connect, dataAt }
+}
+
+const sale = (n: number) =>
+  [
+    { op: 'set', path: `sales/${n}`, data: n },
+    { op: 'add', path: 'stock', data: { sold: 1 } },
+  ] as const
+
+test.each(['answered', 'unanswered'])(
+  'after a fast clock is set right, a till with %s sales delivers each sale once',
+  async (before) => {
+    const { env, node, status, connect, dataAt } = await shop()
+    await node.state.set('stock', { sold: 0 })
+    await (await connect(before === 'answered' ? 'works' : 'loses answers')).write(sale(1))
+    const cut = await connect('loses answers')
+    await cut.write(sale(2))
+    await expect.poll(() => dataAt('sales/2')).toBe(2)
+    await node.state.delete('sales/2')
+    cut.lost()
+    await cut.write(sale(3))
+
+    env.aheadNs = 0n
+    await connect('loses answers')
+    await expect.poll(() => dataAt('sales/3')).toBe(3)
+    expect(await (await connect()).write(sale(4))).toMatchObject({ outcome: 'written' })
+    expect(await node.state.keys('sales/*')).toEqual(['sales/1', 'sales/3', 'sales/4'])
+    expect(await dataAt('stock')).toEqual({ sold: 4 })
+    expect(status.state).toMatchObject({ pending: 0, refused: [], overruled: [] })
+  },
+)
+
+test('after a fast clock is set right, a till changes the entries of the fast hour', async () => {
+  const { env, node, connect, dataAt } = await shop()
+  await node.state.set('stop', { status: 'open' })
+  const fast = await connect()
+  for (const path of ['cart', 'draft']) await fast.write([{ op: 'set', path, data: 1 }])
+  env.aheadNs = 0n
+  const right = await connect()
+  await right.write([{ op: 'patch', path: 'stop', data: { status: 'done' } }])
+  for (const data of [2, 3]) await right.write([{ op: 'set', path: 'cart', data }])
+  await right.write([{ op: 'delete', path: 'draft' }])
+  const all = await Promise.all(['stop', 'cart', 'draft'].map(dataAt))
+  expect(all).toEqual([{ status: 'done' }, 3, undefined])
+})
+
+test('a till waits at a node of an earlier release, which would take its sales for repeats', async () => {
+  const { env, status, connect } = await shop()
+  await (await connect('works', false)).write([{ op: 'set', path: 'a', data: 1 }])
+  env.aheadNs = 0n
+  await (await connect('works', false)).write([{ op: 'set', path: 'b', data: 1 }])
+  expect(status.state).toMatchObject({ pending: 1, lastError: { code: 'SKERRY_STAMP_AHEAD' } })
+})
