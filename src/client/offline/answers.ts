@@ -2,6 +2,7 @@ import { isGlob } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { Hints } from '../../core/query/hints.ts'
 import type { Count } from '../../core/query/options.ts'
+import { isEquality } from '../../core/query/query.ts'
 import { Tally } from '../../core/query/tally.ts'
 import { patternOf } from '../../core/query/target.ts'
 import type { Overlay } from './overlay.ts'
@@ -70,14 +71,24 @@ export class Answers {
     return tally.result('device', this.hints(selector, found))
   }
 
-  /** Tells where a query can't have meant what it did. Spares the scan if the found entries look right. */
+  /** Tells where a query can't have meant what it did. Scans only if the found entries look wrong and no index helps. */
   hints({ query, options, target }: Selector, found: readonly Version[]): string[] {
-    const hintsBy = (versions: readonly Version[]): string[] => {
+    const hintsBy = (versions: readonly Version[]): Hints => {
       const hints = new Hints(query, options)
       for (const version of versions) hints.see(fieldsOf(version))
-      return hints.texts()
+      return hints
     }
-    if (found.length > 0 && hintsBy(found).length === 0) return []
-    return hintsBy(this.#overlay.matching(patternOf(target)).filter(isListed))
+    const [own, glob] = [hintsBy(found), patternOf(target)]
+    if (found.length > 0 && own.texts().length === 0) return []
+    const indexes = new Map(
+      query.clauses
+        .filter(isEquality)
+        .map(({ member }) => [member, this.#table.indexOf(glob, member)]),
+    )
+    if (![...indexes.values()].some(Boolean))
+      return hintsBy(this.#overlay.matching(glob).filter(isListed)).texts()
+    // An unknown barcode must cost no more than a known one.
+    own.sample((member) => indexes.get(member)?.examples() ?? [])
+    return own.texts()
   }
 }

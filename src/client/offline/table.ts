@@ -1,13 +1,12 @@
 import { covers, EVERYTHING, isGlob, matches, sharedKeys } from '../../core/path.ts'
-import { fieldsOf, keysAt } from '../../core/query/fields.ts'
-import type { Key } from '../../core/query/key.ts'
 import { isEquality } from '../../core/query/query.ts'
+import { MemberIndex } from './member-index.ts'
 import type { Selector } from './selector.ts'
 import type { Version } from './version.ts'
 
-/** The number of entries from which a folder gets an index for a member that is searched by its value. */
+/** The number of entries from which a glob gets an index for a member that is searched by its value. */
 const INDEXED_FROM = 256
-const MAX_INDEXES = 8
+const MAX_INDEXES = 16
 
 /** A record that the device has all entries of a list. */
 export interface Coverage extends Pick<Selector, 'target' | 'globs' | 'conditions'> {
@@ -30,18 +29,24 @@ export class EntryTable {
   characters = 0
   readonly listeners: TableListener[] = []
   readonly coverages = new Map<string, Coverage>()
-  readonly #folders = new Map<string, Folder>()
+  /** The versions by path, in one map for all paths that differ only in the last segment. */
+  readonly #folders = new Map<string, Map<string, Version>>()
+  /** The indexes by glob and member, the least recently used first. The first query that needs one builds it. */
+  readonly #indexes = new Map<string, MemberIndex>()
 
   get(path: string): Version | undefined {
-    return this.#folders.get(folderOf(path))?.versions.get(path)
+    return this.#folders.get(folderOf(path))?.get(path)
   }
 
   /** Replaces what is known of a path. Undefined forgets it, which is not a delete. */
   set(path: string, version: Version | undefined): void {
     const name = folderOf(path)
-    const folder = this.#folders.get(name) ?? this.#folders.set(name, new Folder()).get(name)!
-    const before = folder.set(path, version)
-    if (folder.versions.size === 0) this.#folders.delete(name)
+    const folder = this.#folders.get(name) ?? this.#folders.set(name, new Map()).get(name)!
+    const before = folder.get(path)
+    if (version === undefined) folder.delete(path)
+    else folder.set(path, version)
+    if (folder.size === 0) this.#folders.delete(name)
+    for (const index of this.#indexes.values()) index.replace(path, before, version)
     this.characters += sizeOf(version) - sizeOf(before)
     for (const listener of this.listeners) listener.version(path, before)
   }
@@ -49,14 +54,39 @@ export class EntryTable {
   /** Lists the versions of a path or glob, deletes included. May leave out some that `selector` does not accept. */
   matching(pattern: string, selector?: Selector): Version[] {
     if (!isGlob(pattern)) return [this.get(pattern) ?? []].flat()
+    const lookups = (selector?.query.clauses.filter(isEquality) ?? []).flatMap(
+      ({ member, operands }) => {
+        const index = this.indexOf(pattern, member)
+        return index ? [index.lookUp(operands)] : []
+      },
+    )
+    // Begin with the rarest value, such as the barcode in `{ active: true, barcode }`.
+    const [rarest] = lookups.sort((a, b) => a.size - b.size)
+    if (rarest) return rarest.paths().map((path) => this.get(path)!)
     const found: Version[] = []
+    const parent = folderOf(pattern)
     const isWholeFolder = /(^|\/)\*+$/.test(pattern)
-    for (const [name, folder] of this.#folders) {
-      if (pattern !== EVERYTHING && !matches(folderOf(pattern), name)) continue
-      for (const version of folder.candidates(selector))
+    for (const name of isGlob(parent) || pattern === EVERYTHING ? this.#folders.keys() : [parent]) {
+      if (pattern !== EVERYTHING && !matches(parent, name)) continue
+      for (const version of this.#folders.get(name)?.values() ?? [])
         if (isWholeFolder || matches(pattern, version.path)) found.push(version)
     }
     return found
+  }
+
+  /** Returns the index of a glob's entries by a member; undefined while they are so few that a scan is as fast. */
+  indexOf(glob: string, member: string): MemberIndex | undefined {
+    const [indexes, key] = [this.#indexes, `${glob}\n${member}`]
+    let index = indexes.get(key)
+    if (index === undefined) {
+      const versions = this.matching(glob)
+      if (versions.length < INDEXED_FROM) return undefined
+      index = new MemberIndex(glob, member, versions)
+    }
+    indexes.delete(key)
+    if (indexes.size === MAX_INDEXES) indexes.delete(indexes.keys().next().value!)
+    indexes.set(key, index)
+    return index
   }
 
   setCoverage(target: string, coverage: Coverage | undefined): void {
@@ -90,49 +120,6 @@ export class EntryTable {
       const globs = sharedKeys(coverage.globs, rights)
       const stays = globs.length > 0 && (!coverage.last || this.get(coverage.last.path))
       this.setCoverage(target, stays ? { ...coverage, globs } : undefined)
-    }
-  }
-}
-
-/** The versions whose paths differ only in the last segment. */
-class Folder {
-  readonly versions = new Map<string, Version>()
-  /** The paths by member and value. An index is built by the first query that it serves. */
-  readonly #indexes = new Map<string, Map<Key, Set<string>>>()
-
-  set(path: string, version: Version | undefined): Version | undefined {
-    const before = this.versions.get(path)
-    if (version === undefined) this.versions.delete(path)
-    else this.versions.set(path, version)
-    for (const member of this.#indexes.keys()) {
-      this.#index(member, before, 'delete')
-      this.#index(member, version, 'add')
-    }
-    return before
-  }
-
-  candidates(selector: Selector | undefined): Iterable<Version> {
-    const clause = selector?.query.clauses.find(isEquality)
-    if (clause === undefined || this.versions.size < INDEXED_FROM) return this.versions.values()
-    const { member, operands } = clause
-    if (!this.#indexes.has(member)) {
-      if (this.#indexes.size === MAX_INDEXES) this.#indexes.clear()
-      this.#indexes.set(member, new Map())
-      for (const version of this.versions.values()) this.#index(member, version, 'add')
-    }
-    const index = this.#indexes.get(member)!
-    const paths = new Set(operands.flatMap((key) => [...(index.get(key) ?? [])]))
-    return Array.from(paths, (path) => this.versions.get(path)!)
-  }
-
-  #index(member: string, version: Version | undefined, change: 'add' | 'delete'): void {
-    if (!version?.data) return
-    const index = this.#indexes.get(member)!
-    for (const key of keysAt(fieldsOf(version), member)) {
-      const paths = index.get(key) ?? new Set<string>()
-      paths[change](version.path)
-      if (paths.size === 0) index.delete(key)
-      else index.set(key, paths)
     }
   }
 }

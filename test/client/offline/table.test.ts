@@ -157,3 +157,34 @@ describe('tabs on one storage', () => {
     expect(pathsIn(await open())).toEqual(['a/1'])
   })
 })
+
+test.each(['articles/*', 'shops/*/article'])(
+  'an exact find in %s reads only the entries that it finds, and still gives hints',
+  (glob) => {
+    const table = new EntryTable()
+    let reads = 0
+    for (let n = 0; n < 1000; n++) {
+      const [path, data] = [glob.replace('*', `${n}`), `{"active":true,"barcode":"${n}"}`]
+      const version = { path, created: 1n, updated: 0n, node: 'n', atMs: 0 }
+      const counted = { get: () => (reads++, data) }
+      table.set(path, Object.defineProperty({ ...version, data }, 'data', counted))
+    }
+    const answers = new Answers(table, new Overlay(table))
+    const find = (where: object) => {
+      const selector = new Selector(`${glob}\n${JSON.stringify({ where })}`, table)
+      const { versions } = answers.find(selector)
+      return [versions.length, ...answers.hints(selector, versions)]
+    }
+    find({ active: true, barcode: '1' })
+    reads = 0
+    expect(
+      [{ barcode: '7' }, { active: true, barcode: '8' }, { barcode: 'new' }].map(find),
+    ).toEqual([[1], [1], [0]])
+    expect(find({ barcode: 7 })).toEqual([0, expect.stringContaining('numbers as text')])
+    expect(reads).toBeLessThan(100)
+    expect(find({ barcod: '7' })).toEqual([0, expect.stringContaining('check its spelling')])
+    table.set(glob.replace('*', '7'), undefined)
+    put(table, glob.replace('*', '8'), 9, '{"barcode":"new"}')
+    expect(['7', '8', 'new'].map((barcode) => find({ barcode }))).toEqual([[0], [0], [1]])
+  },
+)
