@@ -1,2 +1,3 @@
 /** The entry point of `skerry/react`; the application provides `react`. */
-export { type Seen, type SeenFile, useFile, useSync, useWatch } from './client/react.ts'
+export { useFile, useSync, useWatch } from './client/react.ts'
+export type { Seen, SeenFile } from './client/stores.ts'

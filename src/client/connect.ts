@@ -1,6 +1,6 @@
 import { Client } from './client.ts'
 import type { Addresses, ClientOptions } from './options.ts'
-import type { TypedClient } from './typed.ts'
+import type { GlobOfKeepIsNotAmong, Keeping, KeepingLiterals, TypedClient } from './typed.ts'
 
 /**
  * Connects to a node. The connection is made in the background, and again whenever it is lost; requests wait for it.
@@ -20,6 +20,15 @@ export function connect(url: Addresses, options?: ClientOptions): Client
  * @example
  * const client = connect<{ 'users/*': User }>('https://state.example')
  */
+export function connect<Paths extends object>(
+  url: Addresses,
+  options?: Omit<ClientOptions, 'keep'> & Keeping<Paths>,
+): TypedClient<Paths>
+// A misspelt glob can't be refused in its place: every type that takes a `string` takes it too.
+export function connect<Paths extends object>(
+  url: Addresses,
+  options: Omit<ClientOptions, 'keep'> & KeepingLiterals,
+): GlobOfKeepIsNotAmong<keyof Paths>
 export function connect<Paths extends object>(
   url: Addresses,
   options?: ClientOptions,

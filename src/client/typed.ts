@@ -25,12 +25,34 @@ type Covers<Key, P> = Key extends '**'
         ? true
         : false
 
+declare const holds: unique symbol
+
+/** Carries `T` without using it, so that the paths of all types can be assigned to each other, as strings can. */
+// eslint-disable-next-line @typescript-eslint/no-unused-vars -- see above
+interface Holding<_T> {
+  readonly holding?: never
+}
+
+/** The path of an entry whose data has the type `T`. It is a string, and any string may be assigned to it. */
+export type PathTo<T> = string & { readonly [holds]?: Holding<T> }
+
+/** An entry as a typed client reads it. Calls with its `path` are checked like those with a spelt-out one. */
+export interface TypedEntry<T> extends Entry<T> {
+  readonly path: PathTo<T>
+}
+
+type HeldAt<P> = typeof holds extends keyof P
+  ? NonNullable<P[typeof holds]> extends Holding<infer T>
+    ? T
+    : unknown
+  : unknown
+
 /**
  * Looks up the data type of the path `P` in the schema `S`. Yields `never` if the schema lacks that path, and `unknown`
  * if `P` is just `string`.
  */
 export type DataAt<S, P> = string extends P
-  ? unknown
+  ? HeldAt<P>
   : P extends keyof S
     ? S[P]
     : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
@@ -38,14 +60,16 @@ export type DataAt<S, P> = string extends P
 /** Yields `P` if it is a valid path in schema `S`. Otherwise yields the valid paths, to show in the type error. */
 export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
 
-export type ListAt<S, P> = readonly Entry<DataAt<S, P>>[]
+export type ListAt<S, P> = readonly TypedEntry<DataAt<S, P>>[]
 
 /** The type of a watch's value: a list for a glob, an entry or null for a path, and either for a plain `string`. */
 export type ValueAt<S, P> = string extends P
-  ? ListAt<S, P> | Entry | null
+  ? unknown extends HeldAt<P>
+    ? readonly Entry[] | Entry | null
+    : TypedEntry<HeldAt<P>> | null
   : P extends Glob
     ? ListAt<S, P>
-    : Entry<DataAt<S, P>> | null
+    : TypedEntry<DataAt<S, P>> | null
 
 /** A merge patch: `null` removes an optional member, and arrays are replaced whole. */
 type Patch<T> = T extends readonly unknown[]
@@ -83,14 +107,47 @@ type PlainWrite<S> =
       )
     }[keyof S]
 
+/** One write of a batch, whose data is checked by its own path `P`. */
+type WriteAt<S, P> = Conditions &
+  (
+    | { readonly op: 'delete'; readonly path: P }
+    | { readonly op: 'set' | 'push'; readonly path: P; readonly data: NoInfer<DataAt<S, P>> }
+    | { readonly op: 'patch'; readonly path: P; readonly data: NoInfer<Patch<DataAt<S, P>>> }
+    | { readonly op: 'add'; readonly path: P; readonly data: NoInfer<Amounts<DataAt<S, P>>> }
+  )
+
+/** The paths and globs that have some path in common with `Key`. */
+type Overlapping<Key> = Key extends `${infer Head}/${infer Rest}`
+  ? `${Wider<Head>}/${Overlapping<Rest>}`
+  : Wider<Key>
+
+type Wider<Part> = Part extends `${string}*` ? string : (Part & string) | '*'
+
+/** The option `keep` with globs of the schema `S`. */
+export interface Keeping<S> {
+  readonly keep?: readonly Overlapping<keyof S>[]
+}
+
+/** The option `keep` with spelt-out texts only. A variable of the type `string` can't be checked. */
+export interface KeepingLiterals {
+  readonly keep: readonly (Uncapitalize<string> | Capitalize<string>)[]
+}
+
+/** What `connect` returns if `keep` has a glob that the schema lacks, so that no use of the client compiles. */
+export interface GlobOfKeepIsNotAmong<Paths> {
+  readonly paths: Paths
+}
+
+type WrittenAt<S, P> = Promise<Written & { readonly path: PathTo<DataAt<S, P>> }>
+
 type Failed = (error: ClientError) => void
 
 interface TypedMethods<S> {
-  get<P extends string>(path: Known<S, P>): Promise<Entry<DataAt<S, P>> | null>
+  get<P extends string>(path: Known<S, P>): Promise<TypedEntry<DataAt<S, P>> | null>
   list<P extends string>(
     glob: Known<S, P>,
     options?: NoInfer<ListOptions<DataAt<S, P>>>,
-  ): Promise<Found<Entry<DataAt<S, P>>>>
+  ): Promise<Found<TypedEntry<DataAt<S, P>>>>
   count<P extends string>(
     glob: Known<S, P>,
     options?: NoInfer<CountOptions<DataAt<S, P>>>,
@@ -99,28 +156,32 @@ interface TypedMethods<S> {
     path: Known<S, P>,
     data: NoInfer<DataAt<S, P>>,
     options?: WriteOptions,
-  ): Promise<Written>
+  ): WrittenAt<S, P>
   push<P extends string>(
     glob: Known<S, P>,
     data: NoInfer<DataAt<S, P>>,
     options?: WriteOptions,
-  ): Promise<Written>
+  ): WrittenAt<S, P>
   patch<P extends string>(
     path: Known<S, P>,
     changes: NoInfer<Patch<DataAt<S, P>>>,
     options?: WriteOptions,
-  ): Promise<Written>
+  ): WrittenAt<S, P>
   add<P extends string>(
     path: Known<S, P>,
     amounts: NoInfer<Amounts<DataAt<S, P>>>,
     options?: WriteOptions,
-  ): Promise<Written>
+  ): WrittenAt<S, P>
   delete<P extends string>(pattern: Known<S, P>, options?: WriteOptions): Promise<WriteOutcome>
   follow<P extends string>(
     pattern: Known<S, P>,
     options?: FollowOptions,
   ): AsyncGenerator<FeedChange<DataAt<S, P>>, void>
   batch(writes: readonly BatchWrite<S>[], options?: WriteOptions): Promise<Written[]>
+  batch<const P extends readonly string[]>(
+    writes: { readonly [At in keyof P]: WriteAt<S, P[At]> },
+    options?: WriteOptions,
+  ): Promise<Written[]>
   watch<P extends string>(
     pattern: Known<S, P>,
     listener?: (value: ValueAt<S, P>) => void,

@@ -1,6 +1,13 @@
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { type Client, connect, type Entry, type TypedClient } from '../../src/client.ts'
+import {
+  type Client,
+  connect,
+  type ClientOptions,
+  type Entry,
+  type TypedClient,
+  type TypedEntry,
+} from '../../src/client.ts'
 import { useWatch } from '../../src/react.ts'
 import { runningNode } from '../server/running.ts'
 
@@ -25,15 +32,17 @@ test('a client with types by path gives each read the type of its path', async (
   await client.patch(`sales/${index}`, { note: null })
   const sale = await client.get(`sales/${index}`)
   expect(sale?.data).toEqual({ cents: 1 })
-  expectTypeOf(sale).toEqualTypeOf<Entry<Sale> | null>()
-  expectTypeOf(await client.get('sales/count')).toEqualTypeOf<Entry<number> | null>()
-  expectTypeOf(await client.get('shops/1/name')).toEqualTypeOf<Entry<string> | null>()
-  expectTypeOf(await client.get('notes/a/b')).toEqualTypeOf<Entry<string[]> | null>()
+  expectTypeOf(sale).toEqualTypeOf<TypedEntry<Sale> | null>()
+  expectTypeOf(await client.get('sales/count')).toEqualTypeOf<TypedEntry<number> | null>()
+  expectTypeOf(await client.get('shops/1/name')).toEqualTypeOf<TypedEntry<string> | null>()
+  expectTypeOf(await client.get('notes/a/b')).toEqualTypeOf<TypedEntry<string[]> | null>()
   const glob = 'sales/*'
-  type List<T> = readonly Entry<T>[] | undefined
+  type List<T> = readonly TypedEntry<T>[] | undefined
   expectTypeOf(client.watch(glob).value).toEqualTypeOf<List<Sale>>()
   expectTypeOf(client.watch(glob, { limit: 1 }).value).toEqualTypeOf<List<Sale>>()
-  expectTypeOf(client.watch(path).value).toEqualTypeOf<List<unknown> | Entry | null>()
+  expectTypeOf(client.watch(path).value).toEqualTypeOf<TypedEntry<Sale> | null | undefined>()
+  type Unknown = readonly Entry[] | Entry | null | undefined
+  expectTypeOf(client.watch(String(path)).value).toEqualTypeOf<Unknown>()
   expectTypeOf(() => useWatch(client, glob).value).returns.toEqualTypeOf<List<Sale>>()
   expectTypeOf<ReturnType<typeof connect>>().toEqualTypeOf<Client>()
 })
@@ -55,4 +64,54 @@ export const mistakes = (client: TypedClient<Paths>) => [
   client.add('sales/1', { note: 1 }),
   // @ts-expect-error the data of another path
   client.batch([{ op: 'push', path: 'sales/*', data: 'text' }]),
+]
+
+export async function byThePathOfAnEntry(client: TypedClient<Paths>, text: string) {
+  const sales = await client.list('sales/*')
+  const [sale, name] = [sales[0]!, (await client.get('shops/1/name'))!]
+  await client.patch(sale.path, { cents: 2 })
+  await client.batch([
+    { op: 'patch', path: sale.path, data: { note: null } },
+    { op: 'add', path: sale.path, data: { cents: 1 }, ifMatch: sale },
+    { op: 'set', path: name.path, data: 'North' },
+    { op: 'set', path: 'notes/a', data: ['text'] },
+    { op: 'push', path: 'sales/*', data: { cents: 1 } },
+    { op: 'delete', path: 'anything/*' },
+  ])
+  await client.batch(sales.map(({ path }) => ({ op: 'patch', path, data: { cents: 0 } })))
+  await client.batch([
+    ...sales.map(({ path }) => ({ op: 'delete' as const, path })),
+    { op: 'set', path: name.path, data: 'North' },
+  ])
+  // @ts-expect-error a wrong type
+  await client.patch(sale.path, { cents: '2' })
+  // @ts-expect-error a member is missing
+  await client.set((await client.push('sales/*', { cents: 1 })).path, {})
+  // @ts-expect-error a wrong type
+  await client.batch([{ op: 'patch', path: sale.path, data: { cents: '2' } }])
+  // @ts-expect-error a wrong type
+  await client.batch(sales.map(({ path }) => ({ op: 'patch', path, data: { cents: '2' } })))
+  await client.batch([
+    { op: 'patch', path: sale.path, data: { cents: 2 } },
+    // @ts-expect-error a typo in the path
+    { op: 'set', path: 'sale/1', data: { cents: 2 } },
+  ])
+
+  // A path stays a string, and an entry an `Entry`.
+  const byPath = new Map(sales.map((each) => [each.path, each]))
+  const plain: Entry<Sale> = byPath.get(text) ?? byPath.get(name.path)!
+  sales.push(plain)
+  const save = <T>({ path }: Entry<T>, data: T) => client.set(path, data)
+  await save(sale, sale.data)
+  await client.patch(text, { any: 'thing' })
+}
+
+export const keeping = (url: string, shop: string, options: ClientOptions, keep: string[]) => [
+  connect<Paths>(url, { keep: ['sales/*', 'shops/*/*', 'shops/7/name', `shops/${shop}/name`] })
+    .sync,
+  connect<Paths>(url, options).sync,
+  connect<Paths>(url, { keep }).sync,
+  connect<Paths>(url, { keep: ['sales/*', shop, `${shop}/*`] }).sync,
+  // @ts-expect-error a typo in the glob
+  connect<Paths>(url, { offline: true, keep: ['sales/*', 'shop/*/name'] }).sync as unknown,
 ]

@@ -13,6 +13,7 @@ import * as skerry from '../../src/index.ts'
 import * as postgres from '../../src/postgres.ts'
 import * as react from '../../src/react.ts'
 import * as redis from '../../src/redis.ts'
+import * as vue from '../../src/vue.ts'
 import { blocksOf } from './blocks.ts'
 import { PATIENT, type Scene, testBlocks } from './scene.ts'
 
@@ -50,7 +51,7 @@ function openers(dir: string) {
 }
 
 const doors = new Map<string, object>([['skerry', skerry]])
-for (const [name, door] of Object.entries({ client, cluster, events, postgres, react, redis }))
+for (const [name, door] of Object.entries({ client, cluster, events, postgres, react, redis, vue }))
   doors.set(`skerry/${name}`, door)
 
 async function importsOf({ code, dir }: Scene): Promise<Record<string, unknown>> {

@@ -1,4 +1,4 @@
-import { effect, ref } from '@vue/reactivity'
+import { effect, ref } from 'vue'
 import { derived, get } from 'svelte/store'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { type Client, type Entry, keyValueStorage } from '../../../src/client.ts'

@@ -1,0 +1,99 @@
+import { backoffSpanMs } from '../core/backoff.ts'
+import type { FileReference } from '../core/file.ts'
+import type { Client } from './client.ts'
+import type { ClientError } from './error.ts'
+import { after } from './platform.ts'
+
+// What components see of watches and files, for React and Vue alike.
+
+/** A value that changes. Its source is open from `subscribe` until the returned function is called. */
+export interface Store<T> {
+  readonly subscribe: (onChange: () => void) => () => void
+  readonly snapshot: () => T
+}
+
+export interface Seen<V> {
+  /** The newest value; undefined before anything is known. */
+  readonly value: V | undefined
+  /** True while the node sends updates. */
+  readonly live: boolean
+  /** False while there is no value, or while the device may lack some entries of the list. */
+  readonly complete: boolean
+  /** The error, if the node refused the watch. */
+  readonly failure: ClientError | undefined
+}
+
+export const NOTHING: Seen<unknown> = Object.freeze({
+  value: undefined,
+  live: false,
+  complete: false,
+  failure: undefined,
+})
+
+export function watchStore(client: Client, target: string): Store<Seen<unknown>> {
+  let seen = NOTHING
+  const subscribe = (onChange: () => void): (() => void) => {
+    const watch = client.watch<unknown>(target)
+    const refresh = (): void => {
+      const { value, live, complete, failure } = watch
+      seen = Object.freeze({ value, live, complete, failure })
+    }
+    watch.listen(() => {
+      refresh()
+      onChange()
+    })
+    refresh()
+    return () => watch.close()
+  }
+  return { subscribe, snapshot: () => seen }
+}
+
+export interface SeenFile {
+  /** An address for `<img>` or a link; undefined until the file is here. */
+  readonly url: string | undefined
+  /** The error of the last try, such as SKERRY_FILE_NOT_HERE. */
+  readonly failure: ClientError | undefined
+}
+
+export const NO_FILE: SeenFile = Object.freeze({ url: undefined, failure: undefined })
+const FILE_RETRY_MS = { least: 1000, most: 30_000 }
+
+/** Loads a file, and tries again until it is here. */
+export function fileStore(
+  { files }: Pick<Client, 'files'>,
+  path: string,
+  file?: FileReference | null,
+): Store<SeenFile> {
+  let seen = NO_FILE
+  const subscribe = (onChange: () => void): (() => void) => {
+    let isEnded = false
+    let cancel: (() => void) | undefined
+    const load = async (tries: number): Promise<void> => {
+      const next = await files.url(path, file!).then(
+        (url) => ({ url, failure: undefined }),
+        (failure: ClientError) => ({ url: undefined, failure }),
+      )
+      if (isEnded) return release(next)
+      seen = next
+      onChange()
+      // Don't fetch damaged bytes again and again.
+      if (next.failure && next.failure.status !== 422)
+        cancel = after(
+          backoffSpanMs(tries, FILE_RETRY_MS.least, FILE_RETRY_MS.most),
+          () => void load(tries + 1),
+        )
+    }
+    if (file) void load(0)
+    return () => {
+      isEnded = true
+      cancel?.()
+      release(seen)
+      seen = NO_FILE
+    }
+  }
+  return { subscribe, snapshot: () => seen }
+}
+
+function release({ url }: SeenFile): void {
+  if (url) URL.revokeObjectURL(url)
+}
