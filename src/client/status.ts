@@ -28,6 +28,9 @@ export const NO_FILES: FileProgress = Object.freeze({
   error: undefined,
 })
 
+/** What a full device may lack room for: `files` of kept entries, `entries` that were only read, and those of `keep`. */
+export type Unfit = 'files' | 'entries' | 'keep'
+
 /** A frozen snapshot of a client's connection and pending writes. */
 export interface SyncState {
   /** True while there is a connection. In offline mode, the pending writes must have been loaded too. */
@@ -40,6 +43,8 @@ export interface SyncState {
    * open.
    */
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
+  /** What has given way to unsent writes and files, or never fit. A reload without a connection would lack it. */
+  readonly noRoomFor: readonly Unfit[]
   /** The number of writes that wait to be delivered; 0 without offline mode. */
   readonly pending: number
   /** Writes that a node refused, oldest first. They stay on this device until a retry succeeds, or until dismissed. */
@@ -64,7 +69,7 @@ export const UNCONNECTED: SyncState = Object.freeze({
   ...{ online: false, ready: false, pending: 0, files: NO_FILES },
   ...{ refused: [], overruled: [], complete: false, loading: undefined },
   ...{ principal: undefined, rights: undefined, leader: undefined },
-  ...{ storage: undefined, lastError: undefined },
+  ...{ storage: undefined, noRoomFor: [], lastError: undefined },
 })
 
 /** The lists of the sync state with writes that did not take effect. */
@@ -120,6 +125,7 @@ export class SyncStatus {
   /**
    * Retries all refused writes, or only those matching `pattern`. Resolves once they are queued. Writes refused by
    * access rights, filters or schemas are also retried automatically, with backoff and on each new connection.
+   * Also tries again to store what a full device had no room for.
    */
   retry(pattern = EVERYTHING): Promise<void> {
     return this.#decide('retry', pattern)

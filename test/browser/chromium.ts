@@ -31,6 +31,12 @@ export function launchChromium(): Promise<Chromium> {
   return chromium.launch({ executablePath: pathOf(command()), headless: true, args: FLAGS })
 }
 
+/** Starts Chromium with a profile on the disk. Other contexts keep their storage in memory, and account for it otherwise. */
+export function launchOnDisk(profile: string): Promise<BrowserContext> {
+  const options = { executablePath: pathOf(command()), headless: true, args: FLAGS }
+  return chromium.launchPersistentContext(profile, options)
+}
+
 let shared: Promise<Chromium> | undefined
 
 /** Has the tests of a file share one process of Chromium, which takes seconds to start; call it at its top. */

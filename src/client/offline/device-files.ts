@@ -1,3 +1,4 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../core/file.ts'
 import { sharedKeys } from '../../core/path.ts'
 import { type ClientError, clientError } from '../error.ts'
@@ -6,10 +7,11 @@ import type { LocalFiles } from '../files/transfers.ts'
 import { after } from '../platform.ts'
 import type { FileProgress } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
-import { storageError } from './error.ts'
+import { isFull, storageError } from './error.ts'
 import { type FileRow, type FileStore, isDraft } from './file-store.ts'
 import { partsOf } from './parts.ts'
 import { globals } from './platform.ts'
+import type { Room } from './room.ts'
 import { areCovered, type EntryTable } from './table.ts'
 import type { OfflineUser } from './user.ts'
 
@@ -23,7 +25,7 @@ const RETRY_MS = { least: 1000, most: 600_000 }
 /** The most paths in one request. */
 const MAX_PATHS = 4
 
-type FilesUser = OfflineUser & { readonly changed: () => void }
+type FilesUser = OfflineUser & { readonly changed: () => void; readonly room: Room }
 
 /** Sends a device's files, fetches those of its kept entries, and removes the rest. */
 export class DeviceFiles implements LocalFiles {
@@ -41,14 +43,21 @@ export class DeviceFiles implements LocalFiles {
   /** The files whose last try ended in an error that waiting won't mend. */
   readonly #refused = new Set<string>()
   readonly #received = new Map<string, number>()
+  /** The true sizes of the files that were fetched, but found no room. */
+  readonly #sizes = new Map<string, number>()
   readonly #closing = new AbortController()
   #unsent: FileRow[] = []
   #missing = new Map<string, [path: string, file: FileReference]>()
   /** Defined while the node knows the client as the user of this storage. */
   #line: FileLine | undefined
   #noted: Promise<unknown> | undefined
+  /** Resolves once the fetched file that is being stored is there, or is gone again. */
+  #caching: Promise<unknown> = Promise.resolve()
+  #storedBytes = 0
+  /** The bytes of files up to which more are fetched. A full storage lowers it, or each sale would evict them anew. */
+  #roomBytes = Infinity
   #cancelRetry: (() => void) | undefined
-  #retryMs = RETRY_MS.least
+  #retries = 0
   #isUsed = false
   #isLoaded = false
   #isRunning = false
@@ -81,7 +90,7 @@ export class DeviceFiles implements LocalFiles {
 
   async put(file: FileReference, blob: Blob): Promise<void> {
     try {
-      await this.store.add({ ...file }, blob, true)
+      await this.store.put({ ...file }, blob)
       this.#failures.delete(file.$file)
       await this.load()
     } catch (error) {
@@ -90,10 +99,17 @@ export class DeviceFiles implements LocalFiles {
   }
 
   async get({ $file, type }: FileReference): Promise<Blob | undefined> {
+    let row: FileRow | undefined
     try {
-      const row = await this.store.row($file)
+      row = await this.store.row($file)
       return row && new Blob([await this.store.read(row)], { type })
     } catch (error) {
+      // An eviction is under way, or was cut short by a crash.
+      if (row && !row.isUnsent && (error as ClientError).code === 'SKERRY_FILE_DAMAGED') {
+        await this.store.evict([row]).catch((failure: unknown) => this.#fail($file, failure))
+        this.#wake()
+        return undefined
+      }
       // The node may have what this device has lost.
       if (this.#line) return undefined
       throw storageError(error)
@@ -106,10 +122,13 @@ export class DeviceFiles implements LocalFiles {
     const before = this.#written
     this.#written = new Map()
     for (const { path, data } of writes.flatMap(partsOf)) {
-      for (const { $file } of referencesIn(data)) {
-        this.#written.set($file, (this.#written.get($file) ?? new Set<string>()).add(path))
-        if (!before.get($file)?.has(path)) this.#note($file, path)
-      }
+      const hashes = referencesIn(data).map(({ $file }) => $file)
+      for (const hash of hashes)
+        this.#written.set(hash, (this.#written.get(hash) ?? new Set<string>()).add(path))
+      this.#note(
+        hashes.filter((hash) => !before.get(hash)?.has(path)),
+        path,
+      )
     }
     if (before.size + this.#written.size > 0) this.#wake()
   }
@@ -117,18 +136,22 @@ export class DeviceFiles implements LocalFiles {
   /** Notes the references of a write that went past the outbox. */
   wrote(path: string, data: unknown): void {
     const files = referencesIn(data)
-    for (const { $file } of files) this.#note($file, path)
+    this.#note(
+      files.map(({ $file }) => $file),
+      path,
+    )
     if (files.length > 0) this.#wake()
   }
 
-  #note(hash: string, path: string): void {
-    // Vouch only for own files: a fetched one may have been named by somebody else's reference.
-    const noted = this.store.update(hash, ({ paths, atMs }) =>
+  #note(hashes: readonly string[], path: string): void {
+    if (hashes.length === 0) return
+    // Send only this device's own files: sending a fetched one would give the path access to somebody else's file.
+    const noted = this.store.update(hashes, ({ paths, atMs }) =>
       atMs === 0 ? {} : { isUnsent: true, paths: [...new Set([...paths, path])] },
     )
     this.#noted = Promise.allSettled([
       this.#noted,
-      noted.catch((error: unknown) => this.#fail(hash, error)),
+      noted.catch((error: unknown) => this.#fail('', error)),
     ]).then(() => undefined)
   }
 
@@ -146,6 +169,22 @@ export class DeviceFiles implements LocalFiles {
     this.#cancelRetry?.()
     this.#cancelRetry = undefined
     this.#failures.clear()
+    if (this.#isUsed) this.#wake()
+  }
+
+  settled(): Promise<unknown> {
+    return this.#caching
+  }
+
+  /** Leaves the room free that an eviction has just made. */
+  async evicted(): Promise<void> {
+    this.#take(await this.store.rows())
+    this.#roomBytes = this.#storedBytes
+    this.#publish()
+  }
+
+  regrow(): void {
+    this.#roomBytes = Infinity
     if (this.#isUsed) this.#wake()
   }
 
@@ -201,16 +240,39 @@ export class DeviceFiles implements LocalFiles {
     for (const { file } of this.#unsent)
       await this.#try(file, (line) => this.#send(line, file.$file))
     for (const [path, file] of this.#missing.values()) {
+      if (!this.#fits(file)) continue
       const isTried = await this.#try(file, async (line) => {
-        await this.store.assertRoom(file.size)
         const blob = await line.download(path, file, false)
-        await this.store.add({ ...file, size: blob.size }, blob, false)
-        this.#missing.delete(file.$file)
+        const fetched = { ...file, size: blob.size }
+        // Whoever wrote the reference chose its size, and a write may have needed the room meanwhile.
+        this.#sizes.set(file.$file, blob.size)
+        if (!this.#fits(fetched)) return
+        const caching = this.#cache(fetched, blob)
+        this.#caching = caching.catch(() => undefined)
+        await caching
       })
       // A new file of this device goes first.
       if (isTried && this.#isDue) return
     }
-    if (this.#failures.size === 0) this.#retryMs = RETRY_MS.least
+    if (this.#failures.size === 0) this.#retries = 0
+  }
+
+  #fits({ $file, size }: FileReference): boolean {
+    const bytes = this.#sizes.get($file) ?? size
+    return this.#storedBytes + bytes <= Math.min(this.#roomBytes, this.store.maxBytes)
+  }
+
+  async #cache(file: FileReference, blob: Blob): Promise<void> {
+    try {
+      await this.store.cache(file, blob)
+      this.#storedBytes += file.size
+      this.#missing.delete(file.$file)
+      this.#sizes.delete(file.$file)
+    } catch (error) {
+      if (!isFull(error)) throw error
+      // Smaller files may still fit.
+      this.#roomBytes = this.#storedBytes + file.size / 2 - 1
+    }
   }
 
   async #try(
@@ -251,7 +313,7 @@ export class DeviceFiles implements LocalFiles {
     })
     this.#sentAhead[isAhead ? 'add' : 'delete'](hash)
     if (isAhead) return progressed(row.file.size)
-    await this.store.update(hash, (now) => {
+    await this.store.update([hash], (now) => {
       const left = now.paths.filter(
         (path) => !tried.includes(path) || this.#written.get(hash)?.has(path),
       )
@@ -265,13 +327,7 @@ export class DeviceFiles implements LocalFiles {
   /** Compares the stored files with those that are needed, and returns the needless ones. */
   async #survey(): Promise<FileRow[]> {
     await this.#noted
-    const rows = await this.store.rows()
-    this.#isUsed ||= rows.length + this.#kept.size > 0
-    this.#unsent = rows.filter(({ isUnsent }) => isUnsent).sort((a, b) => a.atMs - b.atMs)
-    this.#missing = new Map(
-      [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
-    )
-    const unkept = rows.filter((row) => isDraft(row) || !this.#missing.delete(row.file.$file))
+    const unkept = this.#take(await this.store.rows())
     this.#publish()
     const { keep } = this.#user
     const globs = sharedKeys(keep, this.#table.rights)
@@ -289,21 +345,35 @@ export class DeviceFiles implements LocalFiles {
       })
   }
 
+  /** Notes which files are unsent or missing, and returns the rows that no kept entry refers to. */
+  #take(rows: readonly FileRow[]): FileRow[] {
+    this.#isUsed ||= rows.length + this.#kept.size > 0
+    this.#storedBytes = rows.reduce((sum, { file }) => sum + file.size, 0)
+    this.#unsent = rows.filter(({ isUnsent }) => isUnsent).sort((a, b) => a.atMs - b.atMs)
+    this.#missing = new Map(
+      [...this.#kept].flatMap(([path, files]) => files.map((file) => [file.$file, [path, file]])),
+    )
+    return rows.filter((row) => isDraft(row) || !this.#missing.delete(row.file.$file))
+  }
+
   #fail(hash: string, error: unknown): void {
     if (this.#closing.signal.aborted) return
     const failure = storageError(error)
     this.#failures.set(hash, failure)
     this.#refused[[403, 413, 422].includes(failure.status) ? 'add' : 'delete'](hash)
     this.#publish()
-    this.#cancelRetry ??= after(this.#retryMs, () => {
-      this.#retryMs = Math.min(RETRY_MS.most, 2 * this.#retryMs)
+    const pauseMs = backoffSpanMs(this.#retries, RETRY_MS.least, RETRY_MS.most)
+    this.#cancelRetry ??= after(pauseMs, () => {
+      this.#retries++
       this.retry()
     })
   }
 
   #publish(): void {
     if (this.#closing.signal.aborted) return
-    const { status, changed } = this.#user
+    const { status, changed, room } = this.#user
+    const lacksRoom = [...this.#missing.values()].some(([, file]) => !this.#fits(file))
+    room.report('files', lacksRoom)
     const waiting = ['', ...this.#unsent.map(({ file }) => file.$file), ...this.#missing.keys()]
     const files: FileProgress = {
       unsent: this.#unsent.length,
@@ -312,7 +382,11 @@ export class DeviceFiles implements LocalFiles {
         0,
       ),
       missing: this.#missing.size,
-      error: this.#failures.get(waiting.find((hash) => this.#failures.has(hash)) ?? ''),
+      error:
+        this.#failures.get(waiting.find((hash) => this.#failures.has(hash)) ?? '') ??
+        (lacksRoom
+          ? clientError('STORAGE_FAILED', 'it has no room for all kept files')
+          : undefined),
     }
     if (JSON.stringify(files) === JSON.stringify(status.state.files)) return
     status.change({ files })

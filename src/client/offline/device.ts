@@ -1,18 +1,20 @@
 import { matches } from '../../core/path.ts'
 import { MemoryEngine, type OpenEngine } from './engine.ts'
+import { isFull } from './error.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
 import { isNode } from './node.ts'
 import { partsOf } from './parts.ts'
 import { globals, platform } from './platform.ts'
 import type { SyncState, Undone } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
-import { Storage } from './storage.ts'
+import { type MakingRoom, Storage } from './storage.ts'
 
 // Code for offline mode only, loaded on demand.
 export { checkOf } from './intake.ts'
 export { DeviceFiles } from './device-files.ts'
 export { FileStore } from './file-store.ts'
 export { Replica } from './replica.ts'
+export { Room } from './room.ts'
 export { Outbox } from './outbox.ts'
 export { withLiveClock } from './stamps.ts'
 export { selectByPrincipal, selectByToken } from './storage-map.ts'
@@ -60,9 +62,20 @@ export async function takeOver(
   return writes.length
 }
 
+interface StorageSettings {
+  readonly open?: OpenEngine | undefined
+  readonly makingRoom?: MakingRoom
+  /** False if the client has opened another storage before, and so has told the app how long its data lasts. */
+  readonly isFirst?: boolean
+}
+
 /** Creates an offline storage. Without `open`, Node.js keeps it in `directory`, and browsers in IndexedDB or memory. */
-export function storageOf(name: string, directory: string, open?: OpenEngine): Storage {
-  if (open) return new Storage(async (begin) => begin(await open(name)))
+export function storageOf(
+  name: string,
+  directory: string,
+  { open, makingRoom, isFirst = true }: StorageSettings = {},
+): Storage {
+  if (open) return new Storage(async (begin) => begin(await open(name)), makingRoom)
   let wasOpen = false
   return new Storage(async (begin) => {
     for (let tries = 1; ; tries++) {
@@ -75,6 +88,7 @@ export function storageOf(name: string, directory: string, open?: OpenEngine): S
         globals.navigator?.storage?.persist?.().catch(() => false)
         return engine
       } catch (error) {
+        if (isFull(error) && (wasOpen || !isFirst)) throw error
         // Private windows and policies refuse IndexedDB: fall back to memory.
         if (!wasOpen) break
         // The page was promised durable writes, so don't fall back to memory.
@@ -85,5 +99,5 @@ export function storageOf(name: string, directory: string, open?: OpenEngine): S
     if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
     const { diskEngine } = await import('./disk.ts')
     return begin(await diskEngine(directory, name))
-  })
+  }, makingRoom)
 }

@@ -7,6 +7,9 @@ import { scrub } from './scrub.ts'
 /** The log is compacted once it has this size and has doubled since the last compaction. */
 const MIN_COMPACT_BYTES = 1024 * 1024
 
+/** The room that a large log holds back, so that it can be rewritten without its entries once the disk is full. */
+const RESERVE_BYTES = 1024 * 1024
+
 /**
  * Stores tables in an append-only log file. Each transaction appends one line with a checksum and the changed rows as
  * JSON. The transaction is committed once its line is synced to disk.
@@ -26,6 +29,7 @@ class DiskEngine extends MemoryEngine {
   /** Resolves once every durable transaction started so far has committed or failed. */
   #settled: Promise<unknown> = Promise.resolve()
   #hasFailed = false
+  #hasReserve = false
   /** True after a failure or close; the rows in memory are then invalid. */
   isClosed = false
 
@@ -100,6 +104,7 @@ class DiskEngine extends MemoryEngine {
       if (isCopy || name === `${own}.new`) await this.#files.unlink(join(directory, name))
     }
     this.apply(deletes)
+    if (this.rows.copies.size === 0) await this.#releaseReserve()
     try {
       const rest = await scrub(this.#path, ([table, key]) => this.rows[table].has(key))
       this.#size = (await this.#file.stat()).size
@@ -141,6 +146,8 @@ class DiskEngine extends MemoryEngine {
       await this.#file.appendFile(lines)
       await this.#file.datasync()
     } catch (error) {
+      // Let no read see the lost rows while the file is cut back.
+      this.isClosed = this.#hasFailed = true
       await this.#file.truncate(this.#size).catch(() => undefined)
       await this.#fail()
       throw error
@@ -149,10 +156,25 @@ class DiskEngine extends MemoryEngine {
     if (rows === undefined) return
     try {
       await this.#compact(rows)
+      await this.#reserve()
     } catch {
       // A failed compaction only leaves the log longer.
       this.#compactAtBytes = 2 * this.#size
     }
+  }
+
+  async #reserve(): Promise<void> {
+    if (this.#hasReserve || this.rows.copies.size === 0 || this.#size < RESERVE_BYTES / 2) return
+    const bytes = new Uint8Array(RESERVE_BYTES)
+    await this.#files.writeFile(`${this.#path}.reserve`, bytes, { mode: 0o600 }).then(
+      () => (this.#hasReserve = true),
+      () => this.#releaseReserve(),
+    )
+  }
+
+  #releaseReserve(): Promise<void> {
+    this.#hasReserve = false
+    return this.#files.rm(`${this.#path}.reserve`, { force: true })
   }
 
   /** Closes the engine after a failed write, so that the next use reloads the log. */

@@ -22,8 +22,11 @@ export type Step<T> = (tables: Readonly<Record<TableName, Table>>) => Promise<T>
 export interface Engine {
   /** True if the data outlives the page or process. */
   readonly lasts: boolean
+  /** True if a row may hold a `Blob`. */
+  readonly holdsBlobs?: boolean
   /**
-   * Runs a write transaction on the tables `names`, and resolves once the transaction is durable.
+   * Runs a write transaction on the tables `names`, and resolves once the transaction is durable. If there is no room
+   * for it, the error must say so, by "quota", "full" or "ENOSPC".
    * @param isRepeatable true to resolve without waiting for the disk, because losing the transaction in a crash is
    * harmless
    */

@@ -11,3 +11,11 @@ export function storageError(error: unknown): ClientError {
   const failure = clientError('STORAGE_FAILED', why)
   return new ClientError(refusalOf(failure), error)
 }
+
+/** True if a storage has failed for lack of room: by the quota of a browser, a full disk, or SQLite on a phone. */
+export function isFull(error: unknown): boolean {
+  if (error instanceof ClientError) return false
+  const { name, code, message = error } = Object(error) as Record<string, unknown>
+  const text = [name, code, message].map(String).join(' ')
+  return /quota|ENOSPC|EDQUOT|(\b|_)full\b|no space|not enough space/i.test(text)
+}

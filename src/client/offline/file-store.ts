@@ -1,7 +1,10 @@
 import type { FileReference } from '../../core/file.ts'
 import { clientError } from '../error.ts'
 import { fromBase64, toBase64 } from '../files/base64.ts'
+import { bytesOf } from '../files/line.ts'
 import { randomHex } from '../platform.ts'
+import type { Table } from './engine.ts'
+import { isFull } from './error.ts'
 import { globals } from './platform.ts'
 import type { Storage } from './storage.ts'
 
@@ -9,6 +12,9 @@ const CHUNK_BYTES = 256 * 1024
 
 /** The limit on files without IndexedDB. Other storages are read into memory at once, and would no longer open. */
 const MAX_LOADED_BYTES = 128 * 1024 * 1024
+
+/** The age from which a file that is being written counts as left behind by a crash. */
+const ABANDONED_MS = 3_600_000
 
 /** A file on this device. */
 export interface FileRow {
@@ -23,24 +29,40 @@ export interface FileRow {
   readonly isUnsent: boolean
   /** The paths at which this device has written references to it. */
   readonly paths: readonly string[]
+  /** True if its chunks are in the storage of fetched files. */
+  readonly isCached?: boolean
+}
+
+/** A part of a file. */
+type Chunk = { readonly key: string } & ({ readonly text: string } | { readonly blob: Blob })
+
+/** The storages with the bytes of all users. The fetched ones have their own, since a full disk can only empty a log. */
+export interface ByteStorages {
+  readonly own: Storage
+  readonly cache: Storage
 }
 
 export function isDraft({ key }: FileRow): boolean {
   return key.startsWith('draft ')
 }
 
+/** True if the file may be evicted, since a node has it or nobody needs it. */
+export function isSpare(row: FileRow): boolean {
+  return isDraft(row) && !row.isCached ? Date.now() - row.atMs > ABANDONED_MS : !row.isUnsent
+}
+
 /**
- * One user's files. The rows lie beside the outbox. The bytes of all users lie in a storage of their own, so that they
+ * One user's files. The rows lie beside the outbox. The bytes of all users lie in storages of their own, so that they
  * delay no write and no start.
  */
 export class FileStore {
   readonly #storage: Storage
-  readonly #chunks: Storage
+  readonly #bytes: ByteStorages
   readonly #adding = new Set<FileRow>()
 
-  constructor(storage: Storage, chunks: Storage) {
+  constructor(storage: Storage, bytes: ByteStorages) {
     this.#storage = storage
-    this.#chunks = chunks
+    this.#bytes = bytes
   }
 
   async rows(): Promise<FileRow[]> {
@@ -54,51 +76,75 @@ export class FileStore {
     )
   }
 
-  /** Changes a file's row, if it has one. */
-  update(hash: string, change: (row: FileRow) => Partial<FileRow>): Promise<void> {
-    return this.#storage.changeRecords(async (table) => {
-      const row = (await table.get(`file ${hash}`)) as FileRow | undefined
-      if (row) table.put({ ...row, ...change(row) })
-    })
+  /** Changes the rows of these files, as far as they have one. */
+  update(hashes: readonly string[], change: (row: FileRow) => Partial<FileRow>): Promise<void> {
+    return this.#storage.makingRoom(() =>
+      this.#storage.changeRecords(async (table) => {
+        const rows = await Promise.all(hashes.map((hash) => table.get(`file ${hash}`)))
+        for (const row of rows as (FileRow | undefined)[])
+          if (row) table.put({ ...row, ...change(row) })
+      }),
+    )
   }
 
-  /** @throws SKERRY_STORAGE_FAILED */
-  async assertRoom(size: number): Promise<void> {
-    if (globals.indexedDB !== undefined) return
-    const bytes = (await this.rows()).reduce((sum, { file }) => sum + file.size, size)
-    if (bytes > MAX_LOADED_BYTES)
-      throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files')
+  /** The most bytes of files that this storage takes, however much room there is. */
+  get maxBytes(): number {
+    return globals.indexedDB === undefined ? MAX_LOADED_BYTES : Infinity
   }
 
-  async add(file: FileReference, blob: Blob, isUnsent: boolean): Promise<void> {
+  /** Stores a file of this device, and evicts for it what a node has. */
+  async put(file: FileReference, blob: Blob): Promise<void> {
+    const rows = (await this.rows()).sort((a, b) => a.atMs - b.atMs)
+    let excess = rows.reduce((sum, row) => sum + row.file.size, file.size - this.maxBytes)
+    const spare = rows.filter((row) => isSpare(row) && (excess -= row.file.size) > -row.file.size)
+    if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files')
+    await this.evict(spare)
+    await this.#storage.makingRoom(() => this.#add(file, blob, true))
+  }
+
+  /** Stores a fetched file, if there is room. */
+  cache(file: FileReference, blob: Blob): Promise<void> {
+    return this.#add(file, blob, false)
+  }
+
+  async #add(file: FileReference, blob: Blob, isUnsent: boolean): Promise<void> {
     const id = randomHex(32)
-    const draft = { key: `draft ${id}`, file, id, atMs: Date.now(), isUnsent: false, paths: [] }
+    const draft: FileRow = {
+      ...{ key: `draft ${id}`, file, id, atMs: Date.now() },
+      ...{ isUnsent: false, paths: [], isCached: !isUnsent },
+    }
     await this.#storage.changeRecords(async (table) => table.put(draft))
     this.#adding.add(draft)
     try {
-      await this.assertRoom(0)
       for (let at = 0; at < file.size; at += CHUNK_BYTES) {
-        const text = await toBase64(blob.slice(at, at + CHUNK_BYTES))
-        if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
-        await this.#chunks.changeRecords(async (table) => table.put({ key: `${id} ${at}`, text }))
+        const bytes = new Blob([await bytesOf(blob.slice(at, at + CHUNK_BYTES))])
+        await this.#putChunk(draft, `${id} ${at}`, bytes)
       }
+      // Another tab may have evicted the draft.
+      if (!(await this.#storage.readRecords((table) => table.get(draft.key))))
+        throw new Error('the storage became full while the file was written')
       const atMs = isUnsent ? draft.atMs : 0
       await this.#adopt({ ...draft, key: `file ${file.$file}`, isUnsent, atMs })
     } catch (error) {
-      if (this.#adding.has(draft)) await this.#purge([draft])
+      if (this.#adding.has(draft)) await this.evict([draft])
       throw error
     } finally {
       this.#adding.delete(draft)
     }
   }
 
-  async read({ id, file }: FileRow, start = 0, end = file.size): Promise<Blob> {
+  async read(row: FileRow, start = 0, end = row.file.size): Promise<Blob> {
     const first = start - (start % CHUNK_BYTES)
     const parts: Blob[] = []
     for (let at = first; at < end; at += CHUNK_BYTES) {
-      const chunk = await this.#chunks.readRecords((table) => table.get(`${id} ${at}`))
-      if (chunk === undefined) throw clientError('FILE_DAMAGED', file.$file)
-      parts.push(fromBase64((chunk as { text: string }).text))
+      const chunk = await this.#chunksOf(row).readRecords(
+        (table) => table.get(`${row.id} ${at}`) as Promise<Chunk | undefined>,
+      )
+      if (chunk === undefined) throw clientError('FILE_DAMAGED', row.file.$file)
+      // Copy a stored Blob: it would keep its room while the app holds it, or vanish with its row.
+      parts.push(
+        'blob' in chunk ? new Blob([await chunk.blob.arrayBuffer()]) : fromBase64(chunk.text),
+      )
     }
     return new Blob(parts).slice(start - first, end - first)
   }
@@ -106,17 +152,61 @@ export class FileStore {
   /** Removes a file, unless its row has changed since it was read. */
   async remove(row: FileRow): Promise<void> {
     const draft = draftOf(row)
-    const isSame = await this.#storage.changeRecords(async (table) => {
-      if (JSON.stringify(await table.get(row.key)) !== JSON.stringify(row)) return false
-      table.delete(row.key)
-      table.put(draft)
-      return true
-    })
-    if (!isSame) return
-    await this.#chunks.changeRecords(async (table) => {
-      for (let at = 0; at < row.file.size; at += CHUNK_BYTES) table.delete(`${row.id} ${at}`)
-    })
-    await this.#storage.changeRecords(async (table) => table.delete(draft.key))
+    try {
+      const isSame = await this.#storage.changeRecords(async (table) => {
+        if (JSON.stringify(await table.get(row.key)) !== JSON.stringify(row)) return false
+        table.delete(row.key)
+        table.put(draft)
+        return true
+      })
+      if (!isSame) return
+      await this.#chunksOf(row).changeRecords(async (table) => {
+        for (const key of chunkKeys(row)) table.delete(key)
+      })
+      await this.#storage.changeRecords(async (table) => table.delete(draft.key))
+    } catch (error) {
+      if (!isFull(error)) throw error
+      await this.evict([row, draft])
+    }
+  }
+
+  /** Removes files, even from a full storage. The bytes go first, so that a crash leaves no bytes unknown. */
+  async evict(rows: readonly FileRow[]): Promise<void> {
+    if (rows.length === 0) return
+    for (const chunks of new Set(rows.map((row) => this.#chunksOf(row))))
+      await this.#purgeChunks(chunks, rows)
+    const remove = async (table: Table): Promise<void> => {
+      const now = (await Promise.all(rows.map(({ key }) => table.get(key)))) as FileRow[]
+      // The file may have been put anew meanwhile.
+      for (const [at, { key, id }] of rows.entries()) if (now[at]?.id === id) table.delete(key)
+    }
+    // A purge reads a whole log, so try the cheap way first.
+    await this.#storage.changeRecords(remove).catch(() => this.#storage.purgeRecords(remove))
+  }
+
+  #purgeChunks(chunks: Storage, rows: readonly FileRow[]): Promise<void> {
+    const keys = rows.filter((row) => this.#chunksOf(row) === chunks).flatMap(chunkKeys)
+    return chunks.purgeRecords(async (table) => keys.forEach((key) => table.delete(key)))
+  }
+
+  /** Stores a Blob where that is possible: Chromium frees its room at once, and that of a text only much later. */
+  async #putChunk(draft: FileRow, key: string, blob: Blob): Promise<void> {
+    const chunks = this.#chunksOf(draft)
+    const put = async (chunk: Chunk): Promise<void> => {
+      if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
+      await chunks.changeRecords(async (table) => table.put(chunk))
+    }
+    try {
+      if (await chunks.holdsBlobs()) return await put({ key, blob })
+    } catch (error) {
+      // The private windows of Safari refuse Blobs.
+      if (isFull(error)) throw error
+    }
+    await put({ key, text: await toBase64(blob) })
+  }
+
+  #chunksOf({ isCached }: FileRow): Storage {
+    return isCached ? this.#bytes.cache : this.#bytes.own
   }
 
   /** Removes all files without a trace, even on a full device. */
@@ -134,19 +224,16 @@ export class FileStore {
 
   /** Removes the bytes before the rows, so that a crash leaves no bytes unknown. */
   async #purge(rows: readonly FileRow[]): Promise<void> {
-    await this.#chunks.purgeRecords(async (table) => {
-      for (const { id, file } of rows)
-        for (let at = 0; at < file.size; at += CHUNK_BYTES) table.delete(`${id} ${at}`)
-    })
+    for (const chunks of [this.#bytes.own, this.#bytes.cache]) await this.#purgeChunks(chunks, rows)
     await this.#storage.purgeRecords(async (table) => rows.forEach(({ key }) => table.delete(key)))
   }
 
   /** Moves another user's unsent files here. */
   async takeOver(from: Storage): Promise<void> {
-    for (const row of await new FileStore(from, this.#chunks).rows()) {
+    for (const row of await new FileStore(from, this.#bytes).rows()) {
       if (!row.isUnsent) continue
-      await this.#adopt(row)
-      await from.changeRecords(async (table) => table.delete(row.key))
+      await this.#storage.makingRoom(() => this.#adopt(row))
+      await from.makingRoom(() => from.changeRecords(async (table) => table.delete(row.key)))
     }
   }
 
@@ -163,6 +250,11 @@ export class FileStore {
       })
     })
   }
+}
+
+function chunkKeys({ id, file }: FileRow): string[] {
+  const length = Math.ceil(file.size / CHUNK_BYTES)
+  return Array.from({ length }, (_, n) => `${id} ${n * CHUNK_BYTES}`)
 }
 
 function draftOf(row: FileRow): FileRow {

@@ -48,6 +48,7 @@ const FORMAT = 1
 
 export class IndexedEngine implements Engine {
   readonly lasts = true
+  readonly holdsBlobs = true
   readonly #database: Database
 
   constructor(database: Database) {

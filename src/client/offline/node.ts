@@ -23,6 +23,8 @@ export interface Files {
   readdir(path: string): Promise<string[]>
   copyFile(from: string, to: string): Promise<void>
   rename(from: string, to: string): Promise<void>
+  rm(path: string, options: { force: true }): Promise<void>
+  writeFile(path: string, bytes: Uint8Array, options: { mode: number }): Promise<void>
   unlink(path: string): Promise<void>
 }
 

@@ -18,9 +18,11 @@ import { isGlob } from '../../core/path.ts'
 import { patternOf } from '../../core/query/target.ts'
 import type { DeviceFiles } from './device-files.ts'
 import { storageError } from './error.ts'
+import type { FileStore } from './file-store.ts'
 import type { Replica } from './replica.ts'
 import type { OfflineUser } from './user.ts'
 import type { Outbox } from './outbox.ts'
+import type { Belongings, Room } from './room.ts'
 import type { StorageMap, StorageUser } from './storage-map.ts'
 import type { Storage } from './storage.ts'
 
@@ -52,6 +54,8 @@ export class Offline {
   readonly #user: OfflineUser
   readonly #module = import('./device.ts')
   readonly #storages = new Map<string, Storage>()
+  #storageMap: StorageMap = {}
+  #room: Room | undefined
   #opening: Promise<OpenStorage>
   /** The open offline storage of the current user; undefined while it is being selected. */
   #current: OpenStorage | undefined
@@ -73,6 +77,8 @@ export class Offline {
   #closed = false
   /** True once another tab has erased the storage in use. */
   #isErased = false
+  /** True if the client was closed before it knew its user, and so opens no storage. */
+  #isAbandoned = false
   /** Identifies the current user's offline storage. It is the subject of the user's JWT, or a hash of the token. */
   #tokenKey: string | undefined
   #identified!: () => void
@@ -84,6 +90,7 @@ export class Offline {
     this.#user = user
     const identified = new Promise<void>((resolve) => (this.#identified = resolve))
     const first: Promise<OpenStorage> = identified.then(async () => {
+      if (this.#tokenKey === undefined) throw clientError('CLIENT_CLOSED')
       const opened = await this.#open()
       return this.#opening === first ? this.#activate(opened) : opened
     })
@@ -95,7 +102,7 @@ export class Offline {
   identify(token: string | undefined): void {
     const before = this.#tokenKey
     const key = token === undefined ? (before ?? 'last') : tokenKey(token)
-    if (key === before) return
+    if (key === before || this.#isAbandoned) return
     this.#tokenKey = key
     if (before === undefined) this.#identified()
     else void this.#switchStorage()
@@ -346,6 +353,7 @@ export class Offline {
   async decide(what: 'retry' | 'dismiss', pattern: string, only?: Undone): Promise<void> {
     const { writesAt } = await this.#module
     const { outbox, files } = await this.#opening
+    if (what === 'retry') this.#room?.retry()
     await outbox[what](writesAt(pattern, only))
     if (only !== 'overruled') await files[what](pattern)
   }
@@ -353,6 +361,9 @@ export class Offline {
   async close(erase: boolean): Promise<void> {
     this.#closed = true
     this.#cancelReopen?.()
+    // An erase has to wait for the token, which tells whose data to erase.
+    this.#isAbandoned = !erase && this.#tokenKey === undefined
+    if (this.#isAbandoned) this.#identified()
     try {
       const { name, storage, outbox, replica, files } = this.#current ?? (await this.#opening)
       files.close()
@@ -367,6 +378,7 @@ export class Offline {
     } catch (error) {
       if (erase) throw storageError(error)
     } finally {
+      this.#room?.close()
       for (const each of this.#storages.values()) each.close()
     }
   }
@@ -452,11 +464,36 @@ export class Offline {
 
   /** Returns a storage by name, and creates its handle at first use. */
   async #storage(name: string): Promise<Storage> {
-    const { storageOf } = await this.#module
+    const { Room, storageOf } = await this.#module
+    const { name: base, directory, status, storage: open } = this.#user
+    const room = (this.#room ??= new Room(status, () => this.#belongings()))
     const storage =
-      this.#storages.get(name) ?? storageOf(name, this.#user.directory, this.#user.storage)
+      this.#storages.get(name) ??
+      storageOf(name, directory, {
+        open,
+        makingRoom: (write) => room.run(write),
+        isFirst: name === base,
+      })
     this.#storages.set(name, storage)
     return storage
+  }
+
+  async #fileStore(storage: Storage): Promise<FileStore> {
+    const { FileStore } = await this.#module
+    return new FileStore(storage, {
+      own: await this.#storage(`${this.#user.name} bytes of files`),
+      cache: await this.#storage(`${this.#user.name} bytes of fetched files`),
+    })
+  }
+
+  #belongings(): Promise<Belongings[]> {
+    const names = new Set([this.#user.name, ...Object.values(this.#storageMap)])
+    return Promise.all(
+      [...names].map(async (name) => {
+        const storage = await this.#storage(name)
+        return { storage, files: await this.#fileStore(storage) }
+      }),
+    )
   }
 
   async #updateStorageMap(
@@ -464,26 +501,27 @@ export class Offline {
   ): Promise<StorageMap> {
     const user = { base: this.#user.name, key: this.#tokenKey! }
     const storage = await this.#storage(user.base)
-    return storage.updateStorageMap((storageMap) => change(storageMap, user))
+    return storage.updateStorageMap((before) => (this.#storageMap = change(before, user)))
   }
 
   async #openStorage(name: string): Promise<OpenStorage> {
-    const { DeviceFiles, FileStore, Outbox, Replica, lifetimeOf } = await this.#module
+    const { DeviceFiles, Outbox, Replica, lifetimeOf } = await this.#module
     const storage = await this.#storage(name)
+    const room = this.#room!
+    room.occupant = undefined
     this.#user.status.change({ storage: lifetimeOf(await storage.open()) })
     const failed = (error: unknown) => this.#failed(error)
     const replica: Replica = new Replica(storage, {
-      ...{ ...this.#user, failed },
+      ...{ ...this.#user, failed, room },
       observe: (stamp) => this.#observe(stamp),
       arrived: (path) => void outbox.arrived(path).catch(failed),
     })
-    const store = new FileStore(storage, await this.#storage(`${this.#user.name} bytes of files`))
-    const files = new DeviceFiles(store, replica.table, {
-      ...this.#user,
-      name,
+    const files = new DeviceFiles(await this.#fileStore(storage), replica.table, {
+      ...{ ...this.#user, name, room },
       changed: () => this.#changed(),
     })
     await replica.load(name)
+    room.occupant = { storage, files, entries: replica.store }
     await files.load().catch(failed)
     const outbox = await Outbox.open(storage, {
       ...{ ...this.#user, name },

@@ -73,6 +73,8 @@ export class Outbox {
   #takesBatches = false
   #delivering = false
   #isDeliveryDue = false
+  /** True if the disk has undone a settlement of this delivery, so that the next ones wait for it. */
+  #mustSync = false
   /** The number of failed deliveries since the last success. A new connection does not reset it. */
   #failures = 0
   #cancelRetry: (() => void) | undefined
@@ -342,6 +344,7 @@ export class Outbox {
   async #drain(): Promise<void> {
     const failures = this.#failures
     const sent = new Set<string>()
+    this.#mustSync = false
     for (;;) {
       // One read serves many deliveries: writes made meanwhile, by any page, have later stamps.
       const outgoing = await this.#storage.outgoing()
@@ -361,7 +364,10 @@ export class Outbox {
         const id = `${client} ${writes[0]!.stamp}`
         if (sent.has(id)) {
           this.#failures = failures
-          throw new Error('delivered writes could not be removed from the outbox')
+          if (this.#mustSync)
+            throw new Error('delivered writes could not be removed from the outbox')
+          this.#mustSync = true
+          sent.clear()
         }
         sent.add(id)
         const kept = receiptsMember(await this.#storage.receipts(writes, client))
@@ -428,8 +434,9 @@ export class Outbox {
       if (partly || !written.has(write)) overruled.push({ write, partly })
       else this.#resolve(write.stamp, JSON.parse(outcome!) as WriteOutcome)
     }
+    const mustSync = this.#mustSync
+    await this.#storage.settle({ settled, written, refused, overruled, receipts, mustSync })
     if (settled.length > 0) this.#failures = 0
-    await this.#storage.settle({ settled, written, refused, overruled, receipts })
     this.#user.landed?.([...written])
     const lastError = refused.at(-1)?.error
     if (lastError) this.#user.status.change({ lastError: new ClientError(lastError) })
@@ -470,8 +477,7 @@ export class Outbox {
     // The timer runs while offline too, so that a brief connection can be used at once.
     this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined
-      // The device's clock has jumped since the node sent its time. A new connection restamps the
-      // writes.
+      // The clock of the device or of the node has jumped. A new connection restamps the writes.
       if (error.code === 'SKERRY_STAMP_AHEAD') this.#user.reconnect()
       void this.#deliver()
     })

@@ -16,13 +16,15 @@ import { KeptGlob } from './kept-glob.ts'
 import { Overlay, type ShownWrite, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
 import { partsOf } from './parts.ts'
+import type { Room } from './room.ts'
 import { Selector } from './selector.ts'
 import type { Storage } from './storage.ts'
 import { TableStore } from './table-store.ts'
 import { areCovered, EntryTable } from './table.ts'
 import { entryOf, type Version, versionIn, versionsOf } from './version.ts'
 
-type ReplicaUser = OfflineUser & Pick<IntakeUser, 'observe' | 'arrived' | 'failed'>
+type ReplicaUser = OfflineUser &
+  Pick<IntakeUser, 'observe' | 'arrived' | 'failed'> & { readonly room: Room }
 
 /** The state of an open watch. */
 interface View {
@@ -51,6 +53,7 @@ export class Replica {
     this.#user = user
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
+      keep: user.keep,
       saving: () => {
         const watched = [...this.#views.keys()].map(({ pattern }) => pattern)
         eviction.run(new Set([...this.#keptGlobs, ...watched]), (path) =>
@@ -64,6 +67,10 @@ export class Replica {
 
   get table(): EntryTable {
     return this.#table
+  }
+
+  get store(): TableStore {
+    return this.#store
   }
 
   async load(name: string): Promise<void> {
@@ -103,13 +110,15 @@ export class Replica {
   }
 
   /** Resolves once all that the device knows is durable. */
-  save(): Promise<void> {
-    return this.#store.save()
+  async save(): Promise<void> {
+    if (this.#lacksKept) this.#store.regrow()
+    await this.#store.save()
+    if (this.#lacksKept) throw clientError('STORAGE_FAILED', 'it has no room for the kept entries')
   }
 
   /** Saves like {@link save}, but reports a failure in the sync state instead of throwing it. */
   trySave(): Promise<void> {
-    return this.save().catch((error: unknown) => this.#user.failed(error))
+    return this.#store.save().catch((error: unknown) => this.#user.failed(error))
   }
 
   /** Compares the kept globs with the node again. */
@@ -247,6 +256,10 @@ export class Replica {
     return [...new Set(globs)]
   }
 
+  get #lacksKept(): boolean {
+    return this.#store.extent === 'nothing' && this.#user.keep.length > 0
+  }
+
   #isLive(path: string): boolean {
     const shows = ({ answer }: View) => answer?.versions.some((each) => each.path === path)
     return areCovered([path], this.#user.keep) || [...this.#views.values()].some(shows)
@@ -273,12 +286,15 @@ export class Replica {
   /** @param isDue false to leave the sync state alone unless the copy has become complete */
   #progressed(isDue = true): void {
     this.#show()
-    const { keep, status } = this.#user
-    if (keep.length === 0 || this.#isClosed) return
+    const { keep, status, room } = this.#user
+    if (this.#isClosed) return
+    room.report('entries', this.#store.extent !== 'all')
+    room.report('keep', this.#lacksKept)
+    if (keep.length === 0) return
     const globs = this.#keptGlobs
     // Report a first load as complete only once a reload would find it.
     const isSaved = status.state.complete || !globs.some((glob) => this.#store.isUnsaved(glob))
-    const complete = isSaved && this.#table.hasAll({ globs, conditions: [] })
+    const complete = isSaved && !this.#lacksKept && this.#table.hasAll({ globs, conditions: [] })
     const sum = (name: 'loaded' | 'total') => this.#kept.reduce((all, one) => all + one[name], 0)
     const total = sum('total')
     const isLoading = this.#kept.some(({ isLive, failure }) => !isLive && !failure)

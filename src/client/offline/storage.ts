@@ -1,5 +1,7 @@
+import { serial } from '../../core/serial.ts'
 import { type Engine, type Step, type Table, type TableName } from './engine.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../writes.ts'
+import { isFull } from './error.ts'
 import { partsOf } from './parts.ts'
 import type { StorageMap } from './storage-map.ts'
 import { ClientError, clientError } from '../error.ts'
@@ -32,6 +34,8 @@ export interface Settlement {
   readonly written: ReadonlySet<PendingWrite>
   readonly overruled?: readonly OverruledWrite[]
   readonly receipts?: readonly ReceiptRow[] | undefined
+  /** True to wait for the disk, and so to learn if it is full. */
+  readonly mustSync?: boolean
   readonly refused: readonly RefusedWrite[]
 }
 
@@ -45,6 +49,12 @@ type OutboxRow = PendingWrite & {
 /** Opens a storage engine and passes it to `begin`, which initialises it. `begin` rejects if the engine can't write. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
+/** Runs a write to the storage, and again after making room for it. */
+export type MakingRoom = <T>(write: () => Promise<T>) => Promise<T>
+
+/** Builds a write, and advances the client's clock. */
+type Mint = (record: ClientRecord) => [ClientRecord, PendingWrite]
+
 /** Limit on the overruled writes that wait to be dismissed. An app that never looks must not fill the disk. */
 const MAX_OVERRULED = 10_000
 
@@ -55,7 +65,11 @@ const MAX_OVERRULED = 10_000
 export class Storage {
   /** Called when a transaction finds that another tab has erased the storage. */
   onErased: (() => void) | undefined
+  readonly makingRoom: MakingRoom
   readonly #connect: Connect
+  readonly #inOrder = serial()
+  /** The writes that wait for the running append, and will share the next transaction. */
+  #group: { mints: Mint[]; done: Promise<Promise<PendingWrite>[]> } | undefined
   #firstClient: string | undefined
   #newRecord = newRecord
   #opening: Promise<Engine> | undefined
@@ -63,30 +77,67 @@ export class Storage {
   #writes: readonly PendingWrite[] = []
   #closed = false
 
-  constructor(connect: Connect) {
+  constructor(connect: Connect, makingRoom: MakingRoom = (write) => write()) {
     this.#connect = connect
+    this.makingRoom = makingRoom
   }
 
   /** Opens or creates the storage; resolves to whether it is durable. */
   async open(make = this.#newRecord): Promise<boolean> {
     this.#newRecord = make
-    // The storage may have been erased since its engine was opened.
-    if (this.#opening !== undefined) await this.#run((engine) => this.#initialise(engine, []))
-    return (await this.#engine()).lasts
+    return this.makingRoom(async () => {
+      // The storage may have been erased since its engine was opened.
+      if (this.#opening !== undefined) await this.#run((engine) => this.#initialise(engine, []))
+      return (await this.#engine()).lasts
+    })
   }
 
-  /** Adds a write to the outbox. `mint` builds the write and advances the client's clock; both are saved atomically. */
-  async append(
-    mint: (record: ClientRecord) => [ClientRecord, PendingWrite],
-  ): Promise<PendingWrite> {
-    const write = await this.#change(['record', 'outbox'], async ({ record, outbox }) => {
-      const [next, made] = mint(await recordIn(record))
+  async holdsBlobs(): Promise<boolean> {
+    return (await this.#engine()).holdsBlobs === true
+  }
+
+  /**
+   * Adds a write to the outbox, together with the client's clock. Appends take turns, so that none overtakes one that
+   * waits for room. Those that wait share a transaction.
+   */
+  async append(mint: Mint): Promise<PendingWrite> {
+    if (this.#group === undefined) {
+      const mints: Mint[] = []
+      this.#group = { mints, done: this.#inOrder(() => this.#appendGroup(mints)) }
+    }
+    const { mints, done } = this.#group
+    const at = mints.push(mint) - 1
+    return (await done)[at]!
+  }
+
+  async #appendGroup(mints: readonly Mint[]): Promise<Promise<PendingWrite>[]> {
+    this.#group = undefined
+    try {
+      return (await this.#appendAll(mints)).map((write) => Promise.resolve(write))
+    } catch (error) {
+      if (mints.length === 1) throw error
+    }
+    // One write that is too large must not fail the others.
+    const inOrder = serial()
+    const each = mints.map((mint) => inOrder(async () => (await this.#appendAll([mint]))[0]!))
+    await Promise.allSettled(each)
+    return each
+  }
+
+  async #appendAll(mints: readonly Mint[]): Promise<PendingWrite[]> {
+    const writes = await this.#change(['record', 'outbox'], async ({ record, outbox }) => {
+      let next = await recordIn(record)
+      const made = mints.map((mint) => {
+        const minted = mint(next)
+        next = minted[0]
+        return minted[1]
+      })
       record.put({ ...next, key: 0 })
-      outbox.put(rowOf(made))
+      for (const write of made) outbox.put(rowOf(write))
       return made
     })
-    this.#writes = [...this.#writes, write]
-    return write
+    this.#writes = [...this.#writes, ...writes]
+    return writes
   }
 
   /** Updates the client record and the pending writes in one transaction. */
@@ -107,14 +158,17 @@ export class Storage {
     })
   }
 
-  settle({
+  /** Takes answered writes out of the outbox. That works on a full device too, or it could never get room again. */
+  async settle({
     settled,
     written,
     refused: failed,
     receipts = [],
     overruled = [],
+    mustSync = false,
   }: Settlement): Promise<void> {
     const names = ['record', 'outbox', 'refused'] as const
+    let hasRoom = true
     const settle: Step<void> = async ({ record, outbox, refused }) => {
       // A refused stamp may be far ahead, and must not raise `delivered`.
       const taken = settled.filter((write) => !failed.some((each) => each.write === write))
@@ -124,15 +178,30 @@ export class Storage {
       for (const { key } of earlier.slice(0, overruled.length - MAX_OVERRULED)) record.delete(key)
       for (const lost of overruled) record.put({ key: `overruled ${keyOf(lost.write)}`, ...lost })
       for (const write of settled) {
-        if (written.has(write)) outbox.put({ ...rowOf(write), landed: true })
+        if (hasRoom && written.has(write)) outbox.put({ ...rowOf(write), landed: true })
         else outbox.delete(keyOf(write))
       }
       for (const { write, error } of failed) {
         refused.put({ key: keyOf(write), write: withoutRowFields(write), error })
       }
     }
-    // Safe to lose in a crash, since nodes recognise redelivered writes. They remember only the latest losses.
-    return this.#change(names, settle, overruled.length === 0)
+    try {
+      // Safe to lose in a crash, since nodes recognise redelivered writes. They remember only the latest losses.
+      await this.#change(names, settle, overruled.length === 0 && !mustSync)
+    } catch (error) {
+      if (!isFull(error)) throw error
+      // The saved entries have given way by now, so none lacks these writes.
+      hasRoom = false
+      const undone = [...failed, ...overruled].map(({ write }) => write.stamp)
+      const done = [...written].filter(({ stamp }) => !undone.includes(stamp))
+      await this.#purge(['outbox'], async ({ outbox }) => {
+        for (const write of done) outbox.delete(keyOf(write))
+      })
+      await this.#changeOnce(names, settle).catch((again: unknown) => {
+        // Only a write that did not take effect needs a row.
+        if (undone.length > 0 || !isFull(again)) throw again
+      })
+    }
   }
 
   /**
@@ -235,7 +304,7 @@ export class Storage {
     return this.#read(['copies'], ({ copies }) => copies.all())
   }
 
-  /** Changes those rows, and takes the writes that they now include out of the outbox. */
+  /** Changes those rows, and takes the writes that they now include out of the outbox. Makes no room for itself. */
   async changeCopies<T>(
     landed: readonly PendingWrite[],
     change: (copies: Table) => Promise<T>,
@@ -244,7 +313,7 @@ export class Storage {
     // erase are therefore transactions of their own, and the second takes back a save that came just after one.
     const check = () => this.readRecords((record) => this.#assertNotErased(record))
     await check()
-    const result = await this.#change(
+    const result = await this.#changeOnce(
       landed.length > 0 ? ['copies', 'outbox'] : ['copies'],
       (tables) => {
         for (const write of landed) tables.outbox.delete(keyOf(write))
@@ -259,13 +328,26 @@ export class Storage {
     return result
   }
 
+  /** Frees the room of the saved entries, and of the delivered writes that they lack. False if there were none. */
+  async dropCopies(): Promise<boolean> {
+    let hadAny = false
+    await this.#purge(['copies', 'outbox'], async ({ copies, outbox }) => {
+      const landed = ((await outbox.all()) as OutboxRow[]).filter((row) => row.landed)
+      hadAny = landed.length + (await copies.all()).length > 0
+      for (const { key } of landed) outbox.delete(key)
+      copies.clear()
+    })
+    return hadAny
+  }
+
   /** Reads the table `record`, in which files have their rows too. */
   readRecords<T>(read: (record: Table) => Promise<T>): Promise<T> {
     return this.#read(['record'], ({ record }) => read(record))
   }
 
+  /** Changes that table. Makes no room for itself. */
   changeRecords<T>(change: (record: Table) => Promise<T>): Promise<T> {
-    return this.#change(['record'], ({ record }) => change(record))
+    return this.#changeOnce(['record'], ({ record }) => change(record))
   }
 
   /** Updates the stored map from users to their local database names, and returns the new map. */
@@ -282,7 +364,7 @@ export class Storage {
       if (JSON.stringify(places) !== JSON.stringify(found)) record.put({ key: 'places', places })
     }
     try {
-      await this.#run((engine) => engine.change(['record'], update))
+      await this.makingRoom(() => this.#run((engine) => engine.change(['record'], update)))
       return { places: places!, isSaved: true }
     } catch (error) {
       if (places === undefined) throw error
@@ -338,6 +420,10 @@ export class Storage {
   }
 
   #change<T>(names: readonly TableName[], step: Step<T>, isRepeatable = false): Promise<T> {
+    return this.makingRoom(() => this.#changeOnce(names, step, isRepeatable))
+  }
+
+  #changeOnce<T>(names: readonly TableName[], step: Step<T>, isRepeatable = false): Promise<T> {
     const checked: Step<T> = async (tables) => {
       if (names.includes('record')) await this.#assertNotErased(tables.record)
       return step(tables)

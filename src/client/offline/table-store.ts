@@ -40,6 +40,8 @@ interface Saved {
 }
 
 interface StoreUser {
+  /** The option `keep`. Default none. */
+  readonly keep?: readonly string[]
   /** Called before each save. */
   saving(): void
   /** Called after a save of this tab or another. */
@@ -47,8 +49,12 @@ interface StoreUser {
   failed(error: unknown): void
 }
 
+/** What a device has room to save. The table in memory has all entries in any case. */
+export type Extent = 'all' | 'kept' | 'nothing'
+
 /** Saves the changes of a device's table, and shares them with the other tabs. */
 export class TableStore {
+  extent: Extent = 'all'
   readonly #storage: Storage
   readonly #table: EntryTable
   readonly #user: StoreUser
@@ -112,27 +118,69 @@ export class TableStore {
   /** Resolves once all changes so far are durable. */
   save(): Promise<void> {
     this.#isDue = false
-    return this.#inOrder(async () => {
-      this.#user.saving()
-      const [paths, targets, landed] = [this.#paths, this.#targets, this.#landed]
-      if (paths.size + targets.size + landed.length === 0) return
-      this.#landed = []
-      this.#savingTargets = targets
-      try {
-        const saved = await this.#storage.changeCopies(landed, (copies) => this.#write(copies))
-        this.#generation = saved.generation
-        this.#converted = []
-        this.#broadcast?.postMessage(saved)
-      } catch (error) {
-        for (const [path, rank] of paths) this.#note(path, rank)
-        for (const target of targets) this.#targets.add(target)
-        this.#landed.push(...landed)
-        throw error
-      } finally {
-        this.#savingTargets = undefined
-      }
-      this.#user.changed()
-    })
+    return this.#inOrder(() => this.#storage.makingRoom(() => this.#save()))
+  }
+
+  async #save(): Promise<void> {
+    this.#user.saving()
+    const [paths, targets, landed] = [this.#paths, this.#targets, this.#landed]
+    if (paths.size + targets.size + landed.length === 0) return
+    this.#landed = []
+    this.#savingTargets = targets
+    try {
+      const saved = await this.#storage.changeCopies(landed, (copies) => this.#write(copies))
+      if (saved === undefined) return
+      this.#generation = saved.generation
+      this.#converted = []
+      this.#broadcast?.postMessage(saved)
+    } catch (error) {
+      for (const [path, rank] of paths) this.#note(path, rank)
+      for (const target of targets) this.#targets.add(target)
+      this.#landed.push(...landed)
+      throw error
+    } finally {
+      this.#savingTargets = undefined
+    }
+    this.#user.changed()
+  }
+
+  /** Frees room in a full storage: first that of the entries that are not kept, then all. False if none was freed. */
+  async giveWay(): Promise<boolean> {
+    const before = this.extent
+    const isKept = ({ path }: Version) => areCovered([path], this.#user.keep ?? [])
+    const versions = before === 'all' ? this.#table.matching(EVERYTHING) : []
+    this.extent = versions.some(isKept) && !versions.every(isKept) ? 'kept' : 'nothing'
+    try {
+      // Drop all and save the rest again, since a full storage takes not even a row that has shrunk.
+      const isFreed = await this.#storage.dropCopies()
+      this.#saveAnew()
+      return isFreed || this.extent !== before
+    } catch (error) {
+      this.extent = before
+      throw error
+    }
+  }
+
+  /** Tries to save all entries again. */
+  regrow(): void {
+    if (this.extent === 'all') return
+    this.extent = 'all'
+    this.#saveAnew()
+  }
+
+  #saveAnew(): void {
+    this.#noteAll()
+    this.schedule()
+    this.#user.changed()
+  }
+
+  #noteAll(): void {
+    for (const { path } of this.#table.matching(EVERYTHING)) this.#note(path, -1n)
+    for (const target of this.#table.coverages.keys()) this.#targets.add(target)
+  }
+
+  #hasRoomFor(patterns: readonly string[]): boolean {
+    return this.extent === 'all' || areCovered(patterns, this.#user.keep ?? [])
   }
 
   isUnsaved(target: string): boolean {
@@ -167,24 +215,28 @@ export class TableStore {
     this.#isAdopting = false
   }
 
-  async #write(copies: Table): Promise<Saved> {
+  async #write(copies: Table): Promise<Saved | undefined> {
     const table = this.#table
     const head = (await copies.get(HEAD)) as Head | undefined
-    if (head?.generation !== this.#generation) {
-      for (const { path } of table.matching(EVERYTHING)) this.#note(path, -1n)
-      for (const target of table.coverages.keys()) this.#targets.add(target)
+    if (this.extent === 'nothing') {
+      ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
+      return undefined
     }
+    if (head?.generation !== this.#generation) this.#noteAll()
     // Take versions and coverages at one moment, so that no list is saved as complete before its entries.
     const blocks = new Map<string, Unsaved[]>()
     let forgets = false
     for (const [path, replaced] of this.#paths) {
+      if (!this.#hasRoomFor([path])) continue
       const [key, version] = [blockKey(path), table.get(path)]
       forgets ||= version === undefined
       const block = blocks.get(key) ?? blocks.set(key, []).get(key)!
       block.push({ path, version, replaced })
     }
     const targets = [...(forgets ? table.coverages.keys() : this.#targets)]
-    const coverages = targets.flatMap((target) => table.coverages.get(target) ?? [])
+    const coverages = targets
+      .flatMap((target) => table.coverages.get(target) ?? [])
+      .filter(({ globs }) => this.#hasRoomFor(globs))
     ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
     // The lists of other tabs may have lost entries too.
     const all = forgets || !head ? ((await copies.all()) as Stored[]) : []

@@ -196,8 +196,19 @@ describe('the storage of a user', () => {
     expect(await read(client, 'a')).toBe(found)
   })
 
-  test('opens after 2 s without a token', async () => {
+  test('stays closed while the token of a person is slow, and the client can still close', async () => {
     const { client } = await scriptedClient({ offline: true, token: () => new Promise(vi.fn()) })
+    const reading = client.get('a').catch((error: unknown) => error)
+    await pass(60_000)
+    expect(client.sync.state).toMatchObject({ ready: false, storage: undefined })
+    const closing = client.close()
+    await pass(5000)
+    expect([await closing, await reading]).toMatchObject([0, { code: 'SKERRY_CLIENT_CLOSED' }])
+  })
+
+  test('opens after 2 s without the token of a device', async () => {
+    const token = () => new Promise<string>(vi.fn())
+    const { client } = await scriptedClient({ offline: true, device: true, token })
     await pass(1999)
     expect(client.sync.state).toMatchObject({ ready: false, storage: undefined })
     await pass(1)

@@ -87,7 +87,8 @@ test('a long outbox on a full disk is delivered again only after growing pauses'
   const time = BigInt(Date.now()) * 1_000_000n
   await outbox.opened({ node: 'node', epoch: 'epoch', maxClockDriftMs: 60_000, time })
   await expect.poll(() => timers.has(2000) || deliveries > 20).toBe(true)
-  expect(deliveries).toBe(2)
+  // The third is the try that waits for the disk, and so learns that it is full.
+  expect(deliveries).toBe(3)
   expect(status.state.lastError).toMatchObject(FAILED)
   timers.get(2000)!()
   await expect.poll(() => timers.has(4000)).toBe(true)

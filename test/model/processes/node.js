@@ -10,13 +10,17 @@ const server = await createServer(options)
 await server.listen()
 
 const watches = new Map()
+const { now } = Date
 
 async function perform({ id, method, args }) {
   const answer = (value) => process.send({ id, value })
   const fail = ({ code, status, message }) => process.send({ id, error: { code, status, message } })
   try {
     if (method === 'watch') watches.set(id, server.state.watch(...args, answer, fail))
-    else if (method === 'unwatch') {
+    else if (method === 'setClockAhead') {
+      Date.now = () => now() + args[0]
+      answer()
+    } else if (method === 'unwatch') {
       watches.get(id)?.close()
       watches.delete(id)
     } else answer(await server.state[method](...args))

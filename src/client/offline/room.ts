@@ -1,0 +1,133 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
+import { serial } from '../../core/serial.ts'
+import { after } from '../platform.ts'
+import type { SyncStatus, Unfit } from '../status.ts'
+import { isFull } from './error.ts'
+import { type FileRow, type FileStore, isSpare } from './file-store.ts'
+import type { Storage } from './storage.ts'
+
+/** The pause after which what did not fit is tried again. It doubles each time, since a try may fetch much in vain. */
+const RETRY_MS = { least: 60_000, most: 24 * 3_600_000 }
+
+/** The most evictions for one write, in case another tab fills the room as fast as it is made. */
+const MAX_EVICTIONS = 20
+
+const UNFIT: readonly Unfit[] = ['files', 'entries', 'keep']
+
+/** What one user has stored on the device. */
+export interface Belongings {
+  readonly storage: Storage
+  readonly files: FileStore
+}
+
+/** The signed-in user, whose entries and files would fill the room again unless they are told. */
+export interface Occupant {
+  readonly storage: Storage
+  readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; regrow(): void }
+  readonly entries: { giveWay(): Promise<boolean>; regrow(): void }
+}
+
+/**
+ * Decides what stays when the storage of a device is full. Unsent writes and files always do. The rest gives way in
+ * this order: files that a node has, the entries of other users, entries that were only read, and kept entries.
+ */
+export class Room {
+  occupant: Occupant | undefined
+  readonly #status: SyncStatus
+  readonly #everybody: () => Promise<Belongings[]>
+  readonly #inOrder = serial()
+  #evictions = 0
+  #retries = 0
+  #cancelRetry: (() => void) | undefined
+  #isClosed = false
+
+  /** @param everybody lists the belongings of all users of the device */
+  constructor(status: SyncStatus, everybody: () => Promise<Belongings[]>) {
+    this.#status = status
+    this.#everybody = everybody
+  }
+
+  /** Runs a write to the storage. While it finds no room, evicts something and runs it again. */
+  async run<T>(write: () => Promise<T>): Promise<T> {
+    for (let tries = 0; tries < MAX_EVICTIONS; tries++) {
+      const seen = this.#evictions
+      try {
+        return await write()
+      } catch (error) {
+        if (!isFull(error)) throw error
+        // Another write may have made room meanwhile.
+        const made = this.#inOrder(() => seen !== this.#evictions || this.#evict(tries))
+        if (!(await made)) break
+      }
+    }
+    // A delivery may have freed some room since.
+    return write()
+  }
+
+  /** Notes in the sync state whether there is room for something. */
+  report(what: Unfit, isUnfit: boolean): void {
+    if (this.#isClosed) return
+    if (isUnfit)
+      this.#cancelRetry ??= after(
+        backoffSpanMs(this.#retries++, RETRY_MS.least, RETRY_MS.most),
+        () => this.retry(),
+      )
+    const before = this.#status.state.noRoomFor
+    if (before.includes(what) === isUnfit) return
+    const noRoomFor = UNFIT.filter((each) => (each === what ? isUnfit : before.includes(each)))
+    this.#status.change({ noRoomFor })
+  }
+
+  /** Stores again what has given way, as far as it fits now. */
+  retry(): void {
+    this.#cancelRetry?.()
+    this.#cancelRetry = undefined
+    this.occupant?.entries.regrow()
+    this.occupant?.files.regrow()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelRetry?.()
+  }
+
+  /** Makes some room, and more with each try. False if nothing is left to evict. */
+  async #evict(tries: number): Promise<boolean> {
+    const { occupant } = this
+    const all = await this.#everybody()
+    const others = all.filter(({ storage }) => storage !== occupant?.storage)
+    const own = all.filter((each) => !others.includes(each))
+    await occupant?.files.settled()
+    const share = Math.min(1, 2 ** tries / 8)
+    const steps = [
+      ...others.map((other) => () => evictFiles(other.files, 1)),
+      ...own.map(({ files }) => async () => {
+        // A log on a full disk can only be rewritten with little or nothing in it.
+        const isDone = await evictFiles(files, share).catch(() => evictFiles(files, 1))
+        if (isDone) await occupant!.files.evicted()
+        return isDone
+      }),
+      ...others.map((other) => () => other.storage.dropCopies()),
+      async () => occupant?.entries.giveWay(),
+    ]
+    for (const step of steps) {
+      // If a step fails, the next may still help. The write reports its own error in the end.
+      if (!(await step().catch(() => false))) continue
+      this.#evictions++
+      return true
+    }
+    return false
+  }
+}
+
+/** Removes a share of the bytes of the files that a node has. False if there are none. */
+async function evictFiles(store: FileStore, share: number): Promise<boolean> {
+  const spare = (await store.rows()).filter(isSpare)
+  const bytesOf = (rows: FileRow[]) => rows.reduce((sum, { file }) => sum + file.size, 0)
+  // The device's own files go first, the oldest in front: fetched ones belong to kept entries.
+  spare.sort((a, b) => Number(a.atMs === 0) - Number(b.atMs === 0) || a.atMs - b.atMs)
+  let left = share * bytesOf(spare)
+  const chosen = spare.filter(({ file }) => (left -= file.size) + file.size > 0)
+  await store.evict(chosen)
+  return chosen.length > 0
+}

@@ -1,0 +1,143 @@
+import { rmSync, writeFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import type { Client } from '../../../src/client.ts'
+import { smallDisk } from '../../faults/small-disk.ts'
+import { arrives, PATIENT, photo, stored, tokenOf } from '../../features/files/scene.ts'
+import { tokenFileOf } from '../../rules/caller.ts'
+import { runningNode } from '../../server/running.ts'
+import { Quota } from './quota.ts'
+import { tablet } from './tablet.ts'
+
+const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
+const KEEP = ['articles/*']
+
+const files = (client: Client) => expect.poll(() => client.sync.state.files, PATIENT)
+
+/** A node with five articles that have pictures, and five notes. */
+async function shop(options = {}, size = 3000) {
+  const node = await runningNode(options)
+  for (let n = 0; n < 5; n++) {
+    await stored(node, `articles/${n}`, size)
+    await node.state.patch(`articles/${n}`, { text: 'a'.repeat(size) })
+    await node.state.set(`notes/${n}`, 'n'.repeat(size))
+  }
+  return node
+}
+
+/** Sells until the device refuses. Returns the sales, and each thing that gave way in its order. */
+async function sellUntilFull(client: Client, size = 1000) {
+  const [sales, gaveWay] = [[] as string[], new Set<string>()]
+  for (;;) {
+    const sale = await client.push('sales/*', 's'.repeat(size)).catch((error: Error) => error)
+    if (sale instanceof Error) expect(sale).toMatchObject(FAILED)
+    for (const what of client.sync.state.noRoomFor) gaveWay.add(what)
+    if (sale instanceof Error) return { sales, gaveWay: [...gaveWay] }
+    sales.push(sale.path)
+  }
+}
+
+test('files, read entries and kept entries give way to sales in that order, and come back', async () => {
+  const [node, quota] = [await shop(), new Quota(70_000)]
+  const device = tablet({ keep: KEEP, storage: quota.storage })
+  const online = await device.visit(node)
+  await online.list('notes/*')
+  await files(online).toMatchObject({ missing: 0 })
+  expect(online.sync.state.noRoomFor).toEqual([])
+
+  const offline = await device.start()
+  const seen: string[] = []
+  offline.sync.subscribe(({ noRoomFor }) => {
+    if (noRoomFor.join() !== (seen.at(-1) ?? '')) seen.push(noRoomFor.join())
+  })
+  const own = await offline.files.put(photo(3000).blob)
+  await offline.set('checks/1', own)
+  const { sales } = await sellUntilFull(offline)
+  expect(seen).toEqual(['files', 'files,entries', 'files,entries,keep'])
+  expect(sales.length).toBeGreaterThan(50)
+  expect(offline.sync.state).toMatchObject({ complete: false, files: { unsent: 1, error: FAILED } })
+  expect(await offline.list('articles/*')).toHaveLength(5)
+
+  const back = await device.start(node)
+  await expect.poll(() => back.sync.state).toMatchObject({ online: true, pending: 0 })
+  expect(await node.state.keys('sales/*')).toEqual(sales)
+  await arrives(node, 'checks/1', own)
+  quota.bytes *= 3
+  await back.sync.retry()
+  await back.sync.caughtUp()
+  await files(back).toMatchObject({ missing: 0, error: undefined })
+  expect(back.sync.state).toMatchObject({ noRoomFor: [], complete: true })
+  expect(await (await device.start()).list('articles/*')).toHaveLength(5)
+})
+
+test('kept entries that do not fit are reported, and sales go on without an end', async () => {
+  const [node, quota] = [await shop(), new Quota(8000)]
+  const client = await tablet({ keep: KEEP, storage: quota.storage }).start(node)
+  await expect(client.sync.caughtUp()).rejects.toMatchObject(FAILED)
+  for (let n = 0; n < 20; n++) await client.push('sales/*', 's'.repeat(1000))
+  expect(client.sync.state.noRoomFor).toContain('keep')
+  expect(await node.state.keys('sales/*')).toHaveLength(20)
+})
+
+test('a file that is too large keeps no smaller one from being fetched', async () => {
+  const node = await runningNode()
+  for (const [name, size] of Object.entries({ a: 1000, b: 90_000, c: 1000, d: 1000 }))
+    await stored(node, `articles/${name}`, size)
+  const client = await tablet({ keep: KEEP, storage: new Quota(30_000).storage }).visit(node)
+  await files(client).toMatchObject({ missing: 1, error: FAILED })
+  expect(client.sync.state).toMatchObject({ noRoomFor: ['files'], complete: true })
+})
+
+test("another user's entries and files give way, but not their unsent writes", async () => {
+  const rights = [{ verbs: ['read', 'write'] }]
+  const node = await shop({ tokenFile: await tokenFileOf({ ada: rights, bob: rights }) })
+  const quota = new Quota(50_000)
+  const device = tablet({ storage: quota.storage })
+  const ada = { token: tokenOf('ada'), keep: KEEP }
+  await files(await device.visit(node, ada)).toMatchObject({ missing: 0 })
+  await (await device.start(undefined, ada)).set('of-ada', 1)
+  quota.bytes = quota.used
+  const { sales } = await sellUntilFull(await device.start(undefined, { token: tokenOf('bob') }))
+  expect(sales.length).toBeGreaterThan(28)
+  await device.visit(node, { token: tokenOf('bob') })
+  await device.visit(node, { token: tokenOf('ada') })
+  expect(await node.state.get('of-ada')).toMatchObject({ data: 1 })
+})
+
+test('a write that waits for room is not overtaken, and one that never fits fails alone', async () => {
+  const [node, quota] = [await shop(), new Quota(70_000)]
+  const device = tablet({ keep: KEEP, storage: quota.storage })
+  await files(await device.visit(node)).toMatchObject({ missing: 0 })
+  quota.bytes = quota.used + 2000
+  const client = await device.start()
+  await client.get('articles/1')
+  const writes = [5000, 100_000, 1].map((size) => client.set('cart', 'c'.repeat(size)))
+  expect(await Promise.allSettled(writes)).toMatchObject([
+    { value: {} },
+    { reason: FAILED },
+    { value: {} },
+  ])
+  expect(await client.get('cart')).toMatchObject({ data: 'c' })
+})
+
+test(
+  'on a disk that another program has filled, files and entries give way',
+  PATIENT,
+  async (context) => {
+    const directory = smallDisk(6) ?? context.skip('no file system can be mounted')
+    const node = await shop({}, 250_000)
+    const device = tablet({ keep: KEEP, directory })
+    await files(await device.visit(node)).toMatchObject({ missing: 0 })
+    const client = await device.start()
+    await client.get('articles/1')
+    expect(() => writeFileSync(`${directory}/foreign`, Buffer.alloc(6 << 20))).toThrow('ENOSPC')
+    const { sales, gaveWay } = await sellUntilFull(client, 100_000)
+    expect(gaveWay).toEqual(['files', 'entries', 'keep'])
+    expect(sales.length).toBeGreaterThan(25)
+    const back = await device.start(node)
+    await expect.poll(() => back.sync.state, PATIENT).toMatchObject({ online: true, pending: 0 })
+    expect(await node.state.keys('sales/*')).toEqual(sales)
+    rmSync(`${directory}/foreign`)
+    await back.sync.caughtUp()
+    expect(back.sync.state.complete).toBe(true)
+  },
+)
