@@ -169,8 +169,12 @@ modelTest('a till refuses no write while something could be evicted, and all of 
       run.callers[0]!,
       clock('', () => 0),
     )
-    for (const { folder } of tillsOf(run))
-      await run.nodes[0]!.call('set', `${folder}/total`, { sales: 0 })
+    // Let the till date its total by the right clock. One from the future would overrule the sales made offline.
+    for (const till of tillsOf(run)) {
+      await till.reload()
+      await till.settle()
+      await till.client.set(`${till.folder}/total`, { sales: 0 })
+    }
   },
   steps: weighted<Step['does']>([2, work], [1, faults]),
   async check(run) {
