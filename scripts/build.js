@@ -69,10 +69,10 @@ async function bundle() {
  * Bundles Skerry's own code, since finding and reading hundreds of small files is much of a start. Dependencies stay
  * outside, where a user's `npm update` reaches them. What is imported on demand becomes a file of its own.
  */
-function bundlePackage(build) {
+async function bundlePackage(build) {
   const { dependencies, peerDependencies } = JSON.parse(read('package.json'))
   const doors = readdirSync('src').filter((name) => /^\w+\.ts$/.test(name))
-  return build({
+  const { outputFiles } = await build({
     ...FOR_NODE,
     entryPoints: [...doors, 'cli/main.ts'].map((name) => `src/${name}`),
     outdir: 'dist/src',
@@ -81,7 +81,10 @@ function bundlePackage(build) {
     bundle: true,
     splitting: true,
     external: ['skerry', ...Object.keys({ ...dependencies, ...peerDependencies })],
+    write: false,
   })
+  // No part is imported for its side effects, and a user's bundler warns of each such import.
+  write(outputFiles, (text) => text.replace(/^import "\.[^"]+";$/gm, ''))
 }
 
 /** Compiles each source by itself, for tests that import it; see `test/built.ts`. These files are not shipped. */
@@ -96,9 +99,14 @@ async function compileModules(build) {
     sourcesContent: false,
     write: false,
   })
+  write(outputFiles, (text) => text.replace(/((?:from |import |import\()"\.[^"]+)\.ts"/g, '$1.js"'))
+}
+
+function write(outputFiles, edited) {
   for (const { path, text } of outputFiles) {
     mkdirSync(dirname(path), { recursive: true })
-    writeFileSync(path, text.replace(/((?:from |import |import\()"\.[^"]+)\.ts"/g, '$1.js"'))
+    // The command is run by its first line.
+    writeFileSync(path, edited(text), { mode: text.startsWith('#!') ? 0o755 : 0o644 })
   }
 }
 

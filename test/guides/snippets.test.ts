@@ -80,6 +80,7 @@ async function withWork(made: cluster.Cluster, { id, url }: skerry.Server) {
 async function partsOf({ code, dir, node }: Scene) {
   const own = openers(dir)
   await node.state.set('settings/till', { printer: 'usb' })
+  await node.state.set('stock/lamp', { left: 10 })
   if (code.includes('.consume(')) await node.events.put(events.generateKey(), 21)
   return {
     ...{ ...own, React, applySetting: client.applySetting },
