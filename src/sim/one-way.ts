@@ -148,6 +148,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   const { cluster, office } = chain
   await beginApart(chain)
   await agree(chain)
+  await missDelete(chain)
   const faults = new Faults(cluster, randomFaults(random, KINDS))
   const endMs = world.nowMs + random.within([1000, 5000])
   faults.start()
@@ -171,6 +172,22 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   }
   await world.run(0)
   await stopAll(cluster)
+}
+
+/** Has a shop miss the delete of a price for good: it is away and forgotten until the tombstone is gone. */
+async function missDelete(chain: Chain): Promise<void> {
+  const { cluster, office, shops } = chain
+  const { world, history } = cluster
+  const [shop, path] = [world.random.pick(shops), 'prices/0']
+  await world.run(SERVING_MS)
+  cluster.isolate(shop)
+  await world.run(OFFERED_MS)
+  office.forget(shop.name, () => chain.put(office, path, true))
+  await world.runUntil(() => office.disk.record(path) === undefined, OFFERED_MS)
+  // The shop deletes the price under its own stamp, which no write of the history explains.
+  history.decided(path)
+  cluster.isolate(shop, false)
+  await agree(chain)
 }
 
 /**

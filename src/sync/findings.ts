@@ -68,13 +68,13 @@ function refusals({ nodeId: node, waiting }: SyncStatus): Finding[] {
     }))
 }
 
-/** Reports what this node is set up to send or pull, but the link does not carry. */
+/** Reports what this node is set up to send or take, but the link does not carry. */
 function unsharedKeys(node: string, link: LinkStatus): Finding[] {
-  const { peer, bounded, keys, unshared, unpulled = [], stranded } = link
+  const { peer, bounded, keys, unshared, untaken = [], stranded } = link
   const kind = bounded ? 'no-rights' : 'not-shared'
   const about = { kind, urgency: 'now', node, action: 'What to check' } as const
   const remedy = (rights: string) =>
-    `${bounded ? `Give its token ${rights} at ${peer} and share` : 'Share'} the key there, or stop sharing it here.`
+    `${bounded ? `Give its token ${rights} at ${peer} and share` : 'Share'} the key there. If it is not meant for ${peer}, name it by --local-key here.`
   const advice = remedy('the rights write and delete')
   const found: Finding[] = []
   const left = unshared.filter((key) => !keys.some((shared) => intersect(key, shared)))
@@ -86,9 +86,14 @@ function unsharedKeys(node: string, link: LinkStatus): Finding[] {
     const says = `has ${counted(count, 'entry', 'entries')} that ${peer} does not take, such as ${path}.`
     found.push({ ...about, says, advice, paths: [path] })
   }
-  if (unpulled.length > 0) {
-    const says = `pulls ${listed(unpulled)}, but gets none of it from ${peer}.`
-    found.push({ ...about, says, advice: remedy('the right read') })
+  const missed = untaken.filter((key) => !left.includes(key))
+  if (missed.length > 0) {
+    const says = `gets nothing of ${listed(missed)} from ${peer}.`
+    found.push({
+      ...about,
+      says,
+      advice: `${remedy('the right read')} If it only goes there, name it by --push-key.`,
+    })
   }
   return found
 }

@@ -1,3 +1,4 @@
+import { EVERYTHING } from '../core/path.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
@@ -26,8 +27,8 @@ export interface LinkStatus {
   readonly pushed: readonly string[]
   /** The paths and globs that this node offers to replicate, but the peer refuses wholly or in part. */
   readonly unshared: readonly string[]
-  /** The pulled keys of which the peer sends nothing. Absent if there are none. */
-  readonly unpulled?: readonly string[]
+  /** The keys of which the peer sends nothing, though they are pulled or a missing right is the cause. Absent if none. */
+  readonly untaken?: readonly string[]
   /** The entries under `unshared` that stay here for that reason, counted up to 1,000. Absent if there are none. */
   readonly stranded?: CountedEntries
   /** The pulled entries that the leader lacks, and that stay since it may have lost them. Absent if there are none. */
@@ -144,7 +145,10 @@ export function linkStatus(
   const { session, peer, leads, clockOffsetMs } = link
   const { surplus } = session?.mirror ?? {}
   const { terms, compresses, bytesSent, bytesReceived } = link.wire
-  const { keys = [], sent = [], taken = [], unsent = [], unpulled = [] } = session?.sharing ?? {}
+  const { keys = [], sent = [], taken = [], unsent = [] } = session?.sharing ?? {}
+  const untaken = session?.sharing.untaken.filter((key) =>
+    peer!.bounded ? key !== EVERYTHING : session.sharing.follows(key),
+  )
   return {
     ...repairStatus(link),
     url: dialer?.url,
@@ -153,7 +157,7 @@ export function linkStatus(
     pulled: keys.filter((key) => !sent.includes(key)),
     pushed: keys.filter((key) => !taken.includes(key)),
     unshared: unsent,
-    ...(unpulled.length > 0 && { unpulled }),
+    ...(untaken?.length && { untaken }),
     ...(stranded && { stranded }),
     ...(surplus && { surplus }),
     ...(peer?.bounded === true && { bounded: true }),

@@ -57,10 +57,14 @@ describe('a stocktake amid folded sales', () => {
     expect(await shown(a)).toBe(440)
   })
 
-  test('is named by the status if the seller has lost its disk, until the next one', async () => {
+  test('is named by the status if the seller has lost its disk, over a restart, until the next one', async () => {
     const { a, b } = await busy()
-    const node = await runningNode({ id: 'a' })
-    await node.store.merge([await b.entry(), await a.entry()], { peer: 'b' })
+    const options = { id: 'a', memory: false, data: scratchDir() }
+    const before = await runningNode(options)
+    await before.store.merge([await b.entry(), await a.entry()], { peer: 'b' })
+    await before.close()
+    const node = await runningNode(options)
+    expect(node.status().fleet[0]!.findings).toMatchObject([{ kind: 'in-doubt', paths: [PATH] }])
     expect(node.status().inDoubt).toEqual([{ path: PATH, member: 'left' }])
     expect((await run(['status', '--url', node.url])).stdout).toMatch(
       /in doubt +stock\/lamp: "left"/,

@@ -219,3 +219,16 @@ test('a missing keeper raises one alert of its own', (context) => {
   fleet.assume({ skerry_cluster_keepers_missing: 1, 'skerry_findings{kind="keeper"}': 2 }, 6)
   fleet.expectAlerts(['SkerryKeeperMissing'])
 })
+
+test.for([
+  [{ 'skerry_findings{kind="files",peer="shop",from="shop"}': 2 }, ['SkerryNeedsAttention']],
+  [{ 'skerry_findings{kind="space-low",peer="shop",from="shop"}': 1 }, ['SkerryNeedsAttention']],
+  [{ 'skerry_findings{kind="no-rights",peer="shop",from="shop"}': 2 }, ['SkerryNoRights']],
+  [{ 'skerry_findings{kind="standby"}': 1, 'skerry_links_running{node="a"}': 1 }, []],
+  [{ 'skerry_links_running{node="a"}': 0 }, ['SkerryLinksNotRunning']],
+] as const)('the metrics %j of an office raise %j', ([values, alerts], context) => {
+  if (whyNoPrometheus) context.skip(whyNoPrometheus)
+  const fleet = new WatchedFleet()
+  fleet.assume(values, 6)
+  fleet.expectAlerts(alerts)
+})

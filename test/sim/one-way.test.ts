@@ -22,6 +22,14 @@ const broken: Readonly<Record<string, Partial<ClusterPlan>>> = {
       store: override(options.store, { write: () => Promise.resolve([]) }),
     }),
   },
+  'a node that keeps what its leader lacks': {
+    sync: (options) => ({
+      ...options,
+      store: override(options.store, {
+        write: (writes) => options.store.write(writes.filter(({ inferred }) => !inferred)),
+      }),
+    }),
+  },
   'a receiver that forgets what it has deleted': {
     open: replaced({
       collect: (store, { stays: _, ...rule }: CollectionRule) => store.collect(rule),

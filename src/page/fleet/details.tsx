@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { FleetNode } from '../../features/status/overview.ts'
 import type { Verdict } from '../../features/status/verdict.ts'
-import { spanOf } from '../../features/status/words.ts'
+import { listed, spanOf } from '../../features/status/words.ts'
 import { Ask } from '../ask.tsx'
 import { clockOf, pageOf, useFleet } from '../fleet-view.ts'
 import { hashOf } from '../route.ts'
@@ -30,6 +30,7 @@ export function Details({ node, verdict: { items, overview }, session }: Details
   const facts: readonly (readonly [string, string | undefined, string?])[] = [
     ['Last heard', state !== 'away' || sinceMs === undefined ? undefined : dayAndTime(sinceMs)],
     ['Linked with', via],
+    ['Only there', listed(node.onlyHere?.map(({ what }) => what) ?? []) || undefined],
     ['Running for', running(node, overview.nowMs)],
     [
       'Started',

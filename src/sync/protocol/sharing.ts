@@ -83,8 +83,8 @@ export class Sharing {
   readonly taken: readonly string[]
   /** The paths and globs that this node offers to send, but the peer accepts only in part or not at all. */
   readonly unsent: readonly string[]
-  /** The keys that this node pulls, but of which the peer sends nothing. */
-  readonly unpulled: readonly string[]
+  /** The keys that this node offers to take, but of which the peer sends nothing. */
+  readonly untaken: readonly string[]
   readonly #peerWinsKeys: readonly string[]
   readonly #ownWinsKeys: readonly string[]
 
@@ -106,7 +106,7 @@ export class Sharing {
     this.sent = this.keys.filter((key) => isIn(sent, key))
     this.taken = this.keys.filter((key) => isIn(taken, key))
     this.unsent = offered.filter((key) => !isIn(sent, key))
-    this.unpulled = own.follows.filter((key) => !taken.some((each) => intersect(each, key)))
+    this.untaken = own.takes.filter((key) => !taken.some((each) => intersect(each, key)))
     this.#peerWinsKeys = own.follows
     this.#ownWinsKeys = theirs.follows
   }

@@ -3,13 +3,14 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openPostgresEngine } from '../../../src/features/postgres/store/engine.ts'
 import { resolveSettings } from '../../../src/features/postgres/store/options.ts'
-import { openStore, type Server } from '../../../src/index.ts'
+import { type NodeStatus, openStore, type Server } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { rangeDeleteOp } from '../../../src/store/range-delete.ts'
 import { connect } from '../../../src/store/sqlite/driver.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { expectFoldsKept } from '../../members/fleet.ts'
+import { runningNode } from '../../server/running.ts'
 import { Line } from './line.ts'
 import { answerOf, dataOf, type Options, ready, serverOn, started } from './nodes.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from './scene.ts'
@@ -48,6 +49,18 @@ describe('servers of one store', () => {
   test('share idempotency keys and folded rows', async () => {
     const { a, b } = await pair()
     await expectFoldsKept(a, () => b)
+  })
+
+  test('leave the verdict on a fleet to the one that runs the links', async () => {
+    const { a, b } = await pair()
+    const kindsAt = async ({ url }: Server) => {
+      const { fleet } = (await (await fetch(`${url}/_skerry/status`)).json()) as NodeStatus
+      return fleet[0]!.findings!.map(({ kind }) => kind)
+    }
+    await expect.poll(() => kindsAt(b)).toEqual([])
+    await runningNode({ leader: a.url })
+    await expect.poll(() => kindsAt(b)).toEqual(['standby'])
+    expect(await kindsAt(a)).toEqual([])
   })
 
   test('are one node, and each way to read shows what another has just acknowledged', async () => {

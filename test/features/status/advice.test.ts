@@ -68,6 +68,23 @@ test.each<[more: object, sync: object, items: object[]]>([
     [{ says: containing('since 300000 ms ago') }],
   ],
   [among(linked('a', { clockOffsetMs: 60_000 })), {}, [{ kind: 'clock' }]],
+  [
+    {
+      fleet: [
+        report('n', [], {
+          disk: {
+            state: 'full',
+            filledBy: [
+              ['files', 3e10],
+              ['events', 2e6],
+            ],
+          },
+        }),
+      ],
+    },
+    {},
+    [{ advice: containing('It is filled by files (30.0 GB) and events (2 MB). Free') }],
+  ],
   [redis('full'), {}, [{ advice: containing('maxmemory') }]],
   [redis('failed'), {}, [{ advice: containing('log') }]],
   [

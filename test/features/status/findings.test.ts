@@ -67,6 +67,18 @@ test(
   },
 )
 
+test.for([
+  [{ keys: ['sales/*'] }, 'shop gets nothing of sales/* from office.'],
+  [{ pushKey: 'sales/*' }, WELL],
+] as const)(
+  'a token without the right read is a finding unless the key is pushed: %j',
+  PATIENT,
+  async ([options, text]) => {
+    const { office } = await withRights(['write', 'delete'], options)
+    await says(office, text)
+  },
+)
+
 test(
   'a shop with a limited token learns only the kinds of the findings of its office',
   PATIENT,

@@ -335,8 +335,8 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   ],
   [
     'a pulled key that the leader does not share',
-    withSync({ links: [{ ...head, unpulled: ['a/*'] }] }),
-    ['now not-shared: office pulls a/*, but gets none of it from head. [What to check]'],
+    withSync({ links: [{ ...head, untaken: ['a/*'] }] }),
+    ['now not-shared: office gets nothing of a/* from head. [What to check]'],
   ],
   [
     'pulled entries that the leader lacks',

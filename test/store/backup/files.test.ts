@@ -5,6 +5,7 @@ import { checkData, restingBackup, writeBackup } from '../../../src/index.ts'
 import { fillingOf } from '../../../src/server/health/filling.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
+import { smallDisk } from '../../faults/small-disk.ts'
 import { onDisk, stored } from '../../features/files/scene.ts'
 
 test('check and both kinds of backup name a missing and a damaged file, and no whole one', async () => {
@@ -32,6 +33,13 @@ test('check and both kinds of backup name a missing and a damaged file, and no w
       expect.stringContaining(`${file}, a file of ${path}, is ${fault}`) as string,
   )
   expect(await checkData(data)).toEqual([{ part: 'files', files, paths: [], others: 0 }])
+})
+
+test('a backup names a disk that has no room for it', async (context) => {
+  const disk = smallDisk(1) ?? context.skip('no file system may be mounted here')
+  const node = await onDisk()
+  await stored(node, 'checks/1', 3_000_000)
+  await expect(node.backupTo(join(disk, 'monday'))).rejects.toThrow('its disk is full')
 })
 
 test('what fills a disk is named by its part, the largest first', async () => {
