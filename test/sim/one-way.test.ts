@@ -26,7 +26,7 @@ const broken: Readonly<Record<string, Partial<ClusterPlan>>> = {
     sync: (options) => ({
       ...options,
       store: override(options.store, {
-        write: (writes) => options.store.write(writes.filter(({ inferred }) => !inferred)),
+        write: (store, writes) => store.write(writes.filter(({ inferred }) => !inferred)),
       }),
     }),
   },

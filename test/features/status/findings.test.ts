@@ -69,7 +69,7 @@ test(
 
 test.for([
   [{ keys: ['sales/*'] }, 'shop gets nothing of sales/* from office.'],
-  [{ pushKey: 'sales/*' }, WELL],
+  [{ pushKey: ['sales/*'] }, WELL],
 ] as const)(
   'a token without the right read is a finding unless the key is pushed: %j',
   PATIENT,
