@@ -80,7 +80,8 @@ export function readClock(bytes: Uint8Array | undefined): Clock {
   if (bytes === undefined) return { seq: 0, mark: 0n, purgedSeq: 0 }
   // An earlier release, also one that shares this store, does not record its purges. So any tombstone may be gone.
   const [seq, mark, purged = seq] = readTuple(unpack(bytes), 'clock')
-  const purgedSeq = readCount(purged, 'purged sequence')
+  // Commit 7deacef has a truth value in that place.
+  const purgedSeq = readCount(typeof purged === 'boolean' ? seq : purged, 'purged sequence')
   return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark'), purgedSeq }
 }
 
