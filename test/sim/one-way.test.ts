@@ -4,6 +4,7 @@ import type { ClusterPlan } from '../../src/sim/cluster.ts'
 import { oneWayScenario } from '../../src/sim/one-way.ts'
 import { override } from '../../src/sim/override.ts'
 import type { CollectionRule } from '../../src/store/replication.ts'
+import type { Write } from '../../src/store/store.ts'
 import { expectFoundOut, failures, RUNS } from './seeds.ts'
 
 test(
@@ -26,7 +27,8 @@ const broken: Readonly<Record<string, Partial<ClusterPlan>>> = {
     sync: (options) => ({
       ...options,
       store: override(options.store, {
-        write: (store, writes) => store.write(writes.filter(({ inferred }) => !inferred)),
+        write: (store, writes: readonly Write[]) =>
+          store.write(writes.filter(({ inferred }) => !inferred)),
       }),
     }),
   },
