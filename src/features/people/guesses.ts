@@ -1,6 +1,6 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { SECRET_NOTES } from '../../store/layout.ts'
-import type { Note, Store } from '../../store/store.ts'
+import type { Store } from '../../store/store.ts'
 import { notedBelow, noteOf } from './notes.ts'
 
 const NOTES = `${SECRET_NOTES}people/failures/`
@@ -20,9 +20,6 @@ const ADDRESS_INTERVAL_MS = 2000
 /** The most addresses, and the most unknown names, that are remembered. */
 const MAX_REMEMBERED = 10_000
 
-const DIGEST_DIGITS = 10
-const PERSON = 'person/'
-
 /** One try to sign in. */
 export interface Guess {
   readonly address: string
@@ -34,7 +31,7 @@ export interface Guess {
 interface Failures {
   readonly count: number
   readonly lastMs: number
-  /** Tells which password was guessed at, so that a new one starts afresh. */
+  /** The digest of the hash that was guessed at, so that a new password starts afresh. */
   readonly of: string
 }
 
@@ -42,9 +39,10 @@ interface Failures {
 export class Guesses {
   readonly #store: Store
   readonly #env: Env
-  readonly #failures = new Map<string, Failures>()
-  /** The keys of unknown names, oldest first. Only these are evicted, or a flood would reset the count of a person. */
-  readonly #unknown = new Set<string>()
+  /** The failures of people, by name. They are never evicted, or a flood of other names would reset a count. */
+  #people = new Map<string, Failures>()
+  /** The failures of unknown names, by digest. They are not saved: a name may be a password in the wrong field. */
+  readonly #unknown = new Map<string, Failures>()
   /** For each address, the monotonic time at which its failures are forgiven. */
   readonly #forgivenMs = new Map<string, number>()
 
@@ -54,18 +52,15 @@ export class Guesses {
   }
 
   async load(): Promise<void> {
-    for (const [key, failures] of await notedBelow<Failures>(this.#store, NOTES)) {
-      this.#failures.set(key, failures)
-      if (!key.startsWith(PERSON)) this.#unknown.add(key)
-    }
+    this.#people = await notedBelow<Failures>(this.#store, NOTES)
   }
 
   /** The names that are locked. @param passwordOf returns the present hash of a person's password */
   locked(passwordOf: (name: string) => string | undefined): string[] {
-    return [...this.#failures]
-      .filter(([key, { count }]) => count >= MAX_FAILURES && key.startsWith(PERSON))
-      .map(([key]) => key.slice(PERSON.length))
-      .filter((name) => this.#failuresOf({ name, password: passwordOf(name) ?? '' }))
+    return [...this.#people]
+      .filter(([, { count }]) => count >= MAX_FAILURES)
+      .filter(([name, { of }]) => of === this.#env.hash(passwordOf(name) ?? ''))
+      .map(([name]) => name)
   }
 
   /** The time until this try is allowed: 0 if it is, and Infinity for a locked name. */
@@ -82,53 +77,37 @@ export class Guesses {
   }
 
   /** Counts a wrong password at once. Resolves when that is saved. */
-  failed(guess: Guess): Promise<void> {
-    this.#charge(guess.address)
-    const key = this.#keyOf(guess)
-    const count = (this.#failuresOf(guess)?.count ?? 0) + 1
-    const failures = { count, lastMs: this.#nowMs(), of: this.#digest(guess.password ?? '') }
-    this.#failures.set(key, failures)
-    if (guess.password === undefined) this.#unknown.add(key)
-    return this.#store.saveNotes([noteOf(NOTES + key, failures), ...this.#evict()], 'any server')
-  }
-
-  async succeeded(guess: Guess): Promise<void> {
-    const key = this.#keyOf(guess)
-    if (this.#failures.delete(key))
-      await this.#store.saveNotes([{ name: NOTES + key }], 'any server')
-  }
-
-  #charge(address: string): void {
+  async failed(guess: Guess): Promise<void> {
+    const { address, name, password } = guess
     const fromMs = Math.max(this.#forgivenMs.get(address) ?? 0, this.#env.monotonicMs())
-    this.#forgivenMs.delete(address)
-    this.#forgivenMs.set(address, fromMs + ADDRESS_INTERVAL_MS)
-    const [oldest] = this.#forgivenMs.keys()
-    if (this.#forgivenMs.size > MAX_REMEMBERED) this.#forgivenMs.delete(oldest!)
+    remember(this.#forgivenMs, address, fromMs + ADDRESS_INTERVAL_MS)
+    const count = (this.#failuresOf(guess)?.count ?? 0) + 1
+    const failures = { count, lastMs: this.#nowMs(), of: this.#env.hash(password ?? '') }
+    if (password === undefined) return remember(this.#unknown, this.#env.hash(name), failures)
+    this.#people.set(name, failures)
+    await this.#store.saveNotes([noteOf(NOTES + name, failures)], 'any server')
   }
 
-  #evict(): Note[] {
-    if (this.#unknown.size <= MAX_REMEMBERED) return []
-    const [oldest = ''] = this.#unknown
-    this.#unknown.delete(oldest)
-    this.#failures.delete(oldest)
-    return [{ name: NOTES + oldest }]
+  async succeeded({ name }: Guess): Promise<void> {
+    if (this.#people.delete(name))
+      await this.#store.saveNotes([{ name: NOTES + name }], 'any server')
   }
 
-  #failuresOf(guess: Omit<Guess, 'address'>): Failures | undefined {
-    const failures = this.#failures.get(this.#keyOf(guess))
-    return failures?.of === this.#digest(guess.password ?? '') ? failures : undefined
-  }
-
-  /** An unknown name is not kept as it is: it may be a password that was typed into the wrong field. */
-  #keyOf({ name, password }: Omit<Guess, 'address'>): string {
-    return password === undefined ? `unknown/${this.#digest(name)}` : PERSON + name
-  }
-
-  #digest(text: string): string {
-    return this.#env.hash(text).slice(0, DIGEST_DIGITS)
+  #failuresOf({ name, password }: Guess): Failures | undefined {
+    if (password === undefined) return this.#unknown.get(this.#env.hash(name))
+    const failures = this.#people.get(name)
+    return failures?.of === this.#env.hash(password) ? failures : undefined
   }
 
   #nowMs(): number {
     return Number(this.#env.now() / NS_PER_MS)
   }
+}
+
+/** Sets a value, and evicts the one that was set longest ago if the map is full. */
+function remember<T>(map: Map<string, T>, key: string, value: T): void {
+  map.delete(key)
+  map.set(key, value)
+  const [oldest] = map.keys()
+  if (map.size > MAX_REMEMBERED) map.delete(oldest!)
 }

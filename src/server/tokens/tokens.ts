@@ -4,18 +4,16 @@ import { Holder, type Right } from './rights.ts'
 import type { TokenFile, TokenRecord } from './schema.ts'
 import { digestOf, expiryMs, foldedName, parseTokenFile, rightsOf } from './token-file.ts'
 
-/** What one record of a token file allows. The object lasts through reloads, for as long as the record is unchanged. */
-interface Grant {
+/** What a token allows. The object lasts through reloads, for as long as its record is unchanged. */
+interface TokenGrant {
+  readonly principal: Principal
   /** All that the record says, as one text. */
   readonly definition: string
   isWithdrawn: boolean
 }
 
-interface TokenGrant extends Grant {
-  readonly principal: Principal
-}
-
-export interface Person extends Grant {
+/** A person who can sign in. The object lasts through reloads, for as long as password and rights are unchanged. */
+export interface Person {
   readonly name: string
   /** The hash of the password. */
   readonly password: string
@@ -34,7 +32,7 @@ export class Tokens {
 
   /**
    * @param source the text of a token file, or a checked one
-   * @param before the tokens that these replace. What has changed or gone is marked as withdrawn.
+   * @param before the tokens that these replace. Those that have changed or gone are marked as withdrawn.
    * @param place where the node is, for a leader's list. Without it, the records without `at` count.
    * @throws Error that describes the fault without quoting a token
    */
@@ -58,14 +56,12 @@ export class Tokens {
     }
     for (const record of file.people?.filter(counts) ?? []) {
       const { name, password } = record
-      const rights = rightsOf(record, file)
-      const definition = JSON.stringify([name, password, rights])
+      const person = { name, password, rights: rightsOf(record, file) }
       const known = people?.get(foldedName(name))
-      const person = { name, password, rights, definition, isWithdrawn: false }
-      this.#people.set(foldedName(name), known?.definition === definition ? known : person)
+      const isSame = known !== undefined && JSON.stringify(known) === JSON.stringify(person)
+      this.#people.set(foldedName(name), isSame ? known : person)
     }
-    withdrawChanged(tokens, this.#tokens)
-    withdrawChanged(people, this.#people)
+    for (const [key, grant] of tokens ?? []) grant.isWithdrawn = this.#tokens.get(key) !== grant
   }
 
   /** The principal of callers without a token, if the file grants them rights. */
@@ -104,11 +100,4 @@ function tokenGrant(
   const principal = new Holder(name, rights, { isWithdrawn: () => grant.isWithdrawn, ...options })
   const grant: TokenGrant = { definition, principal, isWithdrawn: false }
   return grant
-}
-
-function withdrawChanged(
-  before: ReadonlyMap<string, Grant> | undefined,
-  now: ReadonlyMap<string, Grant>,
-): void {
-  for (const [key, grant] of before ?? []) if (now.get(key) !== grant) grant.isWithdrawn = true
 }

@@ -177,6 +177,13 @@ describe('guessing', () => {
     expect(guesses.waitMs(guess)).toBe(0)
   })
 
+  test('at unknown names leaves nothing on the disk', async () => {
+    const env = new ManualEnv()
+    const store = await LocalStore.open(new MemoryEngine(env), env)
+    await new Guesses(store, env).failed({ ...guess, password: undefined })
+    expect(await store.notes('')).toEqual([])
+  })
+
   test('begins afresh after the right password', async () => {
     const { guesses } = await slowed()
     for (let n = 0; n < 5; n++) await guesses.failed(guess)

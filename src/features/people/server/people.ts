@@ -29,9 +29,9 @@ export class People {
   }
 
   get count(): number {
-    const own = this.#authentication.file?.people
-    const received = [...(this.#received?.people.keys() ?? [])].filter((name) => !own?.has(name))
-    return (own?.size ?? 0) + received.length
+    const [own, received] = [this.#authentication.file?.people, this.#received?.people]
+    const twice = received ? [...(own?.keys() ?? [])].filter((name) => received.has(name)) : []
+    return (own?.size ?? 0) + (received?.size ?? 0) - twice.length
   }
 
   /** True if the node takes people from its leader, and has no list yet. */
