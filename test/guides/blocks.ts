@@ -87,10 +87,12 @@ export function kindOf(block: Block): Kind | undefined {
   return ['yaml', 'caddyfile'].includes(language) ? 'configuration' : undefined
 }
 
-/** The README's test runs each of its files. In other guides, a command must name the file. */
+/** The README's test runs each of its files. In other guides, a command must name the file, or another import it. */
 function isUsed(page: string, file: string): boolean {
-  const commands = blocks.filter((block) => block.page === page && block.language === 'bash')
-  return page === 'README.md' || commands.some(({ code }) => code.includes(file))
+  const own = blocks.filter((block) => block.page === page)
+  const uses = ({ language, code }: Block) =>
+    code.includes(language === 'bash' ? file : `from './${file}'`)
+  return page === 'README.md' || own.some(uses)
 }
 
 export const blocksOf = (kind: Kind | undefined): Block[] =>
