@@ -49,6 +49,8 @@ export interface Write {
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /** Makes an addition count once, however often its writer repeats it under this key. */
   readonly idempotencyKey?: string | undefined
+  /** True if the key holds for all writers. Default: each has keys of its own. */
+  readonly isKeyShared?: boolean | undefined
   /** True if a write filter may change the amounts, so that the first use of the key may show others. */
   readonly isFiltered?: boolean | undefined
   /**

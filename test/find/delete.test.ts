@@ -59,6 +59,9 @@ test('a delete by glob refuses a parameter that it does not know, but no cache b
   for (const query of ['done=true', 'done', 'id=eq.1', 'timestamp=lt.5', 'where=stock<5&group=tea'])
     for (const route of ['', '_skerry/history/'])
       expect((await remove(`${route}${GLOB}?${query}`)).status, query).toBe(400)
+  expect(await new Caller(node, 'ada').tell('delete', GLOB, 'null,"done":true')).toContain(
+    'CONDITION_INVALID',
+  )
   expect(await left(node)).toBe(ALL)
   expect((await remove('articles/pot?done=true')).status).toBe(204)
   expect((await remove(`${GLOB}?_=a1&t=17&0.5`)).headers.get('skerry-deleted')).toBe('3')

@@ -3,7 +3,7 @@ import { type Entry, entryJson } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { assertJson, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
-import { lastSegment, pathJson } from '../../core/path.ts'
+import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { exactJson, patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
@@ -15,7 +15,7 @@ import {
   resultsJson,
 } from '../../state/writes/client-write.ts'
 import { requestOf } from '../../state/writes/delivery.ts'
-import { assertHonoured } from '../../state/writes/narrowing.ts'
+import { assertAllKnown, assertHonoured } from '../../state/writes/narrowing.ts'
 import type { State } from '../../state/state.ts'
 import { reached } from '../../state/writes/writer.ts'
 import type { WriteResult } from '../../state/writes/writing.ts'
@@ -56,6 +56,8 @@ export interface LiveRequest {
   /** The names of all members of the message, unless it is a simple one. */
   readonly names?: readonly string[]
 }
+
+const MEMBERS = ['id', 'op', 'path', 'data', 'version', 'client', 'commit', 'timeoutMs']
 
 /** A parser fast path. Matches the start of a simple request: no commit level, and no escapes in the path. */
 const PLAIN =
@@ -174,6 +176,11 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       return json
     }
     case 'delete': {
+      if (isGlob(path))
+        assertAllKnown(
+          (request.names ?? []).map((name) => [name, '0']),
+          MEMBERS,
+        )
       const asked = { op, path, by: writerIn(performer) }
       const done = await state.perform(asked, commitOf(request, performer))
       return `${((await reached(done)) as { deleted: number }).deleted}`

@@ -70,9 +70,15 @@ export async function undoing(
   const writes: WriteRequest[] = []
   if (operations.length > 0)
     writes.push({ ...patch, form: 'json-patch', data: `[${operations.join()}]` })
-  // Nothing in the entry shows that the amounts were added already, so the key keeps a second undo from adding them again.
+  // Nothing in the entry shows that the amounts were added already, so the key keeps anybody's second undo from adding them again.
   if (amounts !== '{}')
-    writes.push({ ...patch, form: 'add', data: amounts, idempotencyKey: `undo\n${version}` })
+    writes.push({
+      ...patch,
+      form: 'add',
+      data: amounts,
+      idempotencyKey: `undo\n${version}`,
+      isKeyShared: true,
+    })
   // A change that is undone already gets an empty patch, so that it is answered as any write.
   return writes.length > 0 ? writes : [{ ...patch, form: 'json-patch', data: '[]' }]
 }

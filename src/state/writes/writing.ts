@@ -84,6 +84,8 @@ export type WriteRequest = Authored &
         readonly idempotencyKey?: string | undefined
         /** Refuses a repeat under that key, and with it the rest of its batch. */
         readonly refusesRetry?: boolean
+        /** Makes the key hold for all writers. */
+        readonly isKeyShared?: boolean
       } & Condition)
     | ({ readonly op: 'delete'; readonly path: string } & Condition & Matching)
   )
@@ -140,7 +142,7 @@ export class Planner {
     assertHonoured(namesIn(request), HONOURED[request.op])
     this.#assertWrites(request)
     scanData(request.data)
-    const { path, decide, edit, idempotencyKey, refusesRetry, isFiltered } =
+    const { path, decide, edit, idempotencyKey, isKeyShared, refusesRetry, isFiltered } =
       request.op === 'patch'
         ? this.#patch(request, batch)
         : request.op === 'set'
@@ -148,7 +150,17 @@ export class Planner {
           : this.#push(request)
     return {
       writes: [
-        { path, decide, edit, idempotencyKey, refusesRetry, isFiltered, by: request.by, caller },
+        {
+          path,
+          decide,
+          edit,
+          idempotencyKey,
+          isKeyShared,
+          refusesRetry,
+          isFiltered,
+          by: request.by,
+          caller,
+        },
       ],
       result: writtenEntry,
     }
@@ -230,6 +242,7 @@ export class Planner {
       decide,
       idempotencyKey,
       isFiltered,
+      isKeyShared: request.isKeyShared,
       refusesRetry: request.refusesRetry,
     }
   }

@@ -33,8 +33,12 @@ export function editedEntry(
 }
 
 /** Returns the id that an idempotency key gives to a row; 0 for a write without one. */
-export function keyId({ idempotencyKey: key, by, path }: Write, context: GroupContext): bigint {
-  return key === undefined ? 0n : idOf(JSON.stringify([authorName(by), path, key]), context)
+export function keyId(
+  { idempotencyKey: key, isKeyShared, by, path }: Write,
+  context: GroupContext,
+): bigint {
+  const owner = isKeyShared ? true : authorName(by)
+  return key === undefined ? 0n : idOf(JSON.stringify([owner, path, key]), context)
 }
 
 /** Returns the time before which rows may fold, and keys be forgotten. */

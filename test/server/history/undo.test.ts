@@ -45,6 +45,16 @@ test.each([
   },
 )
 
+test('a stocktake that two people undo is taken back once', async () => {
+  const { state, data } = await shop()
+  const { version } = await state.patch(PATH, { left: 10 })
+  for (const name of ['ada', 'bob']) {
+    const by = { name, authenticated: true, may: () => true }
+    await state.text.revert({ how: 'undo', path: PATH, version, by })
+  }
+  expect(await data()).toEqual({ ...FIRST, left: 99 })
+})
+
 test('an undo brings back a deleted entry, and a value that is no object', async () => {
   const { state, data } = await shop()
   await state.delete(PATH)
