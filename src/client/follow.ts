@@ -19,8 +19,8 @@ import type { SyncStatus } from './status.ts'
 /** The time for an answer beyond the wait that was asked for. It grows for a slow line, with each failure. */
 const ANSWER_MS = 60_000
 
-/** How often a refused token is tried again. The connection gets a new one when the old one expires. */
-const TOKEN_RETRIES = 4
+/** How often one page is asked for with a new token. A short-lived one may expire during each wait. */
+const TOKEN_RENEWALS = 3
 
 export interface FeedSource {
   readonly status: SyncStatus
@@ -33,14 +33,18 @@ export interface FeedSource {
 export function follow(source: FeedSource, pattern: string, options: FollowOptions) {
   const { signal } = options
   async function ask(request: FeedRequest): Promise<FeedAnswer<FeedChange> | undefined> {
-    for (let failures = 0, refusals = 0; !source.isClosed() && !signal?.aborted;) {
+    for (let failures = 0, renewals = 0; !source.isClosed() && !signal?.aborted;) {
       const endpoint = source.route()
+      const token = endpoint?.token
       const timeoutMs = (request.waitMs ?? 0) + ANSWER_MS * (1 + failures)
       const answer =
         endpoint && (await exchange(endpoint, feedTarget(pattern, request), timeoutMs, signal))
       if (answer?.status === 200) return parsePage(answer.text)
-      const mayRenew = answer?.status === 401 && endpoint?.token && refusals++ < TOKEN_RETRIES
-      if (answer && !mayRenew && !isPassingStatus(answer.status)) throw errorOf(answer)
+      if (answer?.status === 401 && token !== undefined && renewals++ < TOKEN_RENEWALS) {
+        await endpoint!.renewToken()
+        if (endpoint!.token !== token) continue
+      }
+      if (answer && !isPassingStatus(answer.status)) throw errorOf(answer)
       if (source.isClosed() || signal?.aborted) break
       await pause(source.status, retryDelayMs(failures++), signal)
     }

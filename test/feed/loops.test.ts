@@ -1,14 +1,16 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { NS_PER_MS } from '../../src/core/env.ts'
 import type { FeedChange, FollowOptions, Server } from '../../src/index.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
-import { connected } from '../client/connected.ts'
+import { connected, untilOnline } from '../client/connected.ts'
 import { releasedBuild } from '../released/builds.ts'
 import { tokenFileOf } from '../rules/caller.ts'
 import { runningNode } from '../server/running.ts'
-import { ask, brief, type Change, waits } from './scene.ts'
+import { ask, brief, type Change, HOUR_MS, waits } from './scene.ts'
 
 interface Source {
   follow(pattern: string, options?: FollowOptions): AsyncGenerator<FeedChange, void>
@@ -107,6 +109,29 @@ test('client.follow sends its token, and throws if the token is unknown or lacks
   expect(await read('ada', 'a/*')).toEqual([])
   await expect(read('ada', 'b/*')).rejects.toMatchObject({ status: 403 })
   await expect(read('eve', 'a/*')).rejects.toMatchObject({ status: 401 })
+})
+
+test('client.follow asks for a new token when its own has expired', async () => {
+  const tokenFile = `${scratchDir()}/tokens.json`
+  let aheadNs = 0n
+  const rights = [{ verbs: ['read'] }]
+  const expires = new Date(Date.now() + HOUR_MS).toISOString()
+  const tokens = [
+    { name: 'old', token: 'old-0123456789abcdef', rights, expires },
+    { name: 'new', token: 'new-0123456789abcdef', rights },
+  ]
+  await writeFile(tokenFile, JSON.stringify({ tokens }))
+  const node = await runningNode(
+    { tokenFile },
+    { ...machineEnv, now: () => machineEnv.now() + aheadNs },
+  )
+  let { token } = tokens[0]!
+  const client = connected(node.url, { token: () => token })
+  await untilOnline(client)
+  token = tokens[1]!.token
+  // Move the wall clock alone, so that no timer ends the socket.
+  aheadNs = BigInt(2 * HOUR_MS) * NS_PER_MS
+  expect(await all(client.follow('a/*', { once: true }))).toEqual([])
 })
 
 test('client.follow and skerry follow say that an older node has no feed', async () => {

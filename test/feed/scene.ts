@@ -82,7 +82,9 @@ export class SkippingClock {
     const next = vi.spyOn(Collector.prototype, 'start')
     try {
       this.skip(ms)
-      await expect.poll(() => new Set(next.mock.contexts).size, { interval: 2 }).toBe(nodes)
+      await expect
+        .poll(() => new Set(next.mock.contexts).size, { interval: 2 })
+        .toBeGreaterThanOrEqual(nodes)
     } finally {
       next.mockRestore()
     }

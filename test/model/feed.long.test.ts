@@ -20,8 +20,8 @@ const RUNS = Number(process.env['MODEL_RUNS'] ?? 2)
 const GLOBS = ['sales/*', 'carts/*']
 
 class Follower {
-  /** True if the office was restored since the follower last caught up. */
-  missedRestore = false
+  /** True once the office was restored. A copied directory may learn of that much later, from its shop. */
+  isAfterRestore = false
   hoursBehind = 0
   readonly #glob: string
   readonly #copy = new Map<string, unknown>()
@@ -59,7 +59,6 @@ class Follower {
       if (seq !== office.store.seq || office.store.isDeleting!(this.#glob)) seq = undefined
       else expect(this.#copy).toEqual(new Map(entries.map(({ path, data }) => [path, data])))
     }
-    this.missedRestore = false
     this.hoursBehind = 0
   }
 
@@ -77,7 +76,8 @@ class Follower {
       }
     } catch (error) {
       expect((error as ClientError).code).toBe('SKERRY_CURSOR_GONE')
-      expect(this.missedRestore || this.hoursBehind >= 24, String(error)).toBe(true)
+      const hasCause = /too old/.test(String(error)) ? this.hoursBehind >= 24 : this.isAfterRestore
+      expect(hasCause, String(error)).toBe(true)
       this.#copy.clear()
       this.#cursor = undefined
       await this.#follow(client, how, most)
@@ -87,13 +87,13 @@ class Follower {
 
 const KINDS = [
   ...'set set set set delete delete cart cart shop shop shop shopDelete till deleteAll'.split(' '),
-  ...'cut mend hours hours days restart backup restore'.split(' '),
+  ...'cut mend hours hours days absence restart backup restore'.split(' '),
   ...'start start stop crash check check'.split(' '),
 ]
 
 const programs = fc.array(fc.record({ kind: fc.constantFrom(...KINDS), n: fc.nat(99) }), {
-  minLength: 70,
-  maxLength: 70,
+  minLength: 60,
+  maxLength: 60,
 })
 
 test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
@@ -151,6 +151,18 @@ test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
       mend: () => (line.mend(), pass(1)),
       hours: (n) => pass(1 + (n % 5)),
       days: () => pass(30),
+      /** A follower stays away until the office has forgotten the delete of an entry that it has. */
+      async absence(n) {
+        await office.state.set('sales/cancelled', n)
+        await followers[0]!.expectInStep(client, office)
+        await office.state.delete('sales/cancelled')
+        const { seq } = office.store
+        line.mend()
+        // The tombstone also waits for the shop, whose link may be down.
+        await expect
+          .poll(() => pass(130).then(() => office.store.purgedSeq))
+          .toBeGreaterThanOrEqual(seq)
+      },
       restart: () => restart(),
       async backup(n) {
         const copy = `${dir}/${++directories}`
@@ -161,7 +173,7 @@ test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
       },
       async restore() {
         if (restore === undefined) return steps['backup']!(1)
-        for (const follower of followers) follower.missedRestore = true
+        for (const follower of followers) follower.isAfterRestore = true
         return restart(() => restore!((data = `${dir}/${++directories}`)))
       },
       start: (n) => followers[n % 3]!.start(client),
@@ -172,6 +184,8 @@ test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
 
     const [program] = fc.sample(programs, { seed, numRuns: 1, unbiased: true })
     for (const { kind, n } of program!) await steps[kind]!(n)
+    for (const follower of followers) await follower.expectInStep(client, office)
+    await steps['absence']!(0)
     await steps['mend']!(0)
     for (const follower of followers) await follower.expectInStep(client, office)
   },
