@@ -4,7 +4,7 @@ import { cpus, totalmem } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { isReached, judged, type Row } from './row.ts'
 
-const HEAD = ['question', 'entries', 'ours', 'beside', 'ratio', 'goal', 'reached']
+const HEAD = ['question', 'entries', 'ours', 'beside', 'ratio']
 
 /** The rows as a table of Markdown, for people and for the manual. */
 export function tableOf(rows: readonly Row[]): string {
@@ -16,7 +16,7 @@ export function tableOf(rows: readonly Row[]): string {
 }
 
 function cellsOf(row: Row): string[] {
-  const { question, entries, ours, unit, peers = [], bare, goal } = row
+  const { question, entries, ours, unit, peers = [], bare } = row
   const others = bare === undefined ? peers : [...peers, bare]
   const beside = others.map(({ name, value }) => `${name}: ${figure(value)}`).join('; ')
   const ratios = others.map(({ value }) => (ours / value).toFixed(2)).join('; ')
@@ -25,8 +25,6 @@ function cellsOf(row: Row): string[] {
     entries?.toLocaleString('en') ?? '',
     `${figure(ours)} ${unit}`,
     ...[beside, ratios],
-    goal === undefined ? '' : `${goal.bound} ${goal.value}`,
-    goal === undefined ? '' : isReached(row) ? 'yes' : 'no',
   ]
 }
 
