@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { skerryError } from '../../core/errors.ts'
 import type { Audit } from '../../core/fleet/findings.ts'
 import { listed } from '../../core/fleet/words.ts'
 import { addRemoteFlags, millisecondsOf, Remote, type RemoteFlags, withQuery } from '../remote.ts'
@@ -28,7 +29,13 @@ export function addRetire(program: Command): void {
 }
 
 async function retire(node: string, flags: RetireFlags): Promise<void> {
-  const remote = new Remote(flags)
+  const remote = new Remote(flags, {
+    missing: (url) =>
+      skerryError(
+        'REQUEST_INVALID',
+        `the node at ${url} is of a version before 0.3.0; upgrade it first`,
+      ),
+  })
   const endMs = performance.now() + (flags.maxWaitMs ?? Infinity)
   let linkedMs = performance.now()
   for (let told = ''; ; await sleep(POLL_MS)) {

@@ -277,7 +277,8 @@ function tallyOf(nodes: readonly FleetNode[]): string {
   const step = groups.step.length
   if (step === nodes.length) return `All ${countOf(step)} nodes are linked and in step.`
   const rest = [
-    [groups.behind, 'catching up'],
+    [groups.behind.filter(({ findings }) => findings), 'catching up'],
+    [groups.behind.filter(({ findings }) => !findings), 'not known'],
     [groups.away, 'away'],
     [groups.far, 'out of sight'],
   ] as const

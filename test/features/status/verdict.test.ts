@@ -435,7 +435,7 @@ test.each([
   const fleet = [report('office', [peer('ayr', { sinceMs: NOW - ms })], { findings: [] })]
   const verdict = verdictOf(status(fleet) as never, NOW, String)
   expect(verdict).toMatchObject({ headline, isWell: false })
-  expect(verdict.tally).toBe('1 of 2 nodes is in step, 1 catching up.')
+  expect(verdict.tally).toBe('1 of 2 nodes is in step, 1 not known.')
 })
 
 test('a node is not in step while it has something alone, or has not confirmed', () => {
