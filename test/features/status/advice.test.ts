@@ -32,6 +32,7 @@ const index = { pattern: 'a/*', duplicateCount: 0, duplicates: [] }
 const pivotLeader = (count: number) => ({
   leader: 'l',
   failures: 0,
+  unshared: [],
   keys: [{ undeliverable: { count } }],
 })
 const redis = (state: string) => ({

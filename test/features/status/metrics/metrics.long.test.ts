@@ -99,7 +99,9 @@ test('each labelled gauge is the same in two scrapes, and a series ends with its
   }
   const real = node.status.bind(node)
   const clones = [{ peer: 'b', holders: [{ address: '127.0.0.1:1', linked: true }] }]
-  const cloned = () => ({ ...real(), sync: { ...real().sync, clones } })
+  const findings = [{ kind: 'cloned', urgency: 'now', node: 'b', says: '', advice: '' } as const]
+  const fleet = () => real().fleet.map((report) => ({ ...report, findings }))
+  const cloned = () => ({ ...real(), fleet: fleet(), sync: { ...real().sync, clones } })
   const status = vi.spyOn(node, 'status').mockImplementation(cloned)
   const unused = async () => (await scrape()).filter(({ values }) => values.length === 0)
   await expect.poll(unused).toEqual([])
