@@ -85,7 +85,7 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
   const onDisk = { reserve: true, converting }
   const engine = data === undefined ? new MemoryEngine(env) : await openEngine(data, onDisk)
   try {
-    if (data !== undefined) for (const one of plugins) one.checkData?.(engine, data, options)
+    if (data !== undefined) for (const one of plugins) await one.checkData?.(engine, data, options)
     const opened = await LocalStore.open(engine, env, node)
     logNewFormat(options.logger, opened.earlierFormat)
     return opened

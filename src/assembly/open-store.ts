@@ -24,7 +24,7 @@ export async function openStore(directory?: string): Promise<Store> {
       ? new MemoryEngine(machineEnv)
       : await openEngine(directory, { reserve: true })
   try {
-    if (directory !== undefined) for (const one of plugins) one.checkData?.(engine, directory)
+    if (directory !== undefined) for (const one of plugins) await one.checkData?.(engine, directory)
     return await LocalStore.open(engine, machineEnv)
   } catch (error) {
     await engine.close()

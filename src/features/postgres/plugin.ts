@@ -3,7 +3,6 @@ import type { Plugin } from '../../server/feature.ts'
 import { postgresStore } from './server/create.ts'
 import { postgresFeature } from './server/feature.ts'
 import { postgresOptions } from './server/table.ts'
-import { assertNoCopy } from './store/label.ts'
 
 export const postgres: Plugin = {
   options: postgresOptions,
@@ -17,8 +16,10 @@ export const postgres: Plugin = {
     const why = `${memory ? "'memory'" : 'another store'} is set too; leave one of them out`
     throw skerryError('OPTION_INVALID', 'postgres', 'given', why)
   },
-  checkData: (engine, directory, options) =>
-    assertNoCopy(engine, directory, options?.leavePostgres),
+  async checkData(engine, directory, options) {
+    const { assertNoCopy } = await import('./store/label.ts')
+    assertNoCopy(engine, directory, options?.leavePostgres)
+  },
   open: postgresFeature,
 }
 
