@@ -136,6 +136,20 @@ describe('servers of one store', () => {
     expect(await read).toMatchObject({ data: 1 })
   })
 
+  test('keep the lease by their commits while their look at the database is held up', async () => {
+    const [name, line] = [newName(), await Line.to(postgres.url)]
+    const a = await serverOn(line.url, { name, ...IMPATIENT })
+    const look = await line.holdAnswer('LIMIT 1\0')
+    const beats = async () => {
+      await a.store.saveNotes([{ name: 'note', value: Uint8Array.of(1) }])
+      const [row] = await sql(postgres.url, `SELECT beat FROM skerry.stores WHERE store = '${name}'`)
+      return Number(row!['beat'])
+    }
+    const before = await beats()
+    await expect.poll(beats).toBeGreaterThan(before + 2)
+    look.pass()
+  })
+
   test('are refused from the second on if they keep events', async () => {
     const [name, options] = [newName(), { events: { replicationFactor: 1 } }]
     const first = await serverOn(postgres.url, { name, data: scratchDir() }, options)

@@ -46,6 +46,7 @@ export class PostgresSharing implements Sharing {
   readonly #replica: Replica
   readonly #lease: Lease
   readonly #timeoutMs: number
+  readonly #leaseMs: number
   readonly #replaces: boolean
   readonly #closing = new AbortController()
   /** Lines up this server's transactions. */
@@ -59,6 +60,7 @@ export class PostgresSharing implements Sharing {
   #beating: Promise<void> | undefined
   #transaction: Connection | undefined
   #checkedMs = performance.now()
+  #renewedMs = 0
   #lost: string | undefined
 
   constructor(env: Env, settings: StoreSettings, copy: Copy) {
@@ -69,6 +71,7 @@ export class PostgresSharing implements Sharing {
     this.#replica = new Replica(this.#tables, copy)
     this.#lease = new Lease(settings.leaseMs)
     this.#timeoutMs = settings.timeoutMs
+    this.#leaseMs = settings.leaseMs
     this.#replaces = settings.replace
   }
 
@@ -107,6 +110,8 @@ export class PostgresSharing implements Sharing {
 
   readonly inTurn = async <T>(task: () => Promise<T>): Promise<T> => {
     this.#assertWorking()
+    // On a busy server the poll waits behind several commits, and the lease would run out while they are made.
+    if (this.#isRenewalLate) await this.#orUnavailable(this.#beat())
     let result: Promise<T> | undefined
     await this.#orUnavailable(
       this.#locked(async (transaction) => {
@@ -238,11 +243,16 @@ export class PostgresSharing implements Sharing {
     return this.#lease.isDue(head)
   }
 
+  get #isRenewalLate(): boolean {
+    return this.#lease.term !== undefined && performance.now() - this.#renewedMs > this.#leaseMs / 3
+  }
+
   /** Renews or takes the lease. A server that has seen the database go back takes it from any holder. */
   #beat(): Promise<void> {
     const [lease, replica] = [this.#lease, this.#replica]
     return this.#locked(async (transaction, head) => {
-      if (replica.loss === undefined && !lease.isDue(head)) return
+      if (replica.loss === undefined && !this.#isRenewalLate && !lease.isDue(head)) return
+      this.#renewedMs = performance.now()
       const term = lease.term ?? head.term + 1
       await this.#tables.beat(transaction, { ...head, holder: lease.server, term })
       if (term === head.term) return void (await transaction.end('COMMIT'))
