@@ -91,6 +91,7 @@ export interface BuiltInFeature extends Feature {
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
+  readonly diagnoseRegion?: SyncOptions['diagnoseRegion']
   readonly indexes?: StateOptions['indexes']
   readonly protocol?: PeerProtocol
   /** The static files of a web app. A request for one of them takes precedence over the data routes. */
@@ -155,7 +156,7 @@ export interface Plugin {
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
   /** Throws if a data directory must not be opened as a store of its own. Called before anything is written. */
-  checkData?(engine: StoreEngine, directory: string, options?: ResolvedOptions): void
+  checkData?(engine: StoreEngine, directory: string, options?: ResolvedOptions): Promise<void>
   /** Creates the token authenticator, before the store opens. Called only if the node is configured to use tokens. */
   authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
   open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>

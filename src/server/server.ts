@@ -333,7 +333,9 @@ export class Server {
       audit: () => this.#audit(),
       conflict: (conflict) => this.#builtIn.forEach((feature) => feature.conflict?.(conflict)),
     })
-    const options = this.#protocol?.adapt(own, () => this.#links.sync) ?? own
+    const adapted = this.#protocol?.adapt(own, () => this.#links.sync) ?? own
+    const { diagnoseRegion } = this.#builtIn.find((feature) => feature.diagnoseRegion) ?? {}
+    const options = { ...adapted, diagnoseRegion }
     return new Links(
       this.store,
       () => new Sync(options),

@@ -2,8 +2,8 @@ import type { Env } from '../core/env.ts'
 import type { OnlyHere } from '../core/fleet/findings.ts'
 import type { StoredConflict, Store } from '../store/store.ts'
 import type { SyncEvent } from './event.ts'
-import type { OwnFacts } from './fleet/gossip.ts'
 import type { UnlinkedPeers, UnlinkedReplicas } from './peers/unlinked.ts'
+import type { OwnFacts, RegionDiagnosis } from './fleet/gossip.ts'
 import type { Directions } from './protocol/sharing.ts'
 import type { Zlib } from './link/compression.ts'
 import type { CompressMode } from './protocol/settings.ts'
@@ -82,6 +82,8 @@ export interface SyncOptions {
   readonly onConflict?: (conflict: Conflict) => void
   /** Supplies this node's health report for gossip. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
+  /** Lets this node report to its leader for all nodes behind it. Default: it passes their reports on. */
+  readonly diagnoseRegion?: RegionDiagnosis | undefined
   /** Lists what the other parts of this node hold that no other node has, for a peer's audit. Default: nothing. */
   readonly audit?: () => Promise<readonly OnlyHere[]>
   /** Called after each ping. Must return how far the local clock has jumped since the last call, in nanoseconds. */

@@ -96,7 +96,7 @@ export class Sync {
     const unlinked = options.unlinkedPeers ?? NO_UNLINKED_PEERS
     const context = { store, env, known: this.#known, unlinked, admitted: this.#admitted, emit }
     this.context = context
-    this.fleet = new Fleet(context, options.about)
+    this.fleet = new Fleet(context, options.about, options.diagnoseRegion)
     this.inquiries = new Inquiries(context, {
       report: (link) => this.fleet.countStranded(link).then(() => this.fleet.gossip.flush(link)),
       reportOf: (nodeId) => readReport(this.fleet.gossip.textOf(nodeId) ?? ''),

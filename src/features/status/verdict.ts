@@ -108,7 +108,7 @@ function notKnownItem({ overview: { nodes, nowMs } }: Context): Item | undefined
     ...{ kind: 'not-known', urgency: 'later', action: 'What to do' },
     says: `It is not known how ${namesOf(silent, 'is', 'are')}.`,
     advice:
-      'Nodes before 0.3.0 report no findings and no files. Upgrade them; until then, ask each with the skerry status of its own version.',
+      'Nodes before 0.3.0 report no findings and no files. Upgrade them; until then, ask each with the skerry status of its own version. A node also has room for only 1,000 reports: give regions limited tokens, so that each sends one.',
   }
 }
 

@@ -5,7 +5,7 @@ import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
 import { Departures } from '../peers/departures.ts'
-import { Gossip, type OwnFacts } from './gossip.ts'
+import { Gossip, type OwnFacts, type RegionDiagnosis } from './gossip.ts'
 import { LinkQuality } from './link-quality.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type { KeyLag } from '../peers/lag.ts'
@@ -44,7 +44,7 @@ export class Fleet {
   #cancel: CancelTimer = () => undefined
 
   /** @param about supplies this node's health report; undefined turns reports off */
-  constructor(context: SyncContext, about: (() => OwnFacts) | undefined) {
+  constructor(context: SyncContext, about: (() => OwnFacts) | undefined, region?: RegionDiagnosis) {
     const { store, env } = context
     this.#context = context
     this.#isReporting = about !== undefined
@@ -52,7 +52,7 @@ export class Fleet {
     this.quality = new LinkQuality(env)
     this.traffic = new Traffic(store, env)
     this.#departures = new Departures(store)
-    this.gossip = new Gossip(context, about, () => this.#peers)
+    this.gossip = new Gossip(context, about, () => this.#peers, region)
   }
 
   readonly load = untilDone(async () => {

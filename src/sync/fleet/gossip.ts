@@ -1,5 +1,5 @@
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
-import { summarized } from '../../core/fleet/findings.ts'
+import { type Diagnosis, summarized } from '../../core/fleet/findings.ts'
 import {
   MAX_REPORTED_FINDINGS,
   type NodeReport,
@@ -35,6 +35,14 @@ export const MIN_REPORTED_LAG_MS = 10_000
 /** The facts that a node reports on itself, such as version and disk space. */
 export type OwnFacts = Omit<NodeReport, 'id' | 'madeMs' | 'peers'>
 
+/** Answers for a node and all nodes behind it. `own` has no leader among its peers. */
+export type RegionDiagnosis = (own: NodeReport, others: readonly NodeReport[]) => Diagnosis
+
+/** This node's report, and the one that stands for its whole region if a leader needs that. Both have one date. */
+interface OwnReport extends EncodedReport {
+  readonly ofRegion: EncodedReport | undefined
+}
+
 interface EncodedReport {
   readonly report: NodeReport
   readonly text: string
@@ -48,10 +56,11 @@ export class Gossip {
   readonly #context: SyncContext
   readonly #ownFacts: (() => OwnFacts) | undefined
   readonly #peers: () => readonly PeerReport[]
+  readonly #diagnoseRegion: RegionDiagnosis | undefined
   readonly #reports = new Map<string, EncodedReport>()
   /** Tracks which health reports each connected peer already has, as the newest report time per reporting node. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
-  #lastOwnReport: { readonly body: string; readonly encoded: EncodedReport } | undefined
+  #lastOwnReport: { readonly body: string; readonly encoded: OwnReport } | undefined
   /** The earliest time of the next gossip message, for each connection that is billed by the byte. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
@@ -68,7 +77,9 @@ export class Gossip {
     context: SyncContext,
     about: (() => OwnFacts) | undefined,
     peers: () => readonly PeerReport[],
+    diagnoseRegion?: RegionDiagnosis,
   ) {
+    this.#diagnoseRegion = diagnoseRegion
     this.#context = context
     this.#ownFacts = about
     this.#peers = peers
@@ -140,9 +151,9 @@ export class Gossip {
       return this.changed()
     }
     const known = this.#reports.get(id)
-    if (known === undefined ? this.#reports.size >= MAX_REPORTS : known.report.madeMs >= madeMs) {
-      return
-    }
+    // A peer's own report always has room. A node whose report has none shows as not known.
+    const hasRoom = this.#reports.size < MAX_REPORTS || this.#context.admitted.has(id)
+    if (known === undefined ? !hasRoom : known.report.madeMs >= madeMs) return
     this.#reports.set(id, { report, text })
     this.changed()
   }
@@ -185,11 +196,38 @@ export class Gossip {
       this.#context.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
   }
 
-  #sendDue(link: Link, own: EncodedReport, others: readonly EncodedReport[]): number {
+  #sendDue(link: Link, own: OwnReport, others: readonly EncodedReport[]): number {
     if (link.peer?.reports !== true || !link.open) return 0
-    const isCheap = !link.wire.terms.metered && others.length < MAX_RELAYED_REPORTS
+    if (own.ofRegion && this.#getsRegion(link)) return this.#send(link, [own.ofRegion])
+    // Count the links too: after a takeover they are all back before their reports.
+    const nodes = Math.max(others.length, this.#context.admitted.size)
+    const isCheap = !link.wire.terms.metered && nodes < MAX_RELAYED_REPORTS
     const getsAll = !link.restricted && (link.dialed || isCheap)
     return this.#send(link, getsAll ? [own, ...others] : [encode(aboutItself(own.report, link))])
+  }
+
+  /**
+   * True for a leader that gets one report for this node and all behind it. A leader that limits this node's token takes
+   * no report on others, and one with twenty large regions has no room for them.
+   */
+  #getsRegion({ leads, peer }: Link): boolean {
+    return leads && (peer?.bounded === true || this.#followers >= MAX_RELAYED_REPORTS)
+  }
+
+  get #followers(): number {
+    return this.#context.known.all.filter(({ follows, forgotten }) => follows && !forgotten).length
+  }
+
+  /** Folds the nodes behind this one into its report. Undefined if there are none, or no leader needs that. */
+  #regionReport(own: NodeReport): NodeReport | undefined {
+    const links = [...this.#context.admitted.values()].filter(({ leads }) => leads)
+    if (!this.#diagnoseRegion || !links.some((link) => this.#getsRegion(link))) return undefined
+    const isLeader = ({ id }: { id: string }) => links.some(({ peer }) => peer!.nodeId === id)
+    if (own.peers.every(isLeader)) return undefined
+    const [region, ...others] = [own, ...this.#others().map(({ report }) => report)]
+      .filter((report) => !isLeader(report))
+      .map((report) => ({ ...report, peers: report.peers.filter((peer) => !isLeader(peer)) }))
+    return { ...own, ...this.#diagnoseRegion(region!, others), peers: own.peers.filter(isLeader) }
   }
 
   /** Sends a peer the health reports that it does not have yet. Returns their length in characters. */
@@ -208,14 +246,17 @@ export class Gossip {
   }
 
   /** Encodes this node's health report for gossip. Returns the previous encoding if nothing has changed. */
-  #encodeOwnReport(facts: OwnFacts): EncodedReport {
+  #encodeOwnReport(facts: OwnFacts): OwnReport {
     const report = this.#makeOwnReport(facts)
     const peers = report.peers.map((peer) => rounded(peer, report.madeMs))
     const findings = report.findings?.slice(0, MAX_REPORTED_FINDINGS)
-    const body = JSON.stringify({ ...report, madeMs: 0, peers, findings })
+    const own = { ...report, peers, findings }
+    const region = this.#regionReport(own)
+    const body = JSON.stringify([{ ...own, madeMs: 0 }, region?.findings, region?.onlyHere])
     if (this.#lastOwnReport?.body === body) return this.#lastOwnReport.encoded
     this.#madeMs = Math.max(report.madeMs, this.#madeMs + 1)
-    const encoded = encode({ ...report, madeMs: this.#madeMs, peers, findings })
+    const dated = (one: NodeReport) => encode({ ...one, madeMs: this.#madeMs })
+    const encoded = { ...dated(own), ofRegion: region && dated(region) }
     this.#lastOwnReport = { body, encoded }
     return encoded
   }

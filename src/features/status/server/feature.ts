@@ -6,6 +6,7 @@ import { BelowZero } from './below-zero.ts'
 import { Doubts } from './doubts.ts'
 import { diagnoseData } from './findings.ts'
 import { Overruled } from './overruled.ts'
+import { diagnoseRegion } from './region.ts'
 import { Unshared } from './unshared.ts'
 
 /** Adds data problems to the node's status: writes that lost a conflict, counts below 0 or in doubt, and unreplicated entries. */
@@ -30,6 +31,7 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
     setup: (node) => void (state = node.state.text),
     conflict: (conflict) => overruled.note(conflict),
     diagnose: () => diagnoseData(doubts.named, unshared.status()),
+    diagnoseRegion,
     statusFields: (caller) => ({
       overruled: overruled.named,
       // Counters are data, so rights and read filters apply to them.

@@ -1,0 +1,36 @@
+import { byUrgency, type Diagnosis, type Finding } from '../../../core/fleet/findings.ts'
+import { MAX_REPORTED_FINDINGS, type NodeReport } from '../../../core/fleet/report.ts'
+import { counted } from '../../../core/fleet/words.ts'
+import { groupsOf, verdictOf } from '../verdict.ts'
+
+const inUtc = (ms: number): string =>
+  `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+
+/**
+ * Answers for a node and all nodes behind it, so that a head office shows one row for a region. The row is well and in
+ * step only if the status of the region itself is.
+ * @param own the node's report, without its leaders among the peers
+ */
+export function diagnoseRegion(own: NodeReport, others: readonly NodeReport[]): Diagnosis {
+  const { id, version, madeMs, findings = [], onlyHere = [] } = own
+  // The head office judges the region's own disk by its report.
+  const fleet = [{ ...own, disk: undefined, findings: [], onlyHere: [] }, ...others]
+  const verdict = verdictOf({ id, version, fleet, sync: { waiting: [], peers: [] } }, madeMs, inUtc)
+  const advice = `The status of ${id} has more.`
+  const found = verdict.items.map(({ from, command, action: _, ...item }): Finding => {
+    // The head office would have the command run at the region.
+    return { ...item, command: from === undefined ? command : undefined }
+  })
+  if (found.length === 0 && !verdict.isWell)
+    found.push({ kind: 'not-known', urgency: 'later', says: `${verdict.headline}.`, advice })
+  const all = [...findings, ...found].sort(byUrgency)
+  if (all.length > MAX_REPORTED_FINDINGS) {
+    const rest = all.splice(MAX_REPORTED_FINDINGS - 1)
+    const says = `has ${counted(rest.length, 'more finding')}.`
+    all.push({ kind: 'other', urgency: rest[0]!.urgency, node: id, says, advice })
+  }
+  const { length } = verdict.overview.nodes
+  const isInStep = groupsOf(verdict.overview.nodes).step.length === length
+  const behind = isInStep ? [] : [{ what: 'what the nodes behind it have yet to hand on' }]
+  return { findings: all, onlyHere: [...behind, ...onlyHere] }
+}
