@@ -30,7 +30,13 @@ function install(command: string, find: typeof pathOf): string | undefined {
   if (find(command) !== '') return undefined
   if (process.getuid?.() !== 0) return `${command} is not on PATH, and only root may install it`
   writeSync(process.stderr.fd, `Installing the Debian package ${command}, which tests need.\n`)
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
+  // The last two keep systemd and init scripts from starting the package as a service.
+  const env = {
+    ...process.env,
+    DEBIAN_FRONTEND: 'noninteractive',
+    SYSTEMD_OFFLINE: '1',
+    RUNLEVEL: '1',
+  }
   const script = `apt-get update; apt-get install -y --no-install-recommends ${command}`
   // Test files run side by side, and apt fails while another apt is running.
   spawnSync('flock', [APT_LOCK, '-c', script], { env, stdio: 'ignore', timeout: 600_000 })

@@ -42,6 +42,7 @@ export const RUN_ELSEWHERE = [
   ['docs/features/redis.md', 'ACL SETUSER', 'test/features/redis/connection.long.test.ts'],
   ['docs/in-step.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
   ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
+  ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],
   ['docs/people.md', 'client.signIn', 'test/features/people/client.test.ts'],
   ['docs/operate/shops.md', '--config', 'test/repo/shops.test.ts'],

@@ -12,7 +12,7 @@ import { until } from '../../redis-server.ts'
 const DEBIAN = '/usr/lib/postgresql'
 
 /** The folder of PostgreSQL's programs: by PATH, or else Debian's, which is not on it. Empty if there is none. */
-function programs(): string {
+export function programs(): string {
   const debian = existsSync(DEBIAN) ? readdirSync(DEBIAN) : []
   const found = [pathOf('initdb'), ...debian.map((version) => join(DEBIAN, version, 'bin/initdb'))]
   return found.map(dirname).find((folder) => existsSync(join(folder, 'pg_basebackup'))) ?? ''
@@ -25,7 +25,7 @@ export function whyNoPostgres(): string | undefined {
 }
 
 /** PostgreSQL and PgBouncer refuse to run as root. */
-function account(): { uid?: number; gid?: number } {
+export function account(): { uid?: number; gid?: number } {
   if (process.getuid?.() !== 0) return {}
   const id = (flag: string) => Number(execFileSync('id', [flag, 'nobody']))
   return { uid: id('-u'), gid: id('-g') }

@@ -142,7 +142,10 @@ describe('servers of one store', () => {
     const look = await line.holdAnswer('LIMIT 1\0')
     const beats = async () => {
       await a.store.saveNotes([{ name: 'note', value: Uint8Array.of(1) }])
-      const [row] = await sql(postgres.url, `SELECT beat FROM skerry.stores WHERE store = '${name}'`)
+      const [row] = await sql(
+        postgres.url,
+        `SELECT beat FROM skerry.stores WHERE store = '${name}'`,
+      )
       return Number(row!['beat'])
     }
     const before = await beats()
