@@ -268,10 +268,11 @@ test('a read that was asked before the first connection failed ends with it', as
   await expect(client.get('a')).rejects.toMatchObject({ code: 'SKERRY_OFFLINE' })
 })
 
-test('what is kept can be read and written while the token does not come', async () => {
+test('what is kept can be read and written while the token of a device does not come', async () => {
   const { server, cutter } = await scene()
   cutter.cut()
-  const client = connected(server.url, { offline: true, token: () => new Promise(() => undefined) })
+  const token = () => new Promise<string>(() => undefined)
+  const client = connected(server.url, { offline: true, device: true, token })
   expect((await client.set('a', 1)).outcome).toBe('pending')
   expect((await client.get('a'))?.data).toBe(1)
 })
