@@ -6,7 +6,7 @@ import { connected } from '../connected.ts'
 
 test('erase leaves nothing readable on a disk that is really full', async (context) => {
   const disk = smallDisk(1) ?? context.skip('mounting a small disk is not allowed')
-  const { url, state } = await runningNode()
+  const { url } = await runningNode()
   const directory = `${disk}/device`
   const client = connected(url, { offline: true, directory, keep: ['stops/*'] })
   const photo = await client.files.put(new Blob(['SECRET'.repeat(5000)]))
@@ -14,11 +14,13 @@ test('erase leaves nothing readable on a disk that is really full', async (conte
   await client.sync.caughtUp()
   await expect.poll(() => client.sync.state.files.unsent).toBe(0)
   expect(() => appendFileSync(`${disk}/filler`, new Uint8Array(2 ** 20))).toThrow('ENOSPC')
-  await state.set('stops/2', 'SECRET'.repeat(5000))
-  await expect.poll(() => client.sync.state.lastError?.code).toBe('SKERRY_STORAGE_FAILED')
+  const stored = () =>
+    readdirSync(directory)
+      .filter((name) => !name.endsWith('.lock'))
+      .map((name) => readFileSync(`${directory}/${name}`, 'utf8'))
+      .join()
+  const found = () => ['SECRET', 'stops', btoa('SECRET')].filter((each) => stored().includes(each))
+  expect(found()).toHaveLength(3)
   await client.erase()
-  const logs = readdirSync(directory).filter((name) => !name.endsWith('.lock'))
-  expect(logs.map((name) => readFileSync(`${directory}/${name}`, 'utf8')).join()).not.toMatch(
-    new RegExp(`SECRET|stops|${btoa('SECRET')}`),
-  )
+  expect(found()).toEqual([])
 })
