@@ -1,5 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
-import { PATH_HEADING } from '../headings.ts'
+import { PATH_HEADING } from '../../../core/table/headings.ts'
 import { type TableLine, lineFault } from './row.ts'
 
 export interface LayoutOptions {

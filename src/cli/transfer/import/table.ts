@@ -1,6 +1,6 @@
 import { joinMembers } from '../../../core/json.ts'
 import { lastSegment } from '../../../core/path.ts'
-import { DATA_HEADING, headingIn, PATH_HEADING } from '../headings.ts'
+import { DATA_HEADING, headingIn, PATH_HEADING } from '../../../core/table/headings.ts'
 import { type Column, chosenColumns, type Fields } from './columns.ts'
 import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'
