@@ -120,7 +120,8 @@ async function* piecesIn(file: string): AsyncGenerator<BackupPiece> {
   }
 }
 
-async function readManifest(dir: string): Promise<BackupManifest> {
+/** @throws SKERRY_BACKUP_INVALID */
+export async function readManifest(dir: string): Promise<BackupManifest> {
   try {
     const text = await readFile(join(dir, MANIFEST_FILE), 'utf8')
     const manifest = JSON.parse(text) as Partial<BackupManifest>

@@ -48,11 +48,17 @@ export function logDamage(logger: Logger, part: string, damage: DamageHealth): v
   damage.watch(() => {
     if (damage.lost !== lost) {
       lost = damage.lost
-      logger.error({ part, why: lost }, 'the disk has lost acknowledged writes: peers are asked')
+      logger.error(
+        { part, why: lost },
+        'the disk has lost acknowledged writes: peers send what they have. Check the disk, and see skerry status',
+      )
     }
     if (damage.count > logged) {
       const records = damage.list(MAX_NAMED)
-      logger.error({ part, count: damage.count, records }, 'records are damaged: peers are asked')
+      logger.error(
+        { part, count: damage.count, records },
+        'records are damaged: peers send what they have. Check the disk, and see skerry status',
+      )
     }
     logged = damage.count
   })

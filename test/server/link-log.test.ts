@@ -31,7 +31,7 @@ test('a link is logged as it opens and as it is lost; what is tried in vain, onc
   const reason = 'the link is closed: the node is stopping'
   expect(lines.slice(1)).toMatchObject([
     { level: 'warn', message: 'link lost', fields: { peer: 'leader', url, reason } },
-    { level: 'warn', message: 'no link, tried on', fields: { url } },
+    { level: 'warn', message: expect.stringContaining('keeps trying') as string, fields: { url } },
   ])
 })
 
@@ -64,7 +64,11 @@ test('what is withheld of a node that was away is logged on both sides, and so i
   }
   expect(lines.map(({ level, message, fields }) => [level, fields, message])).toEqual([
     ['warn', { peer: 'shop', count: 2 }, expect.stringContaining('see skerry withheld')],
-    ['warn', { peer: 'office', count: 2 }, expect.stringContaining('until somebody decides')],
+    [
+      'warn',
+      { peer: 'office', count: 2 },
+      expect.stringContaining('decide there with skerry withheld'),
+    ],
     ['info', { peer: 'shop' }, 'nothing of the peer is withheld any more'],
     ['info', { peer: 'office' }, 'the peer withholds nothing of this node any more'],
   ])
@@ -90,7 +94,11 @@ test('the log tells how far a repair is, each figure once, and how it ended', ()
     { level: 'info', message: 'repairing', fields: { ...at, done: 7, total: 9 } },
     { level: 'info', message: 'repaired', fields: at },
   ])
-  const cut = { level: 'info', message: 'the repair was cut off', fields: at }
+  const cut = {
+    level: 'info',
+    message: 'the repair was cut off, and goes on with the next link',
+    fields: at,
+  }
   log.follow([linkTo('leader', key, 1)])
   log.follow([])
   expect(lines.splice(0).at(-1)).toEqual(cut)

@@ -155,7 +155,7 @@ const reason = skerryError('LEASE_LOST')
 test.each<[SyncEvent, level: string, part: string, fields?: object]>([
   [{ type: 'drifted', peer, clockOffsetMs }, 'warn', 'too far apart'],
   [{ type: 'steadied', peer, clockOffsetMs }, 'info', 'together again'],
-  [{ type: 'renewed', epoch: 'e' }, 'warn', 'new epoch'],
+  [{ type: 'renewed', epoch: 'e' }, 'warn', 'fetches what it lacks'],
   [{ type: 'cloned', peer, addresses: [url] }, 'error', 'copied data directory'],
   [
     { type: 'unlinked', peer, url, reason },
@@ -196,7 +196,7 @@ test('a repair is logged again when its total grows, and is not done by the link
   expect(lines.map(([, message]) => message)).toEqual([
     'repairing',
     'repairing',
-    'the repair was cut off',
+    'the repair was cut off, and goes on with the next link',
   ])
 })
 

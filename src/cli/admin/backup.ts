@@ -1,18 +1,26 @@
 import type { Command } from 'commander'
 import { resolve } from 'node:path'
 import { SkerryError, skerryError } from '../../core/errors.ts'
+import { counted } from '../../core/fleet/words.ts'
+import type { BackupManifest } from '../../server/backup/backup.ts'
 import { count } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
 
-interface BackupFlags extends RemoteFlags {
+interface AnswerFlags {
+  readonly json?: true
+}
+
+interface BackupFlags extends RemoteFlags, AnswerFlags {
   readonly data?: string
   readonly for?: string
 }
 
-interface RestoreFlags {
+interface RestoreFlags extends AnswerFlags {
   readonly data: string
 }
+
+const JSON_FLAG = ['--json', 'answer in JSON on a terminal too'] as const
 
 export function addBackup(program: Command): void {
   addRemoteFlags(program.command('backup'))
@@ -23,21 +31,26 @@ export function addBackup(program: Command): void {
       '--for <version>',
       'with --data: a backup that version 0.1.0 can restore, to go back to it',
     )
+    .option(...JSON_FLAG)
     .action(backup)
   program
     .command('restore')
-    .description('make a data directory from a backup; the node takes a new epoch')
+    .description('make a data directory from a backup; its peers then send what is newer')
     .argument('<dir>', 'the backup')
     .option('--data <dir>', 'where to; must be empty or not there', 'skerry-data')
+    .option(...JSON_FLAG)
     .action(restore)
 }
 
 async function backup(dir: string, flags: BackupFlags): Promise<void> {
-  const progress = new Progress('records', undefined)
+  const progress = new Progress('records copied so far', undefined)
   const manifest = await take(dir, flags, (records) => progress.reach(records)).finally(() =>
     progress.end(),
   )
-  process.stdout.write(`${JSON.stringify({ event: 'backup', dir, ...manifest })}\n`)
+  answer(flags, { event: 'backup', dir, ...manifest }, [
+    `Backed up ${contentsOf(manifest)} to ${dir}.`,
+    `To restore it: skerry restore ${shellWord(dir)} --data NEW_DIRECTORY`,
+  ])
   const { damaged = [], faultyFiles = [] } = manifest
   if (faultyFiles.length > 0) {
     const files = count(faultyFiles.length, 'file is', 'files are')
@@ -71,8 +84,8 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
   }
   const remote = new Remote(flags)
   const target = withQuery('/_skerry/backup', { data: data && resolve(data) })
-  const answer = await remote.ask('GET', target, { unhurried: true })
-  return writeBackup(dir, answer.pieces(), reached)
+  const stream = await remote.ask('GET', target, { unhurried: true })
+  return writeBackup(dir, stream.pieces(), reached)
 }
 
 /** Warns that the disk has lost records, so the backup lacks them too. */
@@ -80,11 +93,34 @@ function reportLoss(why: string): void {
   process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
 }
 
-async function restore(dir: string, { data }: RestoreFlags): Promise<void> {
-  const { restoreBackup } = await import('../../assembly/restore.ts')
-  const progress = new Progress('records', undefined)
+async function restore(dir: string, flags: RestoreFlags): Promise<void> {
+  const { data } = flags
+  const { readManifest, restoreBackup } = await import('../../assembly/restore.ts')
+  const progress = new Progress('records restored', (await readManifest(dir)).records)
   const manifest = await restoreBackup(dir, data, (records) => progress.reach(records)).finally(
     () => progress.end(),
   )
-  process.stdout.write(`${JSON.stringify({ event: 'restored', data, ...manifest })}\n`)
+  const lacking = (manifest.damaged?.length ?? 0) + (manifest.faultyFiles?.length ?? 0)
+  const gaps = `The backup lacks ${counted(lacking, 'record or file', 'records or files')}; backup.json in ${dir} lists which.`
+  answer(flags, { event: 'restored', data, ...manifest }, [
+    `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
+    ...(lacking > 0 ? [gaps] : []),
+    `Start the node with its usual options and --data ${shellWord(data)}. Its peers, if it has any, then send what is newer.`,
+    'Never run its old data directory beside it: both would claim to be the same node.',
+  ])
+}
+
+/** Answers a person in words, and a script with one line of JSON. */
+function answer({ json }: AnswerFlags, facts: object, words: readonly string[]): void {
+  const isForPerson = process.stdout.isTTY && json !== true
+  process.stdout.write(`${isForPerson ? words.join('\n') : JSON.stringify(facts)}\n`)
+}
+
+function contentsOf({ records, node }: BackupManifest): string {
+  return `${counted(records, 'record')} of node '${node}'`
+}
+
+/** Quotes a path if a shell would split or expand it. */
+function shellWord(path: string): string {
+  return /^[\w./:@-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
 }

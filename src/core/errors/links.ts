@@ -51,7 +51,7 @@ export const linkErrors = {
   NODE_REWOUND: {
     status: 409,
     message: () =>
-      "this node's disk was rewound or its clock put right, so it starts a new epoch; it will link again and repair",
+      "this node's data or clock was set back; it links again by itself, and fetches what it lacks from its peers",
   },
   PEER_UNKNOWN: {
     status: 404,

@@ -25,7 +25,10 @@ export class LinkLog {
     for (const [peer, { key }] of before) {
       if (this.#repairs.get(peer)?.key === key) continue
       const repaired = links.some((link) => isRepaired(link, peer, key))
-      this.#logger.info({ peer, key }, repaired ? 'repaired' : 'the repair was cut off')
+      this.#logger.info(
+        { peer, key },
+        repaired ? 'repaired' : 'the repair was cut off, and goes on with the next link',
+      )
     }
     for (const [peer, repair] of this.#repairs) {
       const { key, done, total } = repair
@@ -36,11 +39,21 @@ export class LinkLog {
   }
 }
 
+const UNREACHED =
+  'no link to this address: the node keeps trying. If that lasts, check the address and that the node there runs'
+const RENEWED =
+  "this node's data or clock was set back, so it compares all entries with its peers and fetches what it lacks. There is nothing to do"
+const NOT_FOLLOWING =
+  'the leader moves, and is not followed: give this node the new address by --leader'
+const NOT_FOLLOWED =
+  'the node does not follow this leader to its new address: give it that address by --leader'
 const DRIFTED = 'the clocks of this node and the peer are too far apart: set them right'
 const WITHHELD =
   'what the peer offers may undo forgotten deletes and is withheld: see skerry withheld'
-const UNACCEPTED = 'the peer withholds what this node has from before, until somebody decides there'
-const CLONED = 'somebody else says to be this peer, and is kept out: maybe a copied data directory'
+const UNACCEPTED =
+  'the peer withholds old entries of this node, since they may undo deletes: decide there with skerry withheld'
+const CLONED =
+  "a second node uses this peer's id, maybe from a copied data directory, and is kept out: start one of them with another --id"
 
 function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields: object] {
   const { type, ...fields } = event
@@ -58,7 +71,7 @@ function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields
         { ...fields, code: event.reason.code, reason: event.reason.message },
       ]
     case 'unreached':
-      return ['warn', 'no link, tried on', fields]
+      return ['warn', UNREACHED, fields]
     case 'withheld':
       if (event.count > 0) return ['warn', WITHHELD, fields]
       return ['info', 'nothing of the peer is withheld any more', { peer: event.peer }]
@@ -69,16 +82,16 @@ function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields
       return ['error', CLONED, fields]
     case 'relocation': {
       const { peer, url, refusal: reason } = event
-      if (reason) return ['warn', 'the leader moves, and is not followed', { peer, url, reason }]
+      if (reason) return ['warn', NOT_FOLLOWING, { peer, url, reason }]
       return ['info', url ? 'the leader will move' : 'the leader stays where it is', { peer, url }]
     }
     case 'relocation-known': {
       const { peer, url, refusal: reason } = event
-      if (reason) return ['warn', 'the node does not follow this leader', { peer, url, reason }]
+      if (reason) return ['warn', NOT_FOLLOWED, { peer, url, reason }]
       return ['info', 'the node knows where this leader will be', { peer, url }]
     }
     case 'renewed':
-      return ['warn', 'a new epoch has begun', fields]
+      return ['warn', RENEWED, fields]
   }
 }
 

@@ -7,7 +7,7 @@ import { openDatabase } from '../../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../../src/store/sqlite.ts'
 import { smallDisk } from '../../faults/small-disk.ts'
 import { runningNode } from '../../server/running.ts'
-import { scratchDir, serve } from '../../cli/command.ts'
+import { scratchDir, serve, SkerryCommand } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
 
 /** A node in this process, for tests that neither kill it nor need another process to hold its directory. */
@@ -236,4 +236,22 @@ test('a backup of a data directory tells that the disk has lost some of it', asy
   const { code, stderr } = await run(['backup', backup, '--data', data])
   expect(stderr).toBe('records are missing that the disk has lost: the database has gaps\n')
   expect(code).toBe(0)
+})
+
+test('on a terminal, backup and restore answer in words and show their progress', async () => {
+  const { url } = await onDisk(scratchDir(), { id: 'shop' })
+  await write(url, 3, '1')
+  const [backup, restored] = [join(scratchDir(), 'a b'), scratchDir()]
+  const NODE_OPTIONS =
+    '--import=data:text/javascript,process.stdout.isTTY=process.stderr.isTTY=true'
+  const onTerminal = (...args: string[]) => new SkerryCommand(args, { NODE_OPTIONS }).ending()
+  const taken = await onTerminal('backup', backup, '--url', url)
+  expect(taken.stdout).toMatch(/^Backed up \d+ records of node 'shop' to /)
+  expect(taken.stdout).toContain(`skerry restore '${backup}' --data`)
+  expect(taken.stderr).toMatch(/\d+ records copied so far/)
+  const made = await onTerminal('restore', backup, '--data', restored)
+  expect(made.stdout).toMatch(/^Restored \d+ records of node 'shop' to .*\nStart the node/)
+  expect(made.stderr).toMatch(/\d+\/[1-9]\d* records restored/)
+  const asJson = await onTerminal('restore', backup, '--data', scratchDir(), '--json')
+  expect(JSON.parse(asJson.stdout)).toMatchObject({ event: 'restored', node: 'shop' })
 })
