@@ -7,6 +7,7 @@ import { FleetContext, fleetViewOf, NO_FLEET, useFleet } from './fleet-view.ts'
 import { CutOff } from './fleet/cut-off.tsx'
 import { Fleet } from './fleet/fleet.tsx'
 import { Marks } from './fleet/marks.tsx'
+import { useKeptFocus } from './focus.ts'
 import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
 import { type Route, useRoute } from './route.ts'
 import { type Loaded, useLoaded, usePolled } from './poll.ts'
@@ -49,6 +50,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
     [verdict],
   )
   useTitle(verdict)
+  const main = useKeptFocus()
   const tabs = tabsOf(status, rights)
   const tab = tabs.includes(place.tab) ? place.tab : tabs[0]!
   return (
@@ -63,7 +65,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
         {refusal === undefined && <Tabs tabs={tabs} tab={tab} verdict={verdict} />}
         <Unreached loaded={loaded} name={status?.id} />
         {loaded.error === undefined && <CutOff />}
-        <main>
+        <main ref={main}>
           {refusal === undefined ? (
             <Tab tab={tab} session={session} place={place} look={loaded.value} verdict={verdict} />
           ) : (

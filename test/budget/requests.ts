@@ -51,6 +51,8 @@ const PAGES = [
     'conflicts',
     'differences&node=PEER',
     'copies&path=box/a',
+    'members&path=box/a',
+    'found&filter=name99999',
     'journal',
   ],
   ...['info', 'filters', 'state', 'pivot', 'rights'],

@@ -60,9 +60,8 @@ test('in Chromium: two edits at once can both be kept, and typed text is never l
   await write(url, 'prices/tea', '{"price":4.95,"offer":null}')
   await write(url, 'prices/jam', '1')
   const dashboard = await visitor.visit(url, 'data?open=prices/tea')
-  const { page, editor } = dashboard
-  await dashboard.button('Edit').click()
-  const area = editor.locator('textarea')
+  const { page } = dashboard
+  const area = await dashboard.editJson()
   await area.fill('{"price":4.95,"offer":"2 for 9"}')
   await page.getByRole('link', { name: 'prices/jam' }).click()
   await expect.poll(() => dashboard.value.innerText()).toBe('1')
@@ -176,8 +175,7 @@ test('in Chromium: headings sort, each contested member is chosen, and only chan
   const { page } = dashboard
   await dashboard.button('price').click()
   await expect.poll(() => dashboard.keys.allInnerTexts()).toEqual(['prices/tea', 'prices/jam'])
-  await dashboard.button('Edit').click()
-  await dashboard.editor.locator('textarea').fill('{"price":8.50,"unit":"bag"}')
+  await (await dashboard.editJson()).fill('{"price":8.50,"unit":"bag"}')
   await write(url, 'prices/tea', '{"price":7,"unit":"tin"}')
   await page.getByRole('radio', { name: 'price: mine' }).check()
   expect(await dashboard.button('Keep the chosen values').isDisabled()).toBe(true)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { faultOf } from '../../src/page/data/fault.ts'
-import { compare, mergePatchOf } from '../../src/page/data/merge.ts'
+import { compare, jsonPatchOf, mergePatchOf, withCurrentCounts } from '../../src/page/data/merge.ts'
 
 test.each([
   ['', 1, 1, 'a value should'],
@@ -70,4 +70,27 @@ test.each([
   ['[1]', '{"a":1}', undefined],
 ])('the merge patch from %s to %s is %s', (before, after, patch) => {
   expect(mergePatchOf(before, after)).toBe(patch)
+})
+
+test('a JSON Patch sets null, and names only the members that changed', () => {
+  expect(jsonPatchOf('{"left":3,"a/b":{"c":1,"d":2}}', '{"left":3,"a/b":{"c":null}}')).toBe(
+    '[{"op":"add","path":"/a~1b/c","value":null},{"op":"remove","path":"/a~1b/d"}]',
+  )
+})
+
+test('an edit follows the counts that it left alone, and keeps its own stocktake', () => {
+  const texts = {
+    before: '{"sizes":{"s":5,"m":5},"price":1}',
+    theirs: '{"sizes":{"s":4,"m":4},"price":2}',
+    mine: '{"sizes":{"s":5,"m":9},"price":1}',
+  }
+  expect(
+    withCurrentCounts(texts, [
+      ['sizes', 's'],
+      ['sizes', 'm'],
+    ]),
+  ).toEqual({
+    before: '{"sizes":{"s":4,"m":5},"price":1}',
+    mine: '{"sizes":{"s":4,"m":9},"price":1}',
+  })
 })

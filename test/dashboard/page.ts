@@ -54,6 +54,13 @@ export class DashboardPage {
     return this.page.locator('form.editor')
   }
 
+  /** Opens the editor at its tab for JSON, and returns the text area. */
+  async editJson(): Promise<Locator> {
+    await this.button('Edit').click()
+    await this.button('JSON').click()
+    return this.editor.locator('textarea')
+  }
+
   get keys(): Locator {
     return this.page.locator('.found a')
   }

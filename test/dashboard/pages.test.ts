@@ -91,11 +91,16 @@ test('who may read some paths is shown those, and nothing of the node', async ()
   const {
     url,
     state: { text: state },
-  } = await runningNode({ tokenFile })
+  } = await runningNode({ tokenFile, filters: { 'users/*': { schema: { type: 'number' } } } })
   for (const path of ['users/1', 'secrets/1', 'users/1/deep']) await state.set(path, '1')
   const get = (query: string, headers = {}) => fetch(`${url}/?api=${query}`, { headers })
   const headers = { authorization: `Bearer ${token}` }
   expect(await (await get('keys', headers)).json()).toMatchObject({ keys: ['users/1'], total: 1 })
+  expect(await (await get('found', headers)).json()).toEqual({
+    found: [{ path: 'users/1', text: '1' }],
+  })
+  expect(await (await get('members&path=users/1', headers)).json()).toEqual({ counts: [] })
+  expect((await get('members&path=secrets/1', headers)).status).toBe(403)
   expect(await (await get('rights', headers)).json()).toEqual({
     name: 'ada',
     rights: { read: ['users/*'], write: [], delete: [], monitor: [], admin: [] },
@@ -186,4 +191,12 @@ test('the main page is there', async () => {
   expect(response.status).toBe(200)
   expect(response.headers.get('content-type')).toBe('text/html; charset=utf-8')
   expect(await response.text()).toMatch(/<(h1|title)>Skerry<\/\1>/)
+})
+
+test('a download beyond its limit is refused, and not cut short', async () => {
+  const { url, state } = await runningNode()
+  for (let n = 0; n < 9; n++) await state.set(`big/${n}`, 'x'.repeat(1_000_000))
+  expect(await failure(await fetch(`${url}/?api=found`))).toMatchObject({
+    code: 'SKERRY_REQUEST_INVALID',
+  })
 })

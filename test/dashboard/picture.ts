@@ -95,7 +95,7 @@ async function play(left: Page, right: Page): Promise<Frame[]> {
 
 async function edit(page: Page, price: string): Promise<void> {
   await page.getByRole('button', { name: 'Edit' }).click()
-  await page.locator('textarea').fill(`{"name":"Dark coffee","price":${price}}`)
+  await page.getByLabel('price', { exact: true }).fill(price)
   await page.getByRole('button', { name: 'Save' }).click()
   await page.getByText('Changed by').waitFor()
 }

@@ -83,8 +83,7 @@ const TASKS: Readonly<Record<string, (clerk: Clerk) => Promise<void>>> = {
   async 'change a price while somebody else does'({ find, click, sees, shops, dashboard, width }) {
     await find('green tea')
     await click('button', 'Edit')
-    const area = dashboard.editor.locator('textarea')
-    await area.fill((await area.inputValue()).replace(/"price": \d+/, `"price": ${width}`))
+    await dashboard.editor.getByLabel('price', { exact: true }).fill(String(width))
     await shops.office.state.patch('prices/tea', { price: width + 1 })
     await sees(/office changed this at .*, while you were editing/)
     await click('button', 'Keep mine only')

@@ -73,4 +73,3 @@ function cellOf(value: string | undefined, type: ColumnType): string {
 function membersOf(data: string): Map<string, string> | undefined {
   return jsonKind(data) === 'object' ? membersIn(data) : undefined
 }
-

@@ -1,10 +1,13 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
-import { JsonArea, showFault } from './area.tsx'
+import { showFault } from './area.tsx'
 import { draftOf, keepDraft, NEW_ENTRY } from './drafts.ts'
-import { Leaving, write } from './editor.tsx'
+import { Leaving } from './editor.tsx'
 import { faultOf } from './fault.ts'
+import { useMembers } from './members.ts'
+import { write } from './saving.ts'
+import { focusField, ValueTabs } from './tabs.tsx'
 
 export interface ComposerProps {
   readonly session: Session
@@ -24,6 +27,8 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   const [leaving, setLeaving] = useState(false)
   const fault = useMemo(() => faultOf(text), [text])
   const area = useRef<HTMLTextAreaElement>(null)
+  const form = useRef<HTMLFormElement>(null)
+  const members = useMembers(session, path)
   const pushes = path.endsWith('*')
   const leave = (made?: string): void => {
     keepDraft(NEW_ENTRY, undefined)
@@ -48,6 +53,7 @@ export function Composer({ session, path: first, done }: ComposerProps) {
     <form
       class="panel composer"
       aria-label="New entry"
+      ref={form}
       onSubmit={(event) => {
         event.preventDefault()
         void save()
@@ -58,15 +64,18 @@ export function Composer({ session, path: first, done }: ComposerProps) {
     >
       <h2>New entry</h2>
       <PathField path={path} changed={(typed) => type(typed, text)} />
-      <JsonArea
+      <ValueTabs
         label="JSON"
         rows={8}
-        {...{ text, fault, area }}
+        {...{ session, members, text, fault, area }}
         changed={(json) => type(path, json)}
       />
       {error && <Failure error={error} />}
       {leaving ? (
-        <Leaving discard={() => leave()} stay={() => (setLeaving(false), area.current?.focus())} />
+        <Leaving
+          discard={() => leave()}
+          stay={() => (setLeaving(false), focusField(form.current))}
+        />
       ) : (
         <div class="actions">
           <button type="submit" class="primary" disabled={busy}>

@@ -7,10 +7,10 @@ import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 import type { Side } from './changes.tsx'
 import { Pager, PathLink, Search } from './controls.tsx'
-import { saveChanges, write } from './editor.tsx'
 import { entryAt } from './watched.ts'
 import { type ListProps, useListing } from './listing.ts'
 import { Restore } from './restore.tsx'
+import { saveChanges, write } from './saving.ts'
 import { Sides } from './sides.tsx'
 
 /** The winning or losing version of a write conflict. `stands` is true if that version is still the current value. */

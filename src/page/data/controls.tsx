@@ -1,4 +1,4 @@
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { go, hashOf, type Route, placeOf } from '../route.ts'
 import { PAGE_ROWS } from './listing.ts'
 import { Marked } from './preview.tsx'
@@ -12,6 +12,9 @@ export function Search({ place, label, hint }: { place: Route; label: string; hi
   const [text, setText] = useState(place.filter)
   const search = (jump: string): void =>
     go({ ...placeOf(location.hash), filter: text, page: 1, jump }, true)
+  const input = useRef<HTMLInputElement>(null)
+  // A search that began in the box of another tab goes on in this one.
+  useEffect(() => void (place.jump !== '' && input.current?.focus()), [])
   useEffect(() => setText(place.filter), [place.filter])
   useEffect(() => {
     if (text === place.filter) return undefined
@@ -27,6 +30,7 @@ export function Search({ place, label, hint }: { place: Route; label: string; hi
       }}
     >
       <input
+        ref={input}
         type="search"
         aria-label={label}
         placeholder={hint}

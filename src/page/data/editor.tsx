@@ -1,14 +1,16 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { compact, indented } from '../json.ts'
+import { useMemo, useRef, useState } from 'preact/hooks'
+import { indented } from '../json.ts'
 import { Failure, focus } from '../parts.tsx'
-import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
-import { JsonArea, showFault } from './area.tsx'
+import { type RequestError, requestErrorOf, type Session } from '../session.ts'
+import { showFault } from './area.tsx'
 import { draftOf, keepDraft } from './drafts.ts'
 import { faultOf } from './fault.ts'
 import type { VersionedEntry } from './watched.ts'
-import { mergePatchOf } from './merge.ts'
+import type { EntryMembers } from './members.ts'
+import { compare, withCurrentCounts } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
-import { conditionOn } from './restore.tsx'
+import { saveChanges } from './saving.ts'
+import { focusField, ValueTabs } from './tabs.tsx'
 import type { Version } from './versions.ts'
 
 export interface EditorProps {
@@ -18,50 +20,65 @@ export interface EditorProps {
   readonly entry: VersionedEntry | null
   /** The history record of the stored entry, used to show its author. */
   readonly current: Version | undefined
+  readonly members: EntryMembers
   readonly done: () => void
 }
 
-/** Edits the JSON of an entry. After a concurrent change it shows both versions. */
+/** Edits an entry. After a concurrent change it shows both versions. */
 export function Editor(props: EditorProps) {
-  const { path, entry, current } = props
+  const { session, path, entry, current, members } = props
   const { text, type, base, error, busy, save, discard } = useEditing(props)
   const fault = useMemo(() => faultOf(text), [text])
   const [leaving, setLeaving] = useState(false)
   const area = useRef<HTMLTextAreaElement>(null)
-  useEffect(() => area.current?.focus(), [])
+  const form = useRef<HTMLFormElement>(null)
   const isChanged = text !== textOf(base)
-  const isOvertaken = base?.version !== entry?.version
+  const { before, mine, isOvertaken } = useMemo(
+    () => standingOf({ base, entry, members }, fault === undefined ? text : undefined),
+    [base, entry, members, text],
+  )
+  const keep = (json: string): void => {
+    if (form.current!.reportValidity()) save(json, entry)
+  }
   const submit = (): void => {
     if (fault !== undefined) showFault(area, fault)
-    else if (!isOvertaken) save(text, base)
+    else if (!isOvertaken) keep(mine!)
   }
   const leave = (): void => (isChanged && !leaving ? setLeaving(true) : discard())
   return (
     <form
       class="editor"
+      ref={form}
       onSubmit={(event) => {
         event.preventDefault()
         submit()
       }}
       onKeyDown={(event) => {
-        if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) submit()
+        if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) {
+          event.preventDefault()
+          submit()
+        }
         if (event.key === 'Escape' && !leaving) leave()
       }}
     >
       <p class="quiet">{isChanged ? 'Your edit, not saved' : 'As it is stored'}</p>
-      <JsonArea label={`JSON of ${path}`} rows={14} {...{ text, fault, area }} changed={type} />
+      <ValueTabs
+        label={`JSON of ${path}`}
+        rows={14}
+        {...{ session, members, text, fault, area }}
+        changed={type}
+        takesFocus
+      />
       {error && <Failure error={error} />}
       {isOvertaken && (
         <Overtaken
           key={entry?.version}
-          {...{ base, entry, current, busy }}
-          mine={fault === undefined ? text : undefined}
-          keep={(kept) => save(kept, entry)}
+          {...{ before, mine, entry, current, busy, keep }}
           take={discard}
         />
       )}
       {leaving ? (
-        <Leaving discard={discard} stay={() => (setLeaving(false), area.current?.focus())} />
+        <Leaving discard={discard} stay={() => (setLeaving(false), focusField(form.current))} />
       ) : (
         !isOvertaken && (
           <div class="actions">
@@ -77,6 +94,29 @@ export function Editor(props: EditorProps) {
       )}
     </form>
   )
+}
+
+/**
+ * Compares an edit with what is stored now. Additions to counts that the edit leaves alone are no reason to ask.
+ * @param text undefined while the edit is no JSON
+ */
+function standingOf(
+  {
+    base,
+    entry,
+    members,
+  }: Pick<EditorProps, 'entry' | 'members'> & { base: VersionedEntry | null },
+  text: string | undefined,
+) {
+  if (!base || !entry || base.version === entry.version) {
+    return { before: base?.data, mine: text, isOvertaken: base?.version !== entry?.version }
+  }
+  const { before, mine } = withCurrentCounts(
+    { before: base.data, theirs: entry.data, mine: text ?? base.data },
+    members.counts.map(({ names }) => names),
+  )
+  const isOvertaken = compare(before, entry.data, before).differences.length > 0
+  return { before, mine: text === undefined ? undefined : mine, isOvertaken }
 }
 
 export interface LeavingProps {
@@ -133,41 +173,8 @@ function useEditing({ session, path, entry, done }: EditorProps) {
 const texts = new WeakMap<VersionedEntry, string>()
 
 function textOf(entry: VersionedEntry | null): string {
-  if (entry === null) return ''
+  if (entry === null) return '{}'
   const text = texts.get(entry) ?? indented(entry.data).text
   texts.set(entry, text)
   return text
-}
-
-/** Saves an edit as a merge patch if possible, so that hidden or concurrently changed JSON members survive. */
-export async function saveChanges(
-  session: Session,
-  path: string,
-  text: string,
-  over: Pick<VersionedEntry, 'data' | 'version'> | null,
-): Promise<unknown> {
-  const body = over === null ? undefined : mergePatchOf(compact(over.data), compact(text))
-  if (body === undefined) return write(session, path, text, over?.version)
-  const headers = { 'content-type': 'application/merge-patch+json', ...conditionOn(over!.version) }
-  return session.request(encodePath(path), { method: 'PATCH', headers, body })
-}
-
-/**
- * Writes compact JSON to a path. For a glob such as `users/*`, the node creates a new path.
- * @param version the version that the path must still have; undefined if it must be empty
- * @returns the last segment of the entry's path
- * @throws RequestError
- */
-export async function write(
-  session: Session,
-  path: string,
-  text: string,
-  version?: string,
-): Promise<string> {
-  const response = await session.request(encodePath(path), {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', ...conditionOn(version) },
-    body: compact(text),
-  })
-  return ((await response.json()) as { index: string }).index
 }

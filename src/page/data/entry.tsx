@@ -4,10 +4,12 @@ import { useFleet } from '../fleet-view.ts'
 import { useLoaded } from '../poll.ts'
 import { authorOf } from './changes.tsx'
 import { Copies } from './copies.tsx'
+import { CountNotices } from './counts.tsx'
 import { draftOf } from './drafts.ts'
 import { Editor } from './editor.tsx'
 import { Files } from './files.tsx'
 import { History } from './history.tsx'
+import { useMembers } from './members.ts'
 import { type WatchedEntry, type VersionedEntry, useWatchedEntry } from './watched.ts'
 import { visible } from '../json.ts'
 import { Failure, Pill } from '../parts.tsx'
@@ -30,6 +32,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
   const pane = useRef<HTMLElement>(null)
   const { entry, error, reload } = held
   const { current, ...history } = useHistory(session, path, held)
+  const members = useMembers(session, entry || editing ? path : '', entry?.version)
   const hasPeers = useFleet().peers.length > 0
   return (
     <section class="panel entry" aria-label={`Entry ${path}`} ref={pane}>
@@ -43,10 +46,10 @@ export function EntryPane({ session, path, close }: EntryProps) {
         <Live held={held} />
       </header>
       {error && <Failure error={error} />}
-      {entry === undefined && !error && <p class="quiet">Reading…</p>}
-      {entry !== undefined && editing && (
+      {(entry === undefined || (editing && !members)) && !error && <p class="quiet">Reading…</p>}
+      {entry !== undefined && editing && members && (
         <Editor
-          {...{ session, path, entry, current }}
+          {...{ session, path, entry, current, members }}
           done={() => {
             setEditing(false)
             reload()
@@ -57,6 +60,9 @@ export function EntryPane({ session, path, close }: EntryProps) {
       )}
       {entry !== undefined && !editing && (
         <>
+          {entry && members && (
+            <CountNotices {...{ session, path, entry }} counts={members.counts} />
+          )}
           <Shown {...{ session, path, entry, current }} edit={() => setEditing(true)} />
           {hasPeers && <Copies {...{ session, path, entry }} />}
           <History path={path} {...history} />

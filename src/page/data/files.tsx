@@ -60,7 +60,7 @@ function File({ session, path, file, isEarly }: Place & { file: FileReference; i
           <span>{error.code === 'SKERRY_FILE_NOT_HERE' ? 'Not here yet' : error.message}</span>
         )}
         {url ? (
-          <a href={url} download={name}>
+          <a href={url} download={file.name ?? name}>
             Save
           </a>
         ) : tries > 0 && !error ? (

@@ -6,6 +6,7 @@ import { go, hashOf, type Route } from '../route.ts'
 import { useRights } from '../rights.ts'
 import type { Session } from '../session.ts'
 import { Pager, Search } from './controls.tsx'
+import { Download } from './download.tsx'
 import { List } from './list.tsx'
 import { type Browsed, type Listing, useListing } from './listing.ts'
 
@@ -35,9 +36,12 @@ export function Finder({ session, found, place, compose }: FinderProps) {
           </button>
         )}
       </div>
-      <p class="quiet summary" aria-live="polite">
-        {result ? summaryOf(result, place) : '…'}
-      </p>
+      <div class="tally">
+        <p class="quiet summary" aria-live="polite">
+          {result ? summaryOf(result, place) : '…'}
+        </p>
+        {value !== undefined && value.total > 0 && <Download {...{ session, place }} />}
+      </div>
       {result?.hints?.map((hint) => (
         <p key={hint} class="notice" role="status">
           {hint}.

@@ -5,6 +5,7 @@ import { shortMoment } from '../time.ts'
 import type { Line } from './listing.ts'
 import { type Column, columnsOf, paddingOf } from './columns.ts'
 import { PathLink } from './controls.tsx'
+import { CountMarks, nameOf } from './counts.tsx'
 import { Marked, Preview } from './preview.tsx'
 
 /** A table of entries. Common members get columns; otherwise each value is previewed. */
@@ -81,6 +82,9 @@ function Row({ line, place, columns, words }: RowProps) {
     <tr class={path === place.open ? 'open' : ''}>
       <th scope="row">
         <PathLink {...{ path, place, words }} />
+        {line.counts?.map((count, at) => (
+          <CountMarks key={at} count={count} name={nameOf(count)} />
+        ))}
         {columns.length > 0 && unseen.length > 0 && (
           <Preview value={line} words={unseen} hitsOnly />
         )}

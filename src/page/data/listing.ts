@@ -1,4 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Count } from '../../features/dashboard/count.ts'
 import type { Route } from '../route.ts'
 import { type Loaded, useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
@@ -8,6 +9,8 @@ export interface Line extends Previewed {
   readonly path: string
   /** The time of the last change; undefined if the entry was deleted. */
   readonly changedMs?: number
+  /** The counts that are below 0 or in doubt. */
+  readonly counts?: readonly Count[]
   /** The error code if the entry can't be read. */
   readonly error?: string
   /** True if the node did not read the value, because the page had reached its size limit. */

@@ -1,4 +1,5 @@
-import { compact, membersOf } from '../json.ts'
+import { joinMembers } from '../../core/json.ts'
+import { compact, membersOf, visible } from '../json.ts'
 
 /** A JSON field that differs between two concurrent edits. */
 export interface Difference {
@@ -95,14 +96,83 @@ export function mergePatchOf(before: string, after: string): string | undefined 
   if (!isObject(before) || !isObject(after)) return undefined
   const [old, fresh] = [membersOf(before), membersOf(after)]
   const members: string[] = []
-  for (const name of new Set([...old.keys(), ...fresh.keys()])) {
+  for (const name of changedNames(old, fresh)) {
     const [was, is] = [old.get(name), fresh.get(name)]
-    if (was === is) continue
     const patch = isObject(is) ? mergePatchOf(isObject(was) ? was : '{}', is) : (is ?? 'null')
     if (is === 'null' || patch === undefined) return undefined
     members.push(`${JSON.stringify(name)}:${patch}`)
   }
   return `{${members.join()}}`
+}
+
+/**
+ * Computes a JSON Patch (RFC 6902) between two JSON texts without white space. Unlike a merge patch, it can set null.
+ * @returns undefined unless both are objects
+ */
+export function jsonPatchOf(before: string, after: string): string | undefined {
+  if (!isObject(before) || !isObject(after)) return undefined
+  return `[${operationsOf('', before, after).join()}]`
+}
+
+function operationsOf(pointer: string, before?: string, after?: string): string[] {
+  const path = JSON.stringify(pointer)
+  if (after === undefined) return [`{"op":"remove","path":${path}}`]
+  if (!isObject(before) || !isObject(after)) return [`{"op":"add","path":${path},"value":${after}}`]
+  const [old, fresh] = [membersOf(before), membersOf(after)]
+  return changedNames(old, fresh).flatMap((name) => {
+    const step = name.replaceAll('~', '~0').replaceAll('/', '~1')
+    return operationsOf(`${pointer}/${step}`, old.get(name), fresh.get(name))
+  })
+}
+
+/** Names the members that a patch must carry. The editor escapes invisible characters, which is no change. */
+function changedNames(old: Members, fresh: Members): string[] {
+  const isChanged = (name: string): boolean =>
+    visible(old.get(name) ?? '') !== visible(fresh.get(name) ?? '')
+  const names = [...new Set([...old.keys(), ...fresh.keys()])]
+  // Send all of a new file's reference. Otherwise a merge could pair its hash with the type of another file.
+  return fresh.has('$file') && isChanged('$file') ? names : names.filter(isChanged)
+}
+
+/** Reads a nested member of a JSON text without white space; undefined if it is not there. */
+export function memberAt(text: string | undefined, names: readonly string[]): string | undefined {
+  return names.reduce(
+    (outer, name) => (isObject(outer) ? membersOf(outer).get(name) : undefined),
+    text,
+  )
+}
+
+/** Sets a nested member of a JSON text without white space, and makes the objects on the way to it. */
+export function withMember(
+  text: string | undefined,
+  names: readonly string[],
+  value: string,
+): string {
+  const [name, ...rest] = names
+  if (name === undefined) return value
+  const members = membersOf(isObject(text) ? text : '{}')
+  return joinMembers(members.set(name, withMember(members.get(name), rest, value)))
+}
+
+/**
+ * Brings the counts that an edit has left alone up to date, so that saving it undoes no sale.
+ * @param texts the entry when the edit began, as it is stored now, and as edited
+ * @param counts the way to each count
+ * @returns `before` and `mine` with the stored values of those counts
+ */
+export function withCurrentCounts(
+  texts: Record<'before' | 'theirs' | 'mine', string>,
+  counts: readonly (readonly string[])[],
+): Record<'before' | 'mine', string> {
+  let [before, mine] = [compact(texts.before), compact(texts.mine)]
+  const theirs = compact(texts.theirs)
+  for (const names of counts) {
+    const [was, is] = [memberAt(before, names), memberAt(theirs, names)]
+    if (is === undefined || is === was || memberAt(mine, names) !== was) continue
+    before = withMember(before, names, is)
+    mine = withMember(mine, names, is)
+  }
+  return { before, mine }
 }
 
 type Members = ReadonlyMap<string, string>

@@ -11,8 +11,8 @@ const CELL_CHARACTERS = 120
 const MAX_DIFFERENCES = 50
 
 export interface OvertakenProps {
-  /** The entry as it was when the edit began; null if it did not exist. */
-  readonly base: VersionedEntry | null
+  /** The JSON text when the edit began; undefined if the entry did not exist. */
+  readonly before: string | undefined
   readonly entry: VersionedEntry | null
   /** The version that someone else saved while the user was editing. Used to show its author and time. */
   readonly current: Version | undefined
@@ -25,14 +25,13 @@ export interface OvertakenProps {
 
 /** Shows an edit beside a concurrent change, and lets the user decide. */
 export function Overtaken(props: OvertakenProps) {
-  const { base, entry, mine, busy, keep, take } = props
+  const { before, entry, mine, busy, keep, take } = props
   const [choices, setChoices] = useState<ReadonlyMap<string, Choice>>(new Map())
   const choose = (name: string, choice: Choice): void =>
     setChoices(new Map(choices).set(name, choice))
   const found = useMemo(
-    () =>
-      entry && mine !== undefined ? compare(base?.data, entry.data, mine, choices) : undefined,
-    [base, entry, mine, choices],
+    () => (entry && mine !== undefined ? compare(before, entry.data, mine, choices) : undefined),
+    [before, entry, mine, choices],
   )
   const { both, differences = [] } = found ?? {}
   // A single difference needs no choice by member: the buttons for theirs and mine cover it.

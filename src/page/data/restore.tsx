@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { visible } from '../json.ts'
 import { Failure, focus } from '../parts.tsx'
 import { useRights } from '../rights.ts'
@@ -19,10 +19,16 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
   const [asked, setAsked] = useState<readonly string[]>([])
+  const button = useRef<HTMLButtonElement>(null)
   if (!useRights().may('write', path)) return null
-  const run = (step: () => Promise<void>): void => {
-    setError(undefined)
+  const close = (): void => {
     setAsked([])
+    button.current?.focus()
+  }
+  const run = (step: () => Promise<void>): void => {
+    if (busy) return
+    setError(undefined)
+    close()
     setBusy(true)
     step()
       .catch((thrown: unknown) => setError(requestErrorOf(thrown)))
@@ -39,7 +45,9 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
         type="button"
         class={title === 'Undo' ? 'restore undo' : 'restore'}
         aria-label={label}
-        disabled={busy}
+        ref={button}
+        // A disabled button would lose the focus.
+        aria-disabled={busy}
         onClick={() => run(askOrRestore)}
       >
         {title}
@@ -51,7 +59,7 @@ export function Restore({ path, label, title = 'Restore', restore, counts }: Res
           <button type="button" class="danger" onClick={() => run(restore)}>
             Set back
           </button>{' '}
-          <button type="button" ref={focus} onClick={() => setAsked([])}>
+          <button type="button" ref={focus} onClick={close}>
             Leave it
           </button>
         </span>

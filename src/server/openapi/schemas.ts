@@ -58,6 +58,10 @@ export const schemas = {
     page: whole,
     limit: whole,
   }),
+  Found: having({ found: listOf(having({ path: text, text })) }),
+  EntryMembers: having({
+    counts: listOf(having({ names: listOf(text), isBelowZero: flag, isInDoubt: flag })),
+  }),
   Deletes: listOf(having({ path: text, deletedMs: whole, by: text })),
   Deleted: having({
     entries: listOf(having({ path: text, deletedMs: whole })),

@@ -144,6 +144,12 @@ export class Rules {
       : this.#hooks.call('write', path, () => printLike(data, answer))
   }
 
+  /** Returns the schema that writes to a path must fit, for display; undefined if there is none. */
+  describeSchema(path: string): FilterDescription['schema'] {
+    const schema = this.#of('schema').of(path)?.filter.schema
+    return schema && describedSchema(schema)
+  }
+
   #schemaOf(path: string): Schema | undefined {
     const rule = this.#of('schema').of(path)
     return rule && this.#schemas.get(rule)

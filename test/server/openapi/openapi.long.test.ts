@@ -162,6 +162,8 @@ test('what is answered is what the document says: batches, pages, health, metric
   for (const api of [
     'keys',
     'browse',
+    'found',
+    'members&path=a',
     'deletes',
     'rights',
     'info',

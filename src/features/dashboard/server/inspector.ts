@@ -68,6 +68,10 @@ export class Inspector {
     await search.scan(EVERYTHING, visitor)
   }
 
+  schemaOf(path: string): object | undefined {
+    return this.#parts.rules.describeSchema(path)
+  }
+
   isFiltered(pattern: string): boolean {
     return this.#parts.rules.reader(pattern) !== undefined
   }

@@ -11,6 +11,8 @@ export const operations: Record<string, Operation> = {
             ref('Keys'),
             ref('AllKeys'),
             ref('Browse'),
+            ref('Found'),
+            ref('EntryMembers'),
             ref('Deletes'),
             ...(['Deleted', 'Conflicts', 'Differences', 'Copies', 'Journal'] as const).map(ref),
             ref('Rights'),

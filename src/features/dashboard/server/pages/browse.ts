@@ -3,11 +3,12 @@ import { SkerryError } from '../../../../core/errors.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
 import { turnEnd } from '../../../../runtime/event-loop.ts'
 import { SortedPaths } from '../sorted-paths.ts'
-import type { State } from '../../../../state/state.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import { type Count, needsAttention } from '../../count.ts'
 import type { Inspector } from '../inspector.ts'
 import { msOf, previewOf } from './line.ts'
 import { Matcher, MAX_SEARCHED_CHARACTERS } from './matcher.ts'
+import { countsIn } from './members.ts'
 import { searchIn } from './query.ts'
 import { Ranking } from './ranking.ts'
 import { searchPaths } from './search.ts'
@@ -19,12 +20,16 @@ const MAX_GROUPS = 200
 /** Limit on the total size of the values read for one page; later rows show only their path. */
 const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
+/** Limit on the counts that a row marks. */
+const MAX_MARKED_COUNTS = 3
+
 /** Returns one page of search results for the dashboard, and the number of entries per first path segment. */
 export async function browsePage(
-  { state, inspector }: PagesSource,
+  source: PagesSource,
   query: URLSearchParams,
   principal: Principal,
 ) {
+  const { inspector } = source
   const search = searchIn(query)
   const { page, limit, filter } = search
   const sort = query.get('sort') || 'path'
@@ -37,7 +42,7 @@ export async function browsePage(
       : { all: index, ...(await searchPaths(index, search)) }
   if (principal.anonymous && all.size === 0) assertMay(principal, 'read', EVERYTHING)
   const groups = all.firstGroups(MAX_GROUPS).map((name) => ({ name, count: all.groups.get(name)! }))
-  const entries = await linesOf(state, keys, matcher)
+  const entries = await linesOf(source, keys, matcher)
   return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
 }
 
@@ -70,16 +75,18 @@ async function scan(
 
 interface Line extends Partial<ReturnType<typeof previewOf>> {
   readonly changedMs?: number
+  /** The counts that are below 0 or in doubt, if there are any. */
+  readonly counts?: readonly Count[]
   readonly error?: string
   readonly unread?: boolean
 }
 
-async function linesOf(state: State, paths: readonly string[], matcher: Matcher) {
+async function linesOf(source: PagesSource, paths: readonly string[], matcher: Matcher) {
   const lines = []
   let read = 0
   for (const path of paths) {
     const line: Line =
-      read < MAX_READ_CHARACTERS ? await lineOf(state, path, matcher) : { unread: true }
+      read < MAX_READ_CHARACTERS ? await lineOf(source, path, matcher) : { unread: true }
     read += line.characters ?? 0
     lines.push({ path, ...line })
     if (read > MAX_SEARCHED_CHARACTERS) await turnEnd()
@@ -88,10 +95,20 @@ async function linesOf(state: State, paths: readonly string[], matcher: Matcher)
 }
 
 /** Reads an entry as a row: empty if it was deleted meanwhile, or with an error code if it is unreadable. */
-async function lineOf(state: State, path: string, matcher: Matcher): Promise<Line> {
+async function lineOf(
+  { state, inspector }: PagesSource,
+  path: string,
+  matcher: Matcher,
+): Promise<Line> {
   try {
     const entry = await state.get(path)
-    return entry ? { changedMs: msOf(stampOf(entry)), ...previewOf(entry, matcher) } : {}
+    if (!entry) return {}
+    const counts = countsIn(entry, inspector).filter(needsAttention).slice(0, MAX_MARKED_COUNTS)
+    return {
+      changedMs: msOf(stampOf(entry)),
+      ...previewOf(entry, matcher),
+      ...(counts.length > 0 && { counts }),
+    }
   } catch (error) {
     if (error instanceof SkerryError) return { error: error.code }
     throw error

@@ -5,7 +5,9 @@ import { redactedStatus } from '../../../../server/access/redaction.ts'
 import { browsePage } from './browse.ts'
 import { deletedPage, deletesPage } from './deleted.ts'
 import { copiesPage, differencesPage } from './differences.ts'
+import { foundPage } from './found.ts'
 import { keyPage } from './key-page.ts'
+import { membersPage } from './members.ts'
 import { conflictsPage, journalPage } from './past.ts'
 import { searchIn } from './query.ts'
 import { finds, searchPaths } from './search.ts'
@@ -23,6 +25,8 @@ type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) 
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
+  found: foundPage,
+  members: membersPage,
   deletes: deletesPage,
   deleted: deletedPage,
   conflicts: conflictsPage,

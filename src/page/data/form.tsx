@@ -1,0 +1,230 @@
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { joinMembers } from '../../core/json.ts'
+import type { Count } from '../../features/dashboard/count.ts'
+import { elementsOf, membersOf, visible } from '../json.ts'
+import { focus } from '../parts.tsx'
+import type { Session } from '../session.ts'
+import { CountMarks } from './counts.tsx'
+import { ChoiceInput, FileInput, FlagInput, type InputProps, TypedInput } from './inputs.tsx'
+import { type Kind, kindOf, namesIn, resolved, type Schema } from './schema.ts'
+
+/** Objects and lists that lie deeper than this are edited as JSON, since a phone has no room for more. */
+const MAX_DEPTH = 3
+
+/** What can be added: its title, and the JSON that it starts with. */
+const NEW = {
+  text: ['Text', '""'],
+  number: ['Number', '0'],
+  flag: ['Yes or no', 'false'],
+  file: ['File', 'null'],
+  object: ['Object', '{}'],
+  list: ['List', '[]'],
+} as const
+type NewKind = keyof typeof NEW
+
+interface FieldsProps extends Omit<InputProps, 'id'> {
+  /** What all fields of one form have in common. `root` is the schema of the whole entry. */
+  readonly shared: {
+    readonly session: Session
+    readonly root: Schema | undefined
+    readonly counts: readonly Count[]
+  }
+  /** The way to the value within the entry. */
+  readonly names: readonly string[]
+  readonly schema: Schema
+}
+
+/** A field for each member of an object or item of a list. Those that are not edited keep their exact text. */
+export function Fields({ isList = false, ...props }: FieldsProps & { isList?: boolean }) {
+  const { shared, names, schema, value, changed } = props
+  const parts = partsOf(value, isList)
+  const shown = isList ? [...parts.keys()] : [...new Set([...namesIn(schema), ...parts.keys()])]
+  const [added, setAdded] = useState<{ name: string; kind: NewKind }>()
+  // A field keeps what was typed into it, so it is made anew after a removal has emptied it or moved its item.
+  const [removed, setRemoved] = useState<readonly string[]>([])
+  const set = (name: string, part: string | undefined): void => {
+    if (part === undefined) parts.delete(name)
+    else parts.set(name, part)
+    changed(isList ? `[${[...parts.values()].join()}]` : joinMembers(parts))
+  }
+  const schemaOf = (name: string): Schema =>
+    resolved(isList ? schema.items : schema.properties?.[name], shared.root)
+  const next = String(parts.size + 1)
+  return (
+    <div class="fields">
+      {shown.map((name) => (
+        <Field
+          key={`${removed.filter((one) => isList || one === name).length} ${name}`}
+          shared={shared}
+          names={[...names, name]}
+          schema={schemaOf(name)}
+          value={parts.get(name)}
+          changed={(part) => set(name, part)}
+          isRequired={schema.required?.includes(name) === true}
+          addedAs={added?.name === name ? added.kind : undefined}
+          remove={() => {
+            setRemoved([...removed, name])
+            setAdded(undefined)
+            set(name, undefined)
+          }}
+        />
+      ))}
+      <Adder
+        taken={isList ? undefined : shown}
+        likely={isList ? kindOf([...parts.values()].at(-1), schemaOf(next)) : 'text'}
+        add={(typed, kind) => {
+          const name = isList ? next : typed
+          setAdded({ name, kind })
+          set(name, NEW[kind][1])
+        }}
+      />
+    </div>
+  )
+}
+
+/** Splits an object into its members, or a list into items that are numbered from 1. */
+function partsOf(value: string | undefined, isList: boolean): Map<string, string> {
+  if (value === undefined || value === 'null') return new Map()
+  if (!isList) return membersOf(value)
+  return new Map(elementsOf(value).map((item, at) => [String(at + 1), item]))
+}
+
+interface FieldProps extends FieldsProps {
+  readonly isRequired: boolean
+  /** The kind that was chosen, if the member has just been added. */
+  readonly addedAs: NewKind | undefined
+  readonly remove: () => void
+}
+
+function Field({ isRequired, addedAs, remove, ...props }: FieldProps) {
+  const { shared, names, schema, value } = props
+  const id = useId()
+  const box = useRef<HTMLDivElement>(null)
+  // The control stays the same while its value is typed.
+  const [kind] = useState<Kind>(() => {
+    const found = addedAs === 'file' ? addedAs : kindOf(value, schema)
+    return names.length > MAX_DEPTH && isGroup(found) ? 'json' : found
+  })
+  useLayoutEffect(() => {
+    if (addedAs) box.current!.querySelector<HTMLElement>('input, select, .add')?.focus()
+  }, [])
+  const count = shared.counts.find((one) => JSON.stringify(one.names) === JSON.stringify(names))
+  const title = schema.title ?? (visible(names.at(-1)!) || '""')
+  return (
+    <div class="field" ref={box} {...(isGroup(kind) && { role: 'group', 'aria-label': title })}>
+      <div class="naming">
+        {isGroup(kind) ? <b>{title}</b> : <label for={id}>{title}</label>}
+        {isRequired && <span class="quiet hint">required</span>}
+        {count && <CountMarks count={count} />}
+        {value !== undefined && !isRequired && (
+          <button
+            type="button"
+            class="plain quiet hint remove"
+            aria-label={`Remove ${visible(names.join('.'))}`}
+            onClick={remove}
+          >
+            Remove
+          </button>
+        )}
+      </div>
+      <Control {...{ id, kind, ...props }} />
+      {schema.description && <p class="quiet hint">{schema.description}</p>}
+      {count && <p class="quiet hint">A count: changing it here is a stocktake.</p>}
+    </div>
+  )
+}
+
+function isGroup(kind: Kind): boolean {
+  return kind === 'object' || kind === 'list'
+}
+
+function Control({ id, kind, ...props }: FieldsProps & { id: string; kind: Kind }) {
+  const input = { id, value: props.value, changed: props.changed }
+  switch (kind) {
+    case 'object':
+    case 'list':
+      return <Fields {...props} isList={kind === 'list'} />
+    case 'flag':
+      return <FlagInput {...input} />
+    case 'choice':
+      return <ChoiceInput {...input} among={props.schema.enum!} />
+    case 'file':
+      return <FileInput {...input} session={props.shared.session} />
+    case 'text':
+    case 'number':
+    case 'json':
+      return <TypedInput {...input} kind={kind} />
+  }
+}
+
+interface AdderProps {
+  /** The names that the object has already; undefined in a list, whose items have none. */
+  readonly taken: readonly string[] | undefined
+  readonly likely: Kind
+  readonly add: (name: string, kind: NewKind) => void
+}
+
+/** Asks for the name and the kind of a new member or item. */
+function Adder({ taken, likely, add }: AdderProps) {
+  const [asked, setAsked] = useState<{ name: string; kind: NewKind }>()
+  if (asked === undefined) {
+    const kind = likely in NEW ? (likely as NewKind) : 'text'
+    return (
+      <button type="button" class="plain link add" onClick={() => setAsked({ name: '', kind })}>
+        {taken ? 'Add a member…' : 'Add an item…'}
+      </button>
+    )
+  }
+  const { name, kind } = asked
+  const isTaken = taken?.includes(name) === true
+  const isReady = taken === undefined || (name !== '' && !isTaken)
+  const finish = (): void => {
+    if (!isReady) return
+    setAsked(undefined)
+    add(name, kind)
+  }
+  return (
+    <div
+      class="adder"
+      onKeyDown={(event) => {
+        // These keys would otherwise save or close the whole form.
+        const isEnter = event.key === 'Enter' && !(event.target instanceof HTMLButtonElement)
+        if (!isEnter && event.key !== 'Escape') return
+        event.preventDefault()
+        event.stopPropagation()
+        if (isEnter) finish()
+        else setAsked(undefined)
+      }}
+    >
+      {taken && (
+        <input
+          ref={focus}
+          aria-label="Name of the new member"
+          placeholder="Name"
+          autocapitalize="off"
+          value={name}
+          onInput={({ currentTarget }) => setAsked({ name: currentTarget.value, kind })}
+        />
+      )}
+      <select
+        ref={taken ? null : focus}
+        aria-label="Kind"
+        value={kind}
+        onChange={({ currentTarget }) => setAsked({ name, kind: currentTarget.value as NewKind })}
+      >
+        {Object.entries(NEW).map(([value, [title]]) => (
+          <option key={value} value={value}>
+            {title}
+          </option>
+        ))}
+      </select>
+      <button type="button" disabled={!isReady} onClick={finish}>
+        Add
+      </button>
+      <button type="button" onClick={() => setAsked(undefined)}>
+        Cancel
+      </button>
+      {isTaken && <p class="fault">That member has a field already.</p>}
+    </div>
+  )
+}

@@ -1,0 +1,165 @@
+import { readFile } from 'node:fs/promises'
+import { expect, test } from 'vitest'
+import { shareChromium } from '../browser/chromium.ts'
+import { builtNode, write } from '../server/built-node.ts'
+import { withhold } from '../server/withheld.ts'
+import { type DashboardPage, Visitor } from './page.ts'
+
+shareChromium()
+
+const schema = {
+  type: 'object',
+  required: ['name'],
+  properties: {
+    name: { type: 'string', title: 'Name' },
+    price: { type: 'number', description: 'With tax, in pounds.' },
+    unit: { $ref: '#/$defs/unit' },
+    listed: { type: 'boolean' },
+  },
+  $defs: { unit: { enum: ['box', 'bag'] } },
+}
+
+const LAMP =
+  '{"name":"Lamp","price":1.10,"ean":9007199254740993,"left":1,"note":"a\\r\\nb\u200b","tags":["new"]}'
+
+function field({ page }: DashboardPage, name: string) {
+  return page.getByLabel(name, { exact: true })
+}
+
+/** Saves the form, and returns the body of its patch. */
+async function save(dashboard: DashboardPage): Promise<string | null> {
+  const sent = dashboard.page.waitForRequest((request) => request.method() === 'PATCH')
+  await dashboard.button('Save').click()
+  await dashboard.button('Edit').waitFor()
+  return (await sent).postData()
+}
+
+test('in Chromium: the form follows the schema, sends only what was edited, and leaves a count alone', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({ filters: { 'stock/*': { schema } } })
+  await write(url, 'stock/lamp', LAMP)
+  await write(url, 'stock/desk', '{"name":"Desk","price":80,"left":4}')
+  await state.add('stock/lamp', { left: -2 })
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  const { page, editor, entry } = dashboard
+  await page.locator('.found').getByText('left below 0').waitFor()
+  await entry.getByText('left below 0').waitFor()
+  await dashboard.button('Edit').click()
+  expect(await field(dashboard, 'ean').inputValue()).toBe('9007199254740993')
+  await field(dashboard, 'price').fill('2,50')
+  await dashboard.button('Save').click()
+  await editor.getByText('Type a number').waitFor()
+  await field(dashboard, 'price').fill('2.50')
+  await field(dashboard, 'unit').selectOption('bag')
+  await field(dashboard, 'listed').check()
+  await page.setViewportSize({ width: 320, height: 640 })
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(320)
+  const heard = page.waitForResponse(/api=members/)
+  await state.add('stock/lamp', { left: -1 })
+  await heard
+  expect(await save(dashboard)).toBe('{"price":2.50,"unit":"bag","listed":true}')
+  expect((await state.text.get('stock/lamp'))?.data).toBe(
+    LAMP.replace('1.10', '2.50')
+      .replace(':1,', ':-2,')
+      .replace(/}$/, ',"unit":"bag","listed":true}'),
+  )
+
+  await expect.poll(() => dashboard.value.innerText()).toContain('2.50')
+  const area = await dashboard.editJson()
+  await area.fill((await area.inputValue()).replace(/"tags": \[[^\]]*\]/, '"tags": null'))
+  expect(await save(dashboard)).toBe('[{"op":"add","path":"/tags","value":null}]')
+  expect(await (await fetch(`${url}/?api=members&path=stock/lamp`)).json()).toEqual({
+    counts: [{ names: ['left'], isBelowZero: true, isInDoubt: false }],
+    schema,
+  })
+  expect(visitor.complaints).toEqual([])
+})
+
+test('in Chromium: a count in doubt is marked, and confirming it is a stocktake', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  await state.set('stock/lamp', { sizes: { m: 5 } })
+  await state.add('stock/lamp', { sizes: { m: -1 } })
+  // A real doubt takes thousands of additions on two nodes.
+  await visitor.context.route(/api=members/, async (route) => {
+    const answer = await (await route.fetch()).text()
+    await route.fulfill({ body: answer.replace('"isInDoubt":false', '"isInDoubt":true') })
+  })
+  const dashboard = await visitor.visit(url, 'data?open=stock/lamp')
+  await dashboard.shows('sizes.m in doubt')
+  await dashboard.button('It is right…').click()
+  const sent = dashboard.page.waitForResponse((answer) => answer.request().method() === 'PATCH')
+  await dashboard.button('Yes').click()
+  expect([(await sent).status(), (await sent).request().postData()]).toEqual([
+    200,
+    '{"sizes":{"m":4}}',
+  ])
+})
+
+test('in Chromium: a file is uploaded into a new member, and replaced', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url } = await builtNode({})
+  await write(url, 'checks/1', '{"note":"dent"}')
+  const dashboard = await visitor.visit(url, 'data?open=checks/1')
+  const upload = async (name: string, text: string) => {
+    const file = { name, mimeType: 'text/plain', buffer: Buffer.from(text) }
+    await field(dashboard, 'report').setInputFiles(file)
+    await dashboard.editor.getByText(name).waitFor()
+    const body = await save(dashboard)
+    expect(await (await fetch(`${url}/_skerry/files/checks/1`)).text()).toBe(text)
+    await expect.poll(() => dashboard.value.innerText()).toContain(name)
+    return body
+  }
+  await dashboard.button('Edit').click()
+  await dashboard.button('Add a member…').click()
+  await field(dashboard, 'Name of the new member').fill('report')
+  await field(dashboard, 'Kind').selectOption('File')
+  await dashboard.button('Add').click()
+  await upload('first.txt', 'one')
+  await dashboard.button('Edit').click()
+  expect(await upload('second.txt', 'two')).toContain('"size":3,"type":"text/plain"')
+  expect(visitor.complaints).toEqual([])
+})
+
+test('in Chromium: the CSV has all pages of the search in its order, and formulas stay text', async (context) => {
+  const visitor = await Visitor.open(context)
+  const { url, state } = await builtNode({})
+  const numbers = Array.from({ length: 60 }, (_, n) => 60 - n)
+  await state.batch(numbers.map((n) => ({ op: 'set', path: `a/${n}`, data: { n, name: 'x' } })))
+  await write(url, 'a/big', '{"n":9007199254740993,"name":"=1+1"}')
+  await write(url, 'b/1', '{"n":7}')
+  const { page } = await visitor.visit(url, 'data?group=a&filter=n>1&sort=-data.n')
+  const download = page.waitForEvent('download')
+  await page.getByRole('button', { name: 'Download CSV' }).click()
+  expect((await readFile(await (await download).path(), 'utf8')).split('\r\n')).toEqual([
+    '\ufeff$path,n:number,name',
+    "a/big,9007199254740993,'=1+1",
+    ...numbers.slice(0, -1).map((n) => `a/${n},${n},x`),
+    '',
+  ])
+  expect(visitor.complaints).toEqual([])
+})
+
+test('in Chromium: the focus stays in place after a search, a restore and a decision', async (context) => {
+  const visitor = await Visitor.open(context)
+  const node = await builtNode({ history: { 'old/*': 2 } })
+  await withhold(node, ['users/7', 'users/8'])
+  for (const path of ['old/1', 'old/2']) {
+    await node.state.set(path, 1)
+    await node.state.delete(path)
+  }
+  const dashboard = await visitor.visit(node.url)
+  const { page } = dashboard
+  await page.getByRole('searchbox', { name: 'Find an entry' }).fill('nothing')
+  await page.keyboard.press('Enter')
+  await page.locator('[aria-label="Search entries"]:focus').waitFor()
+  await page.waitForURL(/filter=nothing$/)
+  await dashboard.moves('data?show=deleted')
+  await dashboard.button('Restore old/2').press('Enter')
+  await page.locator('li:focus', { hasText: 'old/1' }).waitFor()
+  await dashboard.moves('data?show=withheld')
+  await dashboard.button('Delete…').first().press('Enter')
+  await dashboard.button('Delete').press('Enter')
+  await page.locator('li:focus', { hasText: 'users/8' }).waitFor()
+  expect(visitor.complaints).toEqual([])
+})
