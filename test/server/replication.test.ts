@@ -63,6 +63,7 @@ function noting(store: object) {
       ...{ start: note('start'), forget: note('forget'), accept: note('accept'), id },
       ...{ measureLag: note('lag'), leadership: id, use: (extension: unknown) => extension },
       fleet: { look: note('ping'), gossip: { changed: note('report') } },
+      hasPeers: () => Promise.resolve(false),
       stop: () => new Promise((done, fail) => stops.push((why) => (why ? fail(why) : done(0)))),
     } as unknown as Sync
   }
