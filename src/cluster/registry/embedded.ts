@@ -172,11 +172,12 @@ export class EmbeddedRegistry extends RegistryProxy {
   }
 
   override async reassert(...given: Given<'reassert'>): Promise<Result<'reassert'>> {
-    return this.#inTurn(async () => {
-      const kept = this.#state.reassert(...given)
-      await this.#reserveEpochs()
-      return kept
-    })
+    const kept = this.#state.reassert(...given)
+    // Only a registry that lost data must write. Otherwise a lease could run out behind waiting checkpoints.
+    if (this.#state.data.epoch > this.#reservedEpoch) {
+      await this.#inTurn(() => this.#reserveEpochs())
+    }
+    return kept
   }
 
   /**
