@@ -269,7 +269,7 @@ test('a JSON Patch of a merged entry changes the members that it names, but not 
   expect([...edit!]).toEqual([['b/~1', new Map([['c', undefined]])]])
 })
 
-test('what a write filter does to an addition is merged as it was stored', async () => {
+test('what a write filter makes of an addition is an addition too', async () => {
   const write = (_: string, { left, kept }: Record<string, number>) => ({
     left: Math.max(0, left!),
     kept,
@@ -280,8 +280,8 @@ test('what a write filter does to an addition is merged as it was stored', async
   expect((await values.add('a', { left: -5 })).data).toEqual({ left: 0, kept: 1, made: -4 })
   expect((await values.history('a')).versions[0]!.members).toMatchObject([
     { name: 'gone', change: 'removed' },
-    { name: 'left', change: 'set' },
-    { name: 'made', change: 'set' },
+    { name: 'left', change: 'added' },
+    { name: 'made', change: 'added' },
   ])
 })
 
