@@ -23,15 +23,16 @@ class Chain {
     return chain
   }
 
-  async startOffice(engine: MemoryEngine): Promise<void> {
+  async startOffice(engine: MemoryEngine, keys?: string[]): Promise<void> {
     await this.office?.sync.stop()
-    this.office = await loopNode(this.loop, 'office', { engine, collectIntervalMs: 1000 })
+    const options = { engine, collectIntervalMs: 1000, ...(keys && { keys }) }
+    this.office = await loopNode(this.loop, 'office', options)
     await this.pass()
   }
 
-  async startShop(engine: MemoryEngine): Promise<void> {
+  async startShop(engine: MemoryEngine, keys = ['prices/*']): Promise<void> {
     await this.shop?.sync.stop()
-    const options = { engine, leader: 'office', keys: ['prices/*'], directions }
+    const options = { engine, leader: 'office', keys, directions }
     this.shop = await loopNode(this.loop, 'shop', options)
     await this.pass()
   }
@@ -138,6 +139,17 @@ test('an emptied office deletes nothing, also after a write and restarts, until 
   await chain.remove('prices/stool')
   await chain.startShop(await restored(backup))
   expect(await chain.prices()).toEqual(['prices/lamp', 'prices/table'])
+})
+
+test('an emptied office deletes nothing if it shares the key only at a later link', async () => {
+  const chain = await Chain.open()
+  await chain.startShop(chain.shop.engine.copy(), ['prices/*', 'sales/*'])
+  await chain.startOffice(new MemoryEngine(), ['sales/*'])
+  await put(chain.shop, 'sales/1', 1)
+  await chain.pass()
+  expect(await chain.office.store.read('sales/1')).toBeDefined()
+  await chain.startOffice(chain.office.engine.copy())
+  expect([await chain.prices(), chain.surplus]).toEqual([PRICES, 3])
 })
 
 test('an office whose disk has lost entries deletes nothing, also after its next start', async () => {

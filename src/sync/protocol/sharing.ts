@@ -120,6 +120,11 @@ export class Sharing {
     return isIn(this.#peerWinsKeys, key)
   }
 
+  /** True if this node offers to pull any key from the peer, whether or not the peer sends it. */
+  get followsAny(): boolean {
+    return this.#peerWinsKeys.length > 0
+  }
+
   /** True if the peer's versions always win at the path. */
   followsAt(path: string): boolean {
     return this.#peerWinsKeys.some((key) => matches(key, path))

@@ -1,7 +1,6 @@
 import { pack, unpack } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
-import { readNote } from '../../store/reading.ts'
 import type { HashedEntry, Write } from '../../store/store.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { isPeerEpoch } from '../protocol/epochs.ts'
@@ -10,6 +9,9 @@ import type { Peering } from '../protocol/peering.ts'
 
 /** The most paths of surplus entries that are remembered for a key. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
+
+/** The start of the name of each mirrored key's note. */
+const NOTES = 'mirror/'
 
 /** The entries under one key that the leader lacks, and that stay. */
 interface Surplus {
@@ -57,19 +59,21 @@ export class Mirror {
 
   /** Decides which keys are mirrored. Call it before the stream starts, which makes the leader remember this node. */
   begin({ seen }: Resume): Promise<void> | undefined {
-    const { sharing } = this.#link
-    const pulled = sharing.taken.filter((key) => sharing.follows(key))
-    return pulled.length === 0 ? undefined : this.#begin(pulled, seen !== undefined)
+    return this.#link.sharing.followsAny ? this.#begin(seen !== undefined) : undefined
   }
 
-  async #begin(pulled: readonly string[], isRemembered: boolean): Promise<void> {
-    const { store, peer } = this.#link
-    for (const key of pulled) {
-      const note = await readNote(store, this.#noteName(key))
-      const epoch = note && (unpack(note) as string)
-      const isSameLeader = epoch !== undefined && (isRemembered || isPeerEpoch(peer, epoch))
-      const isMirrored = isSameLeader || (await this.#isEmpty(key))
-      if (epoch !== (isMirrored ? peer.epoch : undefined)) await this.#save(key, isMirrored)
+  async #begin(isRemembered: boolean): Promise<void> {
+    const { store, peer, sharing } = this.#link
+    const epochs = new Map<string, string>()
+    for (const { value } of await store.notes(NOTES)) {
+      const [key, epoch] = unpack(value) as [string, string]
+      if (isRemembered || isPeerEpoch(peer, epoch)) epochs.set(key, epoch)
+      // Also end the mirror of a key that this link does not carry: at the next link, the leader remembers this node.
+      else if (sharing.follows(key)) await this.#save(key, false)
+    }
+    for (const key of sharing.taken.filter((each) => sharing.follows(each))) {
+      const isMirrored = epochs.has(key) || (await this.#isEmpty(key))
+      if (isMirrored && epochs.get(key) !== peer.epoch) await this.#save(key, true)
       ;(isMirrored ? this.#mirrored : this.due).add(key)
     }
   }
@@ -154,14 +158,14 @@ export class Mirror {
   async #save(key: string, isMirrored: boolean): Promise<void> {
     const { store, peer } = this.#link
     await store.saveNotes([
-      { name: this.#noteName(key), ...(isMirrored && { value: pack(peer.epoch) }) },
+      { name: this.#noteName(key), ...(isMirrored && { value: pack([key, peer.epoch]) }) },
     ])
     if (isMirrored) this.#mirrored.add(key)
     else this.#mirrored.delete(key)
   }
 
   #noteName(key: string): string {
-    return `mirror/${this.#link.env.hash(key).slice(0, 32)}`
+    return `${NOTES}${this.#link.env.hash(key).slice(0, 32)}`
   }
 }
 
