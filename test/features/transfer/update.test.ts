@@ -78,6 +78,19 @@ test('a stocktake sets its column, also where the number is the same, but for em
   expect(await held()).toEqual([{ ...LAMP, left: 3, sizes: { m: 3, l: null } }, MUG])
 })
 
+test('a stocktake that confirms a number holds where no sale has arrived yet', async () => {
+  const { state, store, command, held } = await shop()
+  const sale = {
+    kind: 'add',
+    path: 'articles/2',
+    data: '{"left":-1}',
+    stamp: store.nextStamp!(),
+  } as const
+  await run(command('[{"id":2,"left":30}]', '--update', '--stocktake', 'left'))
+  await state.text.deliver('c'.repeat(32), [sale])
+  expect(await held()).toEqual([LAMP, MUG])
+})
+
 test.each([
   [PRICES, ['--update'], '"price" of \'articles/1\' would become a text; say --number price'],
   ['id,hidden\n2,true\n', ['--update'], 'say --boolean hidden'],

@@ -72,6 +72,8 @@ export function updating(
   ]
   const taken = stocktake.map((name) => stocktakeIn(name, records))
   const isTaken = (names: Names) => taken.some((outer) => isWithin(names, outer))
+  // These are no counts here yet, but a shop that is cut off may have sold.
+  const unsold = taken.filter((names) => !counts.some((each) => keyAt(each) === keyAt(names)))
   const [spared, removed, set] = [new Members(), new Members(), new Members()]
   const writes: RecordWrite[] = []
   for (const record of records) {
@@ -84,11 +86,11 @@ export function updating(
     const tree = new MemberTree(data)
     const valueAt = (names: Names) => (names.length === 0 ? data : tree.get(keyAt(names)!))
     // A stocktake also holds where it confirms the number: sales from before it no longer count.
-    const confirmed = counts
-      .filter(
-        (names) =>
-          isTaken(names) && !comparison.changed.some((each) => isWithin(names, each.names)),
-      )
+    const confirmed = [
+      ...counts.filter(isTaken),
+      ...unsold.filter((names) => jsonKind(valueAt(names) ?? 'null') === 'number'),
+    ]
+      .filter((names) => !comparison.changed.some((each) => isWithin(names, each.names)))
       .map((names) => ({ names, was: undefined }))
     const operations: string[] = []
     for (const { names, was } of [...comparison.changed, ...confirmed]) {
