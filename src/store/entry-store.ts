@@ -51,6 +51,8 @@ export interface Write {
   readonly idempotencyKey?: string | undefined
   /** True if the key holds for all writers. Default: each has keys of its own. */
   readonly isKeyShared?: boolean | undefined
+  /** True if an idempotency key has decided the path, so that any version there shows the write to be a repeat. */
+  readonly isKeyedPath?: boolean | undefined
   /** True if a write filter may change the amounts, so that the first use of the key may show others. */
   readonly isFiltered?: boolean | undefined
   /**

@@ -105,6 +105,35 @@ test('a push makes one entry if it is sent twice at once, by the command, or to 
     expect((await state.list('sales/*')).map(({ path }) => `${path}\n`)).toEqual([stdout])
 })
 
+test.each(['is there', 'was deleted since'])(
+  'a node that got a push from a peer knows its repeat, if the entry %s',
+  async (fate) => {
+    const [first, other] = [await shop(), await shop()]
+    const push: Way = ['POST', 'sales/*', { cents: 280 }]
+    const { index } = (await (await first.send(push)).json()) as { index: string }
+    const body = await (await fetch(`${first.node.url}/_skerry/export?key=sales/*`)).text()
+    await fetch(`${other.node.url}/_skerry/import`, { method: 'POST', body })
+    if (fate !== 'is there') await other.node.state.delete(`sales/${index}`)
+    const { seq } = other.node.store
+    const again = await other.send(push)
+    expect([again.headers.get('idempotent-replayed'), await again.json()]).toEqual([
+      'true',
+      { index },
+    ])
+    expect(other.node.store.seq).toBe(seq)
+  },
+)
+
+test('a batch that clears a glob and pushes to it leaves its entry when repeated at another node', async () => {
+  const [first, other] = [await shop(), await shop()]
+  const batch: Way = ['POST', '_skerry/batch', [{ op: 'delete', path: 'x/*' }, sale]]
+  await first.send(batch)
+  const body = await (await fetch(`${first.node.url}/_skerry/export`)).text()
+  await fetch(`${other.node.url}/_skerry/import`, { method: 'POST', body })
+  await other.send(batch)
+  expect((await other.node.state.list('x/*')).map(({ data }) => data)).toEqual([sale.data])
+})
+
 test('a repeated delete by glob does not claim a commit level that it can not check', async () => {
   const { send } = await shop()
   await send(['DELETE', 'x/*'])

@@ -177,7 +177,13 @@ export class Writer {
     const result = plan.result(written)
     for (const { entry, changed, isRetry } of written)
       if (changed && !isRetry && entry!.data !== null) rules.afterWrite(entry!.path)
-    return written[0]?.isRetry ? { result, commitment, isRepeat: true } : { result, commitment }
+    // Only the node that made a request knows the key in its first write. Others know its pushes and additions.
+    const isRepeat =
+      written[0]?.isRetry ??
+      (written.length > 1 &&
+        plan.writes[0]!.requestDigest !== undefined &&
+        written.slice(1).every(({ isRetry }) => isRetry))
+    return isRepeat ? { result, commitment, isRepeat } : { result, commitment }
   }
 }
 

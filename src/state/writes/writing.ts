@@ -142,7 +142,16 @@ export class Planner {
     assertHonoured(namesIn(request), HONOURED[request.op])
     this.#assertWrites(request)
     scanData(request.data)
-    const { path, decide, edit, idempotencyKey, isKeyShared, refusesRetry, isFiltered } =
+    const {
+      path,
+      decide,
+      edit,
+      idempotencyKey,
+      isKeyShared,
+      isKeyedPath,
+      refusesRetry,
+      isFiltered,
+    } =
       request.op === 'patch'
         ? this.#patch(request, batch)
         : request.op === 'set'
@@ -156,6 +165,7 @@ export class Planner {
           edit,
           idempotencyKey,
           isKeyShared,
+          isKeyedPath,
           refusesRetry,
           isFiltered,
           by: request.by,
@@ -209,7 +219,11 @@ export class Planner {
     if (key !== undefined) {
       const index = this.#options.env.hash(JSON.stringify([authorName(by), key]) + data)
       const path = glob.slice(0, -1) + index.slice(0, INDEX_LENGTH)
-      return { path, decide: (held) => (held ? undefined : this.#admitted(path, data, by)) }
+      return {
+        path,
+        isKeyedPath: true,
+        decide: (held) => (held ? undefined : this.#admitted(path, data, by)),
+      }
     }
     let path = glob
     return {

@@ -120,7 +120,8 @@ export class Group extends Staging {
         continue
       }
       this.#assertRoom()
-      written.push(write.idempotencyKey ? await this.#writeOnce(write) : this.write(write))
+      if (write.isKeyedPath) written.push(this.#pushOnce(write))
+      else written.push(write.idempotencyKey ? await this.#writeOnce(write) : this.write(write))
     }
     return written
   }
@@ -178,6 +179,15 @@ export class Group extends Staging {
     }
     if (write.refusesRetry) this.#refuseRetry(write)
     return { ...left(held), changed: true, isRetry: true }
+  }
+
+  /** Applies a push unless its entry has been here. A repeat is answered as a change, so it waits for its commit level. */
+  #pushOnce(write: Write): Written {
+    const path = write.path as string
+    const held = this.held(path)
+    // A delete of this commit may be part of the push's own batch, which would then lose its entry.
+    const isRepeat = held !== undefined && (held.entry.data !== null || !this.records.has(path))
+    return isRepeat ? { ...left(held), changed: true, isRetry: true } : this.write(write)
   }
 
   /** Answers a request that was made before with what its paths hold now. */
