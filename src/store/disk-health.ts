@@ -38,3 +38,8 @@ export interface DiskHealth {
   /** Calls `listener` whenever the disk starts or stops rejecting writes, or the reason changes. */
   watch(listener: TroubleListener): void
 }
+
+/** True if the disk of a store is known to have damaged or lost something. */
+export function hasLostEntries({ disk }: { readonly disk?: DiskHealth | undefined }): boolean {
+  return disk !== undefined && (disk.damage.count > 0 || disk.damage.lost !== undefined)
+}

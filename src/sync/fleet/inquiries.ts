@@ -1,3 +1,4 @@
+import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Audit, OnlyHere } from '../../core/fleet/findings.ts'
 import { type NodeReport, readOnlyHere } from '../../core/fleet/report.ts'
 import { counted } from '../../core/fleet/words.ts'
@@ -77,10 +78,10 @@ export class Inquiries {
 
   /** Lists what this node has received, but is no safe place for. */
   #unsafeHere(): OnlyHere[] {
-    const { nodeId, durable, disk } = this.#context.store
+    const { nodeId, durable } = this.#context.store
     if (!durable) return [{ what: `all that ${nodeId} keeps in memory only`, stays: true }]
-    return disk?.damage.count
-      ? [{ what: `what is damaged on the disk of ${nodeId}`, stays: true }]
+    return hasLostEntries(this.#context.store)
+      ? [{ what: `what is damaged or lost on the disk of ${nodeId}`, stays: true }]
       : []
   }
 

@@ -1,3 +1,4 @@
+import { hasLostEntries } from '../../store/disk-health.ts'
 import { skerryError } from '../../core/errors.ts'
 import { DIGEST_BYTES, DIGEST_FANOUT, DIGEST_LEVELS } from '../../store/digest.ts'
 import type { Store } from '../../store/store.ts'
@@ -80,16 +81,12 @@ export async function answerItems(
   }
   const entries = await repairEntries(link, key, found)
   const answer = { kind: 'entries', id, wanted, upTo: page.upTo, ...entries } as const
+  // A follower deletes what its leader lacks, so a leader whose disk has lost something must not say what that is.
   if (!leads || !isSent || !supports(link.peer, 'mirror') || hasLostEntries(link.store))
     return answer
   const lacking = [...theirs.keys()].filter((hash) => hash < page.upTo)
   // The field `had` comes before `lacking` in the frame, and means nothing under a pulled key.
   return { ...answer, had: [], lacking }
-}
-
-/** A follower deletes what its leader lacks, so a leader whose disk has lost something must not say what that is. */
-function hasLostEntries({ disk }: Store): boolean {
-  return disk !== undefined && (disk.damage.count > 0 || disk.damage.lost !== undefined)
 }
 
 /** Answers a peer that has no data yet and is copying all entries under a path. Returns the next page. */
