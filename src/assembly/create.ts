@@ -82,13 +82,11 @@ async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {
     throw skerryError('HISTORY_UNAVAILABLE')
   }
   const converting = logConversion(options.logger, 'store')
-  const onDisk = { reserve: true, converting }
+  const onDisk = { reserve: true, converting, upgrading: logNewFormat(options.logger) }
   const engine = data === undefined ? new MemoryEngine(env) : await openEngine(data, onDisk)
   try {
     if (data !== undefined) for (const one of plugins) await one.checkData?.(engine, data, options)
-    const opened = await LocalStore.open(engine, env, node)
-    logNewFormat(options.logger, opened.earlierFormat)
-    return opened
+    return await LocalStore.open(engine, env, node)
   } catch (error) {
     await engine.close()
     throw error

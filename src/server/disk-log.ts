@@ -1,6 +1,5 @@
 import type { ConversionListener } from '../store/sqlite/building.ts'
 import type { DamageHealth } from '../store/disk-health.ts'
-import { FORMAT } from '../store/layout.ts'
 import type { Store } from '../store/store.ts'
 import type { Logger } from './log.ts'
 import type { TroubleListener } from '../store/engine.ts'
@@ -78,10 +77,9 @@ export function logConversion(logger: Logger | undefined, part: string): Convers
   }
 }
 
-/** Logs that this start has raised the format of the data, which rules out a plain way back. */
-export function logNewFormat(logger: Logger | undefined, from: number | undefined): void {
-  if (from === undefined) return
+/** Logs that this start raises the format of the data, which rules out a plain way back. */
+export function logNewFormat(logger: Logger | undefined): (from: number, to: number) => void {
   const message =
-    'the data was converted to a newer format: going back to an earlier version takes a backup'
-  logger?.info({ from, to: FORMAT }, message)
+    'the data is converted to a newer format: going back to an earlier version takes a backup'
+  return (from, to) => logger?.info({ from, to }, message)
 }

@@ -44,8 +44,6 @@ export class LocalStore implements port.Store {
   readonly #engine: ClosableEngine
   readonly #clock: HybridClock
   readonly #writeTimes: WriteTimes
-  /** The format in which the data lay before this start, if that was an older one. */
-  readonly earlierFormat: number | undefined
   readonly #ledger: Opened['ledger']
   readonly #feed: Feed
   readonly #digests: Digests
@@ -105,7 +103,6 @@ export class LocalStore implements port.Store {
     this.#env = env
     this.#engine = closable(engine)
     this.#tombstoneTtlMs = options.tombstoneTtlMs
-    this.earlierFormat = opened.earlierFormat
     this.#identity = opened.identity
     this.#ledger = opened.ledger
     this.#horizons = opened.horizons

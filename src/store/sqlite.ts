@@ -10,6 +10,7 @@ import {
 import { SqliteEngine } from './sqlite/engine.ts'
 import { makePrivateDirectory } from './sqlite/files.ts'
 import { releaseReserve } from './sqlite/reserve.ts'
+import { DATABASE_FORMAT } from './sqlite/schema.ts'
 import { Session } from './sqlite/session.ts'
 import type { StoreEngine } from './store-engine.ts'
 import { lockDirectory } from './sqlite/lock.ts'
@@ -21,6 +22,8 @@ export interface EngineOptions {
   readonly isDisposable?: boolean
   /** Receives progress reports while an earlier release's LevelDB data is converted to SQLite. */
   readonly converting?: ConversionListener
+  /** Called if the database is of an older format, which its first write raises. */
+  readonly upgrading?: (from: number, to: number) => void
 }
 
 /**
@@ -32,7 +35,7 @@ export interface EngineOptions {
  */
 export async function openEngine(
   dir: string,
-  { reserve = false, isDisposable = false, converting }: EngineOptions = {},
+  { reserve = false, isDisposable = false, converting, upgrading }: EngineOptions = {},
 ): Promise<StoreEngine> {
   let unlock: (() => void) | undefined
   try {
@@ -46,6 +49,7 @@ export async function openEngine(
       if (error instanceof SkerryError || !(await releaseReserve(dir))) throw error
       return Session.open(dir)
     })
+    if (session.format < DATABASE_FORMAT) upgrading?.(session.format, DATABASE_FORMAT)
     if (isDisposable) await session.writer.call('exec', 'PRAGMA synchronous = NORMAL')
     const engine = new SqliteEngine(dir, session, unlock)
     if (reserve) await engine.keepReserve()

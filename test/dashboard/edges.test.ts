@@ -27,6 +27,7 @@ const entry = (path: string, ms = 1, data = '1') => ({
 const inspector = {
   originOf: () => 'n',
   isFiltered: () => false,
+  history: { showsPast: () => true },
   shown: (one: object) => one,
   expires: (path: string) => path === 'brief',
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { restingBackup, type Server, writeBackup } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { releasedBuild } from '../released/builds.ts'
@@ -19,12 +19,15 @@ test('a long ledger of format 5 goes on in format 6, and goes back only by a bac
   await first.state.set(PATH, { left: 1000 })
   for (let n = 0; n < 3; n++) await sell(first, 200)
   await first.close()
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
   for (const left of [400, 399, 398]) {
-    const node = await runningNode({ data, memory: false })
+    const node = await runningNode({ data, memory: false, logger })
     expect(await dataAt(node)).toEqual({ left })
     await sell(node, 1)
     await node.close()
   }
+  const conversions = logger.info.mock.calls.filter(([, text]) => /is converted/.test(String(text)))
+  expect(conversions.map(([about]) => about as unknown)).toEqual([{ from: 5, to: 6 }])
   await expect(old.createServer({ data })).rejects.toMatchObject({ code: 'SKERRY_DATA_DIR_NEWER' })
   const [backup, restored] = [join(scratchDir(), 'backup'), join(scratchDir(), 'data')]
   await writeBackup(backup, restingBackup(data))

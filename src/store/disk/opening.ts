@@ -35,8 +35,6 @@ export async function openStore(
   const found = format === undefined ? FORMAT : readCount(unpack(format), 'format')
   if (found > FORMAT) throw skerryError('DATA_DIR_NEWER', found, FORMAT)
 
-  const earlierFormat = found < FORMAT ? found : undefined
-
   const clock = readClock(time)
   const { purgedSeq } = clock
   const { seq, mark, origin } = mayLackAny ? await rebuiltClock(engine, clock) : clock
@@ -60,7 +58,7 @@ export async function openStore(
   const archived = (await recordsAt(engine, KIND.history, 1)).length > 0
   const moments = await recordsAt(engine, KIND.clockSample)
   const parts = { ledger, horizons, withheld, archived, moments }
-  return { identity, seq, mark, purgedSeq, ...parts, isForgetful, earlierFormat }
+  return { identity, seq, mark, purgedSeq, ...parts, isForgetful }
 }
 
 interface Clock {

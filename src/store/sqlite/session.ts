@@ -94,6 +94,11 @@ export class Session {
     this.writer = new WriterThread(dir)
   }
 
+  /** The format of the database. The first write raises an older one. */
+  get format(): number {
+    return this.#format
+  }
+
   /** The in-memory index from path hashes to rows. It is rebuilt when deleted rows exceed half its size. */
   get hashes(): HashIndex {
     if (2 * this.#commands.removed > this.#hashes.size) {

@@ -143,7 +143,9 @@ test('the commands put, get, back up, restore and check files', async () => {
   }
   expect((await run(['check', `${dir}/data`])).stdout).toContain('is whole')
   writeFileSync(`${dir}/data/files/${file.$file}`, bytes.subarray(1))
-  expect((await run(['check', `${dir}/data`])).stdout).toContain(`files: ${file.$file} is damaged`)
+  expect((await run(['check', `${dir}/data`])).stdout).toContain(
+    `files: ${file.$file}, a file of a, is damaged`,
+  )
 })
 
 test('a download has a safe name, and a text its encoding', async () => {
