@@ -44,6 +44,7 @@ test.each(['openpyxl', 'xlsxwriter', 'libreoffice'])(
       'line 3: a hidden row is imported too',
       expect.stringMatching(/^columns: id \(text\), group/),
       'these look like numbers, but stay text without --number: price, sum, money, tax, barcode',
+      'these look like truth values, but stay text without --boolean: sold',
     ])
     const typed = await read(writtenBy(writer), { columns, number: ['money', 'tax'], decimal: ',' })
     expect(typed.records[0]).toEqual({ ...SHOWN, money: 1234.567, tax: 0.07 })
