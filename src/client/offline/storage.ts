@@ -193,9 +193,12 @@ export class Storage {
       // The saved entries have given way by now, so none lacks these writes.
       hasRoom = false
       const undone = [...failed, ...overruled].map(({ write }) => write.stamp)
-      const done = [...written].filter(({ stamp }) => !undone.includes(stamp))
       await this.#purge(['outbox'], async ({ outbox }) => {
-        for (const write of done) outbox.delete(keyOf(write))
+        const rows = await Promise.all([...written].map((write) => outbox.get(keyOf(write))))
+        // A batch has one row, which is the only copy of a part that waits.
+        for (const row of rows as (OutboxRow | undefined)[])
+          if (row && !partsOf(row).some(({ stamp }) => undone.includes(stamp)))
+            outbox.delete(row.key)
       })
       await this.#changeOnce(names, settle).catch((again: unknown) => {
         // Only a write that did not take effect needs a row.

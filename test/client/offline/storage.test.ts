@@ -7,9 +7,11 @@ import { SyncStatus } from '../../../src/client/status.ts'
 import { selectByPrincipal } from '../../../src/client/offline/storage-map.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
 import { MemoryEngine } from '../../../src/client/offline/engine.ts'
+import { partsOf } from '../../../src/client/offline/parts.ts'
 import { Storage } from '../../../src/client/offline/storage.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
+import { Quota } from './quota.ts'
 
 const error = { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' }
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
@@ -41,6 +43,21 @@ describe('the storage', () => {
     for (const settlement of [landed(second), landed(first), refused(third)])
       await storage.settle(settlement)
     expect(await recordOf(storage)).toMatchObject({ delivered: 2n })
+  })
+
+  test.each([0, 1])('keeps a batch on a full device if its part %i has to wait', async (place) => {
+    const quota = new Quota(Infinity)
+    const storage = new Storage(async (begin) => begin(await quota.storage('till')))
+    const batch: PendingWrite = { ...set('a', 3n, [set('a', 0n), set('b', 0n)]), kind: 'batch' }
+    for (const write of [set('c', 1n), batch]) await storage.append((held) => [held, write])
+    const parts = partsOf(batch)
+    const settled = [set('c', 1n), ...parts]
+    const written = new Set(settled.filter((part) => part !== parts[place]))
+    quota.bytes = 0
+    await expect(
+      storage.settle({ settled, written, refused: [{ write: parts[place]!, error }] }),
+    ).rejects.toThrow('full')
+    expect((await storage.outgoing()).writes).toEqual([batch])
   })
 
   test.each(['erase', 'forget'] as const)('holds no copy and no refusal after %s', async (end) => {
