@@ -8,7 +8,7 @@ import { after } from '../platform.ts'
 import type { FileProgress } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
 import { isFull, storageError } from './error.ts'
-import { type FileRow, type FileStore, isDraft } from './file-store.ts'
+import { awaitsWrite, type FileRow, type FileStore, isDraft } from './file-store.ts'
 import { partsOf } from './parts.ts'
 import { globals } from './platform.ts'
 import type { Room } from './room.ts'
@@ -147,7 +147,9 @@ export class DeviceFiles implements LocalFiles {
     if (hashes.length === 0) return
     // Send only this device's own files: sending a fetched one would give the path access to somebody else's file.
     const noted = this.store.update(hashes, ({ paths, atMs }) =>
-      atMs === 0 ? {} : { isUnsent: true, paths: [...new Set([...paths, path])] },
+      atMs === 0
+        ? {}
+        : { isUnsent: true, isUnreferenced: false, paths: [...new Set([...paths, path])] },
     )
     this.#noted = Promise.allSettled([
       this.#noted,
@@ -338,7 +340,7 @@ export class DeviceFiles implements LocalFiles {
       .filter((row) => {
         const isOld = Date.now() - row.atMs > OWN_MS
         if (isDraft(row)) return isOld
-        if (row.isUnsent) return false
+        if (row.isUnsent || awaitsWrite(row)) return false
         // Only a client that knows all kept entries can tell that a fetched file is needless.
         if (row.atMs === 0) return knowsAll
         return isOld || (ownBytes += row.file.size) > OWN_BYTES

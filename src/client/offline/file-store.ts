@@ -16,6 +16,9 @@ const MAX_LOADED_BYTES = 128 * 1024 * 1024
 /** The age from which a file that is being written counts as left behind by a crash. */
 const ABANDONED_MS = 3_600_000
 
+/** How long a file that a node has waits on the device for its first write. That write may go to another node. */
+const AWAITS_WRITE_MS = 3_600_000
+
 /** A file on this device. */
 export interface FileRow {
   /** `file HASH`, or `draft ID` while its bytes are being written or removed. */
@@ -29,6 +32,8 @@ export interface FileRow {
   readonly isUnsent: boolean
   /** The paths at which this device has written references to it. */
   readonly paths: readonly string[]
+  /** True from a put until a write refers to the file. */
+  readonly isUnreferenced?: boolean
   /** True if its chunks are in the storage of fetched files. */
   readonly isCached?: boolean
 }
@@ -44,6 +49,11 @@ export interface ByteStorages {
 
 export function isDraft({ key }: FileRow): boolean {
   return key.startsWith('draft ')
+}
+
+/** True if the write that refers to a file is still to come, and the device may then have to send it again. */
+export function awaitsWrite({ isUnreferenced, atMs }: FileRow): boolean {
+  return isUnreferenced === true && Date.now() - atMs < AWAITS_WRITE_MS
 }
 
 /** True if the file may be evicted, since a node has it or nobody needs it. */
@@ -94,7 +104,8 @@ export class FileStore {
 
   /** Stores a file of this device, and evicts for it what a node has. */
   async put(file: FileReference, blob: Blob): Promise<void> {
-    const rows = (await this.rows()).sort((a, b) => a.atMs - b.atMs)
+    const rows = await this.rows()
+    rows.sort((a, b) => Number(awaitsWrite(a)) - Number(awaitsWrite(b)) || a.atMs - b.atMs)
     let excess = rows.reduce((sum, row) => sum + row.file.size, file.size - this.maxBytes)
     const spare = rows.filter((row) => isSpare(row) && (excess -= row.file.size) > -row.file.size)
     if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files')
@@ -124,7 +135,13 @@ export class FileStore {
       if (!(await this.#storage.readRecords((table) => table.get(draft.key))))
         throw new Error('the storage became full while the file was written')
       const atMs = isUnsent ? draft.atMs : 0
-      await this.#adopt({ ...draft, key: `file ${file.$file}`, isUnsent, atMs })
+      await this.#adopt({
+        ...draft,
+        key: `file ${file.$file}`,
+        isUnsent,
+        isUnreferenced: isUnsent,
+        atMs,
+      })
     } catch (error) {
       if (this.#adding.has(draft)) await this.evict([draft])
       throw error

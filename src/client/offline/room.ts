@@ -3,7 +3,7 @@ import { serial } from '../../core/serial.ts'
 import { after } from '../platform.ts'
 import type { SyncStatus, Unfit } from '../status.ts'
 import { isFull } from './error.ts'
-import { type FileRow, type FileStore, isSpare } from './file-store.ts'
+import { awaitsWrite, type FileRow, type FileStore, isSpare } from './file-store.ts'
 import type { Storage } from './storage.ts'
 
 /** The pause after which what did not fit is tried again. It doubles each time, since a try may fetch much in vain. */
@@ -122,7 +122,7 @@ export class Room {
 
 /** Removes a share of the bytes of the files that a node has. False if there are none. */
 async function evictFiles(store: FileStore, share: number): Promise<boolean> {
-  const spare = (await store.rows()).filter(isSpare)
+  const spare = (await store.rows()).filter((row) => isSpare(row) && !awaitsWrite(row))
   const bytesOf = (rows: FileRow[]) => rows.reduce((sum, { file }) => sum + file.size, 0)
   // The device's own files go first, the oldest in front: fetched ones belong to kept entries.
   spare.sort((a, b) => Number(a.atMs === 0) - Number(b.atMs === 0) || a.atMs - b.atMs)

@@ -2,7 +2,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { Client } from '../../../src/client.ts'
 import { smallDisk } from '../../faults/small-disk.ts'
-import { arrives, PATIENT, photo, stored, tokenOf } from '../../features/files/scene.ts'
+import { arrives, outcome, PATIENT, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { Quota } from './quota.ts'
@@ -67,6 +67,23 @@ test('files, read entries and kept entries give way to sales in that order, and 
   await files(back).toMatchObject({ missing: 0, error: undefined })
   expect(back.sync.state).toMatchObject({ noRoomFor: [], complete: true })
   expect(await (await device.start()).list('articles/*')).toHaveLength(5)
+})
+
+test('an uploaded file stays on a full device until its write, which may go to another node', async () => {
+  const [first, second, quota] = [await runningNode(), await runningNode(), new Quota(20_000)]
+  const device = tablet({ storage: quota.storage })
+  const online = await device.visit(first)
+  const file = await online.files.put(photo(6000).blob)
+  await files(online).toMatchObject({ unsent: 0 })
+  const offline = await device.start()
+  await sellUntilFull(offline)
+  quota.bytes += 2000
+  await offline.set('checks/1', file)
+  const back = await device.visit(second)
+  await files(back).toMatchObject({ unsent: 0 })
+  expect(await outcome(second, 'checks/1', file)).toBe('whole')
+  // Now the file gives way.
+  await (await device.start()).set('large', 'l'.repeat(quota.bytes - 4000))
 })
 
 test('kept entries that do not fit are reported, and sales go on without an end', async () => {
