@@ -29,7 +29,14 @@ export {
   wholeOrigin,
   wholeStamp,
 } from './entries.ts'
-export { additionsIn, doubtfulCounts, lastWriteIn, memberChangesIn, newEditIn } from './reading.ts'
+export {
+  additionsIn,
+  assignmentsIn,
+  doubtfulCounts,
+  lastWriteIn,
+  memberChangesIn,
+  newEditIn,
+} from './reading.ts'
 export { countedKeys, lastAssignment, type Stamped } from './rule/writes.ts'
 
 // Read JSON member by member.

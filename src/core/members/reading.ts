@@ -16,6 +16,12 @@ export function lastWriteIn(entry: Entry, name?: string): Stamped {
   return newestOf(within.map(([, { assignment }]) => assignment)) ?? version.whole
 }
 
+/** Lists the whole write of an entry, and the writes that have set a member since. */
+export function assignmentsIn(entry: Entry): Stamped[] {
+  const { whole, members } = versionIn(entry)
+  return [whole, ...[...members.values()].flatMap(({ assignment }) => assignment ?? [])]
+}
+
 /** Names the counts that may lack an addition, or have one twice. */
 export function doubtfulCounts(entry: Entry): string[] {
   const { members, pages } = versionIn(entry)

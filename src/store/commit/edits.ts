@@ -1,6 +1,7 @@
 import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import {
+  assignmentsIn,
   type Edit,
   EntryWriter,
   isObject,
@@ -61,11 +62,22 @@ export function deliveredEntry(
   const hasLost = plain[0] === 'overruled' || plain[0] === 'partly'
   if (!hasLost || delivery.amounts || held?.from !== '' || held.visibleEntry !== undefined)
     return plain
-  const { clock } = context
+  const { clock, nodeId } = context
   // This node's clock was fast, and has been set right. A write of just now is later than all that it dated then.
   if (!clock.isAhead(stampOf(held.entry)) || clock.isBeyondDrift(clock.time() - hand.stamp))
     return plain
-  const [outcome, entry] = mergedAt(ceilingOf(held) + 1n, held, delivery, { hand, context })
+  const { setBack = 0n, place } = delivery
+  const minted = hand.stamp + setBack
+  const ahead = assignmentsIn(held.entry).filter(({ stamp }) => clock.isAhead(stamp))
+  const isOfOutbox = (origin: string) => place !== undefined && origin.endsWith(place.outbox)
+  if (ahead.some(({ stamp, author }) => stamp === minted && isOfOutbox(author.origin)))
+    return ['known']
+  // What another node has dated may be this very write. Applied again, it would erase the additions since.
+  if (ahead.some(({ author: { origin, via = origin } }) => via !== nodeId)) return plain
+  // A restamped write was made under the fast clock, so its first stamp tells what came after it.
+  const above = ceilingOf(held) + 1n
+  const stamp = setBack > 0n && minted < above ? minted : above
+  const [outcome, entry] = mergedAt(stamp, held, delivery, { hand, context })
   return entry ? [outcome, { ...entry, overrules: true }] : [outcome]
 }
 

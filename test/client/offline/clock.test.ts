@@ -24,20 +24,20 @@ async function shop() {
   const status = new SyncStatus(() => Promise.resolve(), false)
   let outbox: Outbox | undefined
   onTestFinished(() => outbox?.close())
-  const connect = async (line: 'works' | 'loses answers' = 'works', renames = true) => {
+  const connect = async (line: 'works' | 'loses answers' = 'works', renames = true, at = node) => {
     outbox?.close()
     outbox = await Outbox.open(storage, {
       ...{ name: 'clock', status, reconnect: () => undefined, changed: () => undefined },
       async ask(members) {
         const asked = membersIn(`{${members}}`)
         const client = JSON.parse(asked.get('client')!) as string
-        const results = await node.state.text.deliver(client, readDelivery(asked.get('data')!))
+        const results = await at.state.text.deliver(client, readDelivery(asked.get('data')!))
         if (line === 'works') return resultsJson(results)
         throw new Error('the line is cut')
       },
     })
     const hello = { node: '', epoch: '', maxClockDriftMs: 60_000, batches: true, renames }
-    await outbox.opened({ ...hello, time: node.store.time() })
+    await outbox.opened({ ...hello, time: at.store.time() })
     return outbox
   }
   const dataAt = async (path: string) => (await node.state.get(path))?.data
@@ -85,6 +85,55 @@ test('after a fast clock is set right, a till changes the entries of the fast ho
   await right.write([{ op: 'delete', path: 'draft' }])
   const all = await Promise.all(['stop', 'cart', 'draft'].map(dataAt))
   expect(all).toEqual([{ status: 'done' }, 3, undefined])
+})
+
+test.each([
+  ['before', 'set', 'the same'],
+  ['before', 'set', 'another'],
+  ['before', 'patch', 'another'],
+  ['after', 'set', 'another'],
+  ['after', 'patch', 'another'],
+] as const)(
+  'an unanswered stocktake from %s a correction of the clock, resent as a %s to %s node, keeps the sales since',
+  async (when, op, where) => {
+    const { env, node, status, connect, dataAt } = await shop()
+    const other = where === 'another' ? await runningNode({}, env) : node
+    await node.state.set('stock', { left: 0 })
+    const copy = async () => {
+      const entry = (await node.store.read('stock'))!
+      if (other !== node) await other.store.merge([entry], { peer: 'first' })
+    }
+    await copy()
+    env.advance(1)
+    if (when === 'after') env.aheadNs = 0n
+    await (await connect('loses answers')).write([{ op, path: 'stock', data: { left: 10 } }])
+    await expect.poll(() => dataAt('stock')).toEqual({ left: 10 })
+    await copy()
+    env.advance(1)
+    await other.state.add('stock', { left: -3 })
+    expect(await other.state.get('stock')).toMatchObject({ data: { left: 7 } })
+
+    env.aheadNs = 0n
+    await connect('works', true, other)
+    await expect.poll(() => status.state.pending).toBe(0)
+    expect(await other.state.get('stock')).toMatchObject({ data: { left: 7 } })
+    if (when === 'before') expect(status.state.overruled).toEqual([])
+  },
+)
+
+test('a stocktake that waited through the fast hour keeps the sales since', async () => {
+  const { env, node, status, connect, dataAt } = await shop()
+  await node.state.set('stock', { left: 0 })
+  env.advance(1000)
+  const cut = await connect()
+  cut.lost()
+  await cut.write([{ op: 'set', path: 'stock', data: { left: 10 } }])
+  env.advance(30_000)
+  await node.state.add('stock', { left: -3 })
+  env.aheadNs = 0n
+  await connect()
+  await expect.poll(() => status.state.pending).toBe(0)
+  expect(await dataAt('stock')).toEqual({ left: 7 })
 })
 
 test('a till waits at a node of an earlier release, which would take its sales for repeats', async () => {
