@@ -59,7 +59,7 @@ test.each([
   ['push', ['a', '1'], 'SKERRY_PATH_INVALID'],
   ['push', ['*/a', '1'], 'SKERRY_PATH_INVALID'],
   ['push', ['a/*', ''], 'SKERRY_JSON_INVALID'],
-  ['delete', ['a/*/*'], 'SKERRY_PATH_INVALID'],
+  ['delete', ['a/**'], 'SKERRY_PATH_INVALID'],
   ['delete', ['metrics'], 'SKERRY_PATH_RESERVED'],
 ] as const)('%s %j is refused', async (method, args, code) => {
   const { state, store } = await opened('one', 1)

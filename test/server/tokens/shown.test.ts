@@ -55,7 +55,8 @@ test('the log warns of a token file that others can write', async ({ skip }) => 
   const warned: object[] = []
   const logger = { info() {}, error() {}, warn: (fields: object) => void warned.push(fields) }
   const file = await tokenFile()
-  await runningNode({ tokenFile: file, logger })
+  // A running node would notice the new mode, and warn too.
+  await (await runningNode({ tokenFile: file, logger })).close()
   expect(warned).toEqual([])
   await chmod(file, 0o620)
   await runningNode({ tokenFile: file, logger })
