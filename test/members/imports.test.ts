@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Server } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
@@ -57,4 +57,24 @@ test('a line whose record of members is damaged is refused', async () => {
   const { shop, file, importAt } = await apart()
   writeFileSync(file, readFileSync(file, 'utf8').replace(/.{8}(?=","data")/, ''))
   expect((await importAt(shop)).stderr).toMatch(/IMPORT_INVALID.*'members' is damaged/)
+})
+
+test('an import that is resumed still names the line that it left out', async () => {
+  const { shop, file, importAt } = await apart()
+  const note = (n: number) =>
+    `{"path":"notes/${n}","created":1,"updated":0,"origin":"office","data":1}\n`
+  const notes = Array.from({ length: 2000 }, (_, n) => note(n)).join('')
+  writeFileSync(file, readFileSync(file, 'utf8').replace('"cents":120', '"cents":130') + notes)
+  // The second request, which has only the last line, fails once.
+  const merge = shop.store.merge.bind(shop.store)
+  const failing = vi
+    .spyOn(shop.store, 'merge')
+    .mockImplementation((entries, ...rest) =>
+      entries.some(({ path }) => path === 'notes/1999')
+        ? Promise.reject(new Error('cut'))
+        : merge(entries, ...rest),
+    )
+  expect((await importAt(shop)).stderr).toContain('lines 2001 to 2001')
+  failing.mockRestore()
+  expect((await importAt(shop)).stderr).toMatch(/IMPORT_WOULD_ERASE: 1 left out.*stock\/lamp/)
 })

@@ -127,7 +127,8 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
       changed += merged.changed
       skipped += merged.skipped?.length ?? 0
       firstSkipped ??= merged.skipped?.[0]
-      await bookmark?.move(merged.upTo)
+      // The bookmark stays before a skipped line, so that a resumed import reports that too.
+      if (skipped === 0) await bookmark?.move(merged.upTo)
       progress.reach(merged.upTo)
     }
   } catch (error) {
