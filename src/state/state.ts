@@ -343,7 +343,12 @@ export class State extends Queries {
     const { history } = this.parts
     if (how === 'undo')
       return {
-        writes: await undoing(path, version, history.stored(path, version, viewer)),
+        writes: await undoing(
+          path,
+          version,
+          history.stored(path, version, viewer),
+          this.parts.store.nodeId,
+        ),
         counts: [],
       }
     const data = await history.dataOf(path, version, viewer)

@@ -31,12 +31,14 @@ export function countsSetBack(
 /**
  * Makes the writes that take back the change of one version, and leave all that happened since.
  * @param history the versions of the path as stored, newest first
+ * @param nodeId the id of the node that keeps this history
  * @throws SKERRY_VERSION_UNKNOWN, SKERRY_UNDO_IMPOSSIBLE
  */
 export async function undoing(
   path: string,
   version: string,
   history: AsyncIterable<PathVersion>,
+  nodeId: string,
 ): Promise<WriteRequest[]> {
   const refuse = (why: string): never => {
     throw skerryError('UNDO_IMPOSSIBLE', path, why)
@@ -64,6 +66,7 @@ export async function undoing(
   const { operations, amounts } = takenBack(
     differences,
     [base, change.entry, current!.entry],
+    nodeId,
     refuse,
   )
   const patch = { op: 'patch', path } as const
@@ -99,6 +102,7 @@ async function versionsAround(sought: string, history: AsyncIterable<PathVersion
 function takenBack(
   differences: readonly Difference[],
   [base, change, current]: readonly [Entry, Entry, Entry],
+  nodeId: string,
   refuse: (why: string) => never,
 ): { operations: string[]; amounts: string } {
   const [ofBase, ofChange, ofCurrent] = [base, change, current].map((entry) => {
@@ -111,6 +115,8 @@ function takenBack(
   const set = differences.filter(({ key }) => ofChange!.setAt(key!) !== ofBase!.setAt(key!))
   if (set.length === 0 && differences.length > 0)
     refuse('it only added to counts, so add the opposite instead')
+  const { whole } = versionIn(change)
+  const isFromPeer = (whole.author.via ?? whole.author.origin) !== nodeId
   const [values, amounts] = [new MemberTree(current.data), new MemberTree('{}')]
   const [operations, changed]: [string[], string[]] = [[], []]
   for (const { key: given, before, after } of set) {
@@ -120,6 +126,11 @@ function takenBack(
       refuse(`it both set and added to '${dotted(key)}', so set that anew`)
     const [from, to] = [after, before].map((text) => text && amountOf(text))
     const isCount = ofBase!.counts.has(key) || ofCurrent!.counts.has(key)
+    // A peer sends only its latest version, so the count may differ by additions that never were in this history.
+    if (isCount && isFromPeer && ofChange!.setAt(key) === whole.stamp)
+      refuse(
+        `another node wrote it whole, and may have added to '${dotted(key)}' just before, so undo it there or patch what is wrong`,
+      )
     if (
       isCount &&
       ofCurrent!.setAt(key) === ofChange!.setAt(key) &&

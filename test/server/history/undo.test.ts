@@ -98,3 +98,26 @@ test('a restore names the counts that it sets back, and asks first on a terminal
   )
   expect(await data()).toEqual(FIRST)
 })
+
+test('an undo of a peer’s whole write adds back no sales that arrived with it', async () => {
+  const north = await runningNode({ id: 'north' })
+  const { state, store } = await runningNode({ history: { 'stock/*': 20 } })
+  const carry = async () => store.merge([(await north.store.newest(PATH))!], { peer: 'north' })
+  await north.state.set(PATH, { price: 17, left: 100 })
+  await north.state.add(PATH, { left: -1 })
+  await carry()
+  const undoTypo = async (left: number) => {
+    await north.state.set(PATH, { price: 179, left })
+    await carry()
+    return state.undo(PATH, (await state.history(PATH)).versions[0]!.version)
+  }
+  await north.state.add(PATH, { left: -5 })
+  await expect(undoTypo(94)).rejects.toThrow("may have added to 'left'")
+  expect((await state.get(PATH))?.data).toEqual({ price: 179, left: 94 })
+
+  await north.state.patch(PATH, { price: 17 })
+  await north.state.add(PATH, { left: -1 })
+  await carry()
+  await undoTypo(93)
+  expect((await state.get(PATH))?.data).toEqual({ price: 17, left: 93 })
+})
