@@ -1,9 +1,14 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Diagnosis, Finding } from '../../../src/core/fleet/findings.ts'
 import { diagnoseRegion } from '../../../src/features/status/server/region.ts'
 import { AWAY_MS, groupOf, verdictOf } from '../../../src/features/status/verdict.ts'
 import { EVERYTHING } from '../../../src/core/path.ts'
 import { MAX_RELAYED_REPORTS } from '../../../src/sync/fleet/gossip.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { freePort } from '../../free-port.ts'
+import { runningNode } from '../../server/running.ts'
 import { Loop, LoopChannel, loopNode, type LoopNode } from '../../sync/loop.ts'
 
 const noPaper = (node: string): Finding => {
@@ -89,4 +94,46 @@ test('a region of 100 shops is one row whatever its rights, and counts the findi
     20,
     'other: north has 11 more findings.',
   ])
+})
+
+test('a region’s row is not well while an address of the region was never reached', async () => {
+  const [token, directory] = ['n'.repeat(32), scratchDir()]
+  const [tokenFile, peerTokenFile] = [join(directory, 'tokens.json'), join(directory, 'token')]
+  const rights = [
+    { verbs: ['read'], paths: ['prices/*'] },
+    { verbs: ['admin'], paths: ['link'] },
+  ]
+  writeFileSync(
+    tokenFile,
+    JSON.stringify({ tokens: [{ name: 'north', token, nodes: ['north'], rights }] }),
+  )
+  writeFileSync(peerTokenFile, token)
+  const keys = [{ path: 'prices/*', direction: 'pull' }] as const
+  const head = await runningNode({ id: 'head', tokenFile })
+  const nobody = `127.0.0.1:${await freePort()}`
+  const north = await runningNode({
+    id: 'north',
+    leader: head.url,
+    peerTokenFile,
+    keys,
+    peers: [`http://${nobody}`],
+  })
+  await runningNode({ id: 'shop', leader: north.url, keys })
+  const said = () =>
+    head
+      .status()
+      .fleet.find(({ id }) => id === 'north')
+      ?.findings?.map(({ says }) => says)
+      .join()
+  await expect.poll(said, { timeout: 15_000 }).toContain(nobody)
+})
+
+test('a region’s row is not well while a Go follower of the region is away', () => {
+  const own = { id: 'north', version: '1', madeMs: 0, peers: [], findings: [] }
+  const rowWith = (healthy: boolean) => {
+    const pivot = { nodes: [{ address: 'till:8800', healthy, lastCheck: null }], leaders: [] }
+    return diagnoseRegion(own, [], { sync: { waiting: [], peers: [] }, pivot }).findings
+  }
+  expect(rowWith(true)).toEqual([])
+  expect(rowWith(false)).toMatchObject([{ says: 'till:8800 has just gone out of reach.' }])
 })

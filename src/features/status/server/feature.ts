@@ -1,5 +1,7 @@
 import type { Principal } from '../../../server/access/access.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import { diagnoseAll } from '../../../server/health/findings.ts'
+import type { NodeStatus } from '../../../server/health/health.ts'
 import { silent } from '../../../server/log.ts'
 import type { State } from '../../../state/state.ts'
 import { BelowZero } from './below-zero.ts'
@@ -24,14 +26,21 @@ export async function statusFeature({ store, options }: NodeContext): Promise<Bu
     doubts.follow(commit)
   })
   let state: State
+  let status: () => NodeStatus
   const mayRead = (caller: Principal, path: string): boolean =>
     caller.may('read', path) && state.isOpen(path, 'read') && !state.parts.rules.reader(path)
   return {
     name: 'status',
-    setup: (node) => void (state = node.state.text),
+    setup(node) {
+      state = node.state.text
+      status = () => node.status()
+    },
     conflict: (conflict) => overruled.note(conflict),
     diagnose: () => diagnoseData(doubts.named, unshared.status()),
-    diagnoseRegion,
+    diagnoseRegion: (own, others) =>
+      diagnoseAll(own.id, [
+        { name: 'region', diagnose: () => diagnoseRegion(own, others, status()) },
+      ]),
     statusFields: (caller) => ({
       overruled: overruled.named,
       // Counters are data, so rights and read filters apply to them.

@@ -1,6 +1,7 @@
 import { byUrgency, type Diagnosis, type Finding } from '../../../core/fleet/findings.ts'
 import { MAX_REPORTED_FINDINGS, type NodeReport } from '../../../core/fleet/report.ts'
 import { counted } from '../../../core/fleet/words.ts'
+import type { FleetStatus } from '../overview.ts'
 import { groupsOf, verdictOf } from '../verdict.ts'
 
 const inUtc = (ms: number): string =>
@@ -10,12 +11,17 @@ const inUtc = (ms: number): string =>
  * Answers for a node and all nodes behind it, so that a head office shows one row for a region. The row is well and in
  * step only if the status of the region itself is.
  * @param own the node's report, without its leaders among the peers
+ * @param unreported what the region's status has beside the reports: addresses that do not answer, and Go peers
  */
-export function diagnoseRegion(own: NodeReport, others: readonly NodeReport[]): Diagnosis {
+export function diagnoseRegion(
+  own: NodeReport,
+  others: readonly NodeReport[],
+  unreported: Pick<FleetStatus, 'sync' | 'pivot'> = { sync: { waiting: [], peers: [] } },
+): Diagnosis {
   const { id, version, madeMs, findings = [], onlyHere = [] } = own
   // The head office judges the region's own disk by its report.
   const fleet = [{ ...own, disk: undefined, findings: [], onlyHere: [] }, ...others]
-  const verdict = verdictOf({ id, version, fleet, sync: { waiting: [], peers: [] } }, madeMs, inUtc)
+  const verdict = verdictOf({ ...unreported, id, version, fleet }, madeMs, inUtc)
   const advice = `The status of ${id} has more.`
   const found = verdict.items.map(({ from, command, action: _, ...item }): Finding => {
     // The head office would have the command run at the region.
