@@ -85,7 +85,7 @@ export class LocalStore implements port.Store {
       await store.#ranges.load()
       if (engine.sharing) store.#share(engine.sharing)
       // Sequence numbers may repeat, so a new epoch begins.
-      if (opened.isForgetful) await store.renewEpoch()
+      if (opened.isForgetful) await store.#renew(identities.afterLoss)
       await store.disk.damage.open()
       await store.#deferred.review()
       await store.#deferred.trim()
@@ -139,6 +139,10 @@ export class LocalStore implements port.Store {
 
   get epoch(): string {
     return this.#identity.epoch
+  }
+
+  get isAfterLoss(): boolean {
+    return this.#identity.isAfterLoss === true
   }
 
   get formerly(): readonly string[] {
@@ -302,7 +306,7 @@ export class LocalStore implements port.Store {
   }
 
   renewEpoch(): Promise<void> {
-    return this.#submit((group) => this.#renew(group, true))
+    return this.#renew(identities.rewound)
   }
 
   async collect(rule: port.CollectionRule): Promise<number> {
@@ -359,7 +363,7 @@ export class LocalStore implements port.Store {
       feed: this.#feed,
       written: this.#writeTimes,
       knowledge: this.#knowledge,
-      renew: (group) => this.#renew(group, false),
+      renew: (group) => this.#beginEpoch(group, identities.renewed),
       submit: this.#submit,
     })
   }
@@ -421,12 +425,15 @@ export class LocalStore implements port.Store {
       // The recent changes in memory may include lost ones, and hide the versions that those had replaced.
       this.#feed.restart(this.#seq)
     }
-    await this.#submit((group) => this.#renew(group, loss !== undefined))
+    await this.#renew(loss === undefined ? identities.renewed : identities.afterLoss)
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
 
-  #renew(group: Group, isAfterLoss: boolean): void {
-    const begin = isAfterLoss ? identities.rewound : identities.renewed
+  #renew(begin: typeof identities.renewed): Promise<void> {
+    return this.#submit((group) => this.#beginEpoch(group, begin))
+  }
+
+  #beginEpoch(group: Group, begin: typeof identities.renewed): void {
     const identity = begin(this.#env, this.#identity, group.seq + 1)
     group.epoch = identity.epoch
     group.keep({ key: layout.IDENTITY_KEY, value: identities.packIdentity(identity) })

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { decodeFrame } from '../../src/sim/frames.ts'
+import type { LossListener } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -162,4 +163,33 @@ test('an office whose disk has lost entries deletes nothing, also after its next
   await chain.pass()
   await chain.startOffice(chain.office.engine.copy())
   expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
+})
+
+test('a shop that was away until after that start deletes nothing either', async () => {
+  const chain = await Chain.open()
+  const backup = chain.office.engine.copy()
+  await put(chain.office, 'prices/new', 2).then(() => chain.loop.settled())
+  await chain.shop.sync.stop()
+  const loss = { why: 'a page is damaged', isOfAnyAge: false, settle: async () => undefined }
+  const watchLoss = (listener: LossListener) => listener(loss)
+  await chain.startOffice(Object.assign(backup, { watchLoss }))
+  await chain.startOffice(chain.office.engine.copy())
+  await chain.startShop(chain.shop.engine.copy())
+  expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
+
+  // Once the office has all again, the shop follows a restore as before.
+  const before = chain.office.engine.copy()
+  await put(chain.office, 'prices/new', 3).then(() => chain.pass())
+  await chain.startOffice(await restored(before))
+  expect(await chain.prices()).toEqual(PRICES)
+})
+
+test('a shop may not go while it has the only prices, which an emptied office does not share', async () => {
+  const chain = await Chain.open()
+  const onlyAtShop = async () =>
+    (await chain.office.sync.audit('shop')).onlyHere.map(({ what }) => what)
+  await chain.startShop(chain.shop.engine.copy(), ['prices/*', 'sales/*'])
+  const before = await onlyAtShop()
+  await chain.startOffice(new MemoryEngine(), ['sales/*'])
+  expect(await onlyAtShop()).toEqual(['3 entries that no key shares with office', ...before])
 })

@@ -163,11 +163,11 @@ export class Inquiries {
   /** Lists what would be lost with this node, if only the peer of this link were left. */
   async #auditFor({ session }: Link): Promise<OnlyHere[]> {
     const { sharing, peer } = session!
-    const unshared = new Stranded(
-      this.#context.store,
-      ({ entry: { path }, from }) =>
-        from !== peer.nodeId && !sharing.sends(path) && !sharing.followsAt(path),
-    )
+    const unshared = new Stranded(this.#context.store, ({ entry: { path }, from }) => {
+      // An entry that once came from the peer counts too if the link no longer carries it: the peer may have been rebuilt.
+      const isPeers = sharing.takes(path) && (from === peer.nodeId || sharing.followsAt(path))
+      return !isPeers && !sharing.sends(path)
+    })
     await unshared.count()
     const others = await this.#host.audit()
     if (unshared.found === undefined) return [...others]

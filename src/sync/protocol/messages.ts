@@ -39,6 +39,9 @@ export const FEATURES = [
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
 export const FOLLOWS = 'relocation'
 
+/** Listed with the extensions by a node whose epoch began with lost writes, so that no follower takes that for a restore. */
+export const AFTER_LOSS = 'after-loss'
+
 /** True if a peer's handshake message lists the given protocol extension. */
 export function supports(
   hello: Pick<Hello, 'features'>,

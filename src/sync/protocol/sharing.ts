@@ -115,6 +115,10 @@ export class Sharing {
     return this.sent.some((key) => matches(key, path))
   }
 
+  takes(path: string): boolean {
+    return this.taken.some((key) => matches(key, path))
+  }
+
   /** True if, for this replicated path or glob, the peer's versions always override this node's. */
   follows(key: string): boolean {
     return isIn(this.#peerWinsKeys, key)

@@ -4,7 +4,7 @@ import { matches } from '../../core/path.ts'
 import type { HashedEntry, Write } from '../../store/store.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { isPeerEpoch } from '../protocol/epochs.ts'
-import type { Resume } from '../protocol/messages.ts'
+import { AFTER_LOSS, type Resume } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 
 /** The most paths of surplus entries that are remembered for a key. Once the leader has these, a repair finds the next. */
@@ -34,7 +34,8 @@ interface Comparison extends Surplus {
  *
  * A leader that has lost all its data must not empty every node. So a key is mirrored only from a moment on
  * at which there is nothing to delete. A note holds the leader's epoch of that time. A restore begins a new epoch too, but
- * leaves the leader its memory of this node, which an emptied leader lacks.
+ * leaves the leader its memory of this node, which an emptied leader lacks. A leader whose disk has lost writes
+ * remembers this node too, so it says in its handshake that it was not restored.
  */
 export class Mirror {
   /** The pulled keys that have to be compared before this node is in step, though their stream resumes. */
@@ -59,15 +60,17 @@ export class Mirror {
 
   /** Decides which keys are mirrored. Call it before the stream starts, which makes the leader remember this node. */
   begin({ seen }: Resume): Promise<void> | undefined {
-    return this.#link.sharing.followsAny ? this.#begin(seen !== undefined) : undefined
+    const { sharing, peer } = this.#link
+    if (!sharing.followsAny) return undefined
+    return this.#begin(seen !== undefined && !peer.features?.includes(AFTER_LOSS))
   }
 
-  async #begin(isRemembered: boolean): Promise<void> {
+  async #begin(mayBeRestored: boolean): Promise<void> {
     const { store, peer, sharing } = this.#link
     const epochs = new Map<string, string>()
     for (const { value } of await store.notes(NOTES)) {
       const [key, epoch] = unpack(value) as [string, string]
-      if (isRemembered || isPeerEpoch(peer, epoch)) epochs.set(key, epoch)
+      if (mayBeRestored || isPeerEpoch(peer, epoch)) epochs.set(key, epoch)
       // Also end the mirror of a key that this link does not carry: at the next link, the leader remembers this node.
       else if (sharing.follows(key)) await this.#save(key, false)
     }
