@@ -1,18 +1,9 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Plugin } from '../../server/feature.ts'
-import { toggle } from '../../server/options/kinds.ts'
-import { group } from '../../server/options/option.ts'
+import { peopleOptions } from './server/table.ts'
 import type { PeopleStatus } from './status.ts'
 
 export type { PeopleStatus }
-
-const peopleOptions = group('Access', {
-  peopleFromLeader: {
-    kind: toggle,
-    text: 'Take [people and tokens](people.md) from the leader, and keep them for when it is out of reach. Callers then need a token.',
-    default: false,
-  },
-})
 
 export const people: Plugin = {
   options: peopleOptions,
