@@ -71,19 +71,30 @@ export class Expansions {
     run: (group: Group, deliveries: readonly Delivery[]) => Promise<Delivered[]>,
     engine: Pick<Engine, 'get'>,
   ): Promise<Delivered[]> {
-    const deleted = new Set<string>()
-    const { results } = await this.#commit(deliveries, run, ({ entry }) => deleted.add(entry.path))
+    /** For each deleted path, whether a glob has been credited with it. */
+    const deleted = new Map<string, boolean>()
+    const { results } = await this.#commit(deliveries, run, ({ entry }) =>
+      deleted.set(entry.path, false),
+    )
     const ofRanges = [...results].filter(([item]) => isRange(item))
     const ofGlobs = new Map(ofRanges.map(([{ expansion }, result]) => [expansion, result]))
     const delivered: Delivered[] = []
     const spared: number[] = []
+    // A further delete of a path counts only as its last write. An earlier one would lose to its own batch.
+    const repeats = new Map<string, number>()
     await new TimeSlice(this.#env).each(deliveries, (delivery) => {
       const { path, expansion } = delivery
       const own = results.get(delivery)
       const { outcome } = own ?? ofGlobs.get(expansion)!
-      if (!own && outcome === 'written' && !deleted.delete(path)) spared.push(delivered.length)
+      repeats.delete(path)
+      if (!own && outcome === 'written') {
+        if (!deleted.has(path)) spared.push(delivered.length)
+        else if (deleted.get(path)) repeats.set(path, delivered.length)
+        else deleted.set(path, true)
+      }
       delivered.push({ path, outcome })
     })
+    for (const at of repeats.values()) spared.push(at)
     // Deliver the deletes that lost to newer entries one by one, so that the history records them.
     const { deletesPerStep } = this.#ranges
     function deliverSome(group: Group): void {
