@@ -62,7 +62,11 @@ function databasesOf(office: Deployment) {
     async sql<Row>(statement: string, name = 'postgres'): Promise<Row[]> {
       const url = `postgres://postgres:${PASSWORD}@${hosts}/${name}`
       const database = new Database(url, 'postgres', PATIENT.timeout)
-      return database.query<Row>(statement).finally(() => database.close())
+      try {
+        return await database.query<Row>(statement)
+      } finally {
+        await database.close()
+      }
     },
   }
 }
