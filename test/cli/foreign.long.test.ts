@@ -54,6 +54,8 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['history', 'a', '--clear'],
   ['history', '--since', '1h'],
   ['forget', 'north'],
+  ['retire', 'north'],
+  ['follow', 'a/*', '--once'],
   ['withheld'],
   ['withheld', '--drop', 'a'],
   ['leader'],

@@ -133,7 +133,8 @@ test('an import works where nothing can be written beside the file', async () =>
   await run(['export', file, '--url', from.url])
   mkdirSync(`${file}.imported.next`)
   const { code, stderr } = await run(['import', file, '--url', to.url])
-  expect(stderr).toBe('2001 entries imported, 2001 of them new\n')
+  // A slow import tries to save its bookmark, and warns before.
+  expect(stderr).toMatch(/^(if cut off, .*\n)?2001 entries imported, 2001 of them new\n$/)
   expect(code).toBe(0)
   // Only who has to repeat it needs to know.
   appendFileSync(file, '{}\n')

@@ -91,7 +91,7 @@ test('the right monitor shows no path or value on any route', async () => {
   }
   await expect
     .poll(revealing)
-    .toEqual(['refusedWrites', 'overruled', 'belowZero', 'unshared', 'indexes'])
+    .toEqual(['refusedWrites', 'fleet', 'overruled', 'belowZero', 'unshared', 'indexes'])
   for (const route of ['/metrics', '/_skerry/rollout', '/?api=state', '/?api=journal']) {
     await expect.poll(async () => (await read(route, 'boss')).text()).toContain(SECRET)
   }
