@@ -60,6 +60,8 @@ const CONSTANT = [
   ...[
     'POST /_skerry/forget',
     'POST /_skerry/leader',
+    'POST /_skerry/sign-in',
+    'GET /_skerry/audit',
     'GET /_skerry/withheld',
     'GET /_skerry/worker.js',
   ],
