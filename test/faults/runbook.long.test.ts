@@ -36,7 +36,8 @@ async function complete(node: Server, count = 2): Promise<void> {
 test('each part of the runbook is rehearsed', () => {
   const page = readFileSync(new URL('../../docs/operate/runbook.md', import.meta.url), 'utf8')
   expect([...page.matchAll(/^## (.*)$/gm)].map(([, title]) => title)).toEqual([
-    ...['The disk is full', 'The disk fails', 'Data on the disk is damaged'],
+    // The table of findings is tried in test/features/status.
+    ...['Findings', 'The disk is full', 'The disk fails', 'Data on the disk is damaged'],
     ...['The node is lost', 'The leader is lost', 'Restoring a backup'],
   ])
 })
