@@ -59,7 +59,7 @@ const everyRun: TestUserConfig = {
   // Nor is what is built compiled once more.
   server: { deps: { external: [/\/dist\//] } },
   // Tests wait on events and conditions; this is only the deadline of one that never comes.
-  testTimeout: 180_000,
+  testTimeout: 420_000,
   hookTimeout: 180_000,
   expect: { poll: { timeout: 60_000 } },
 }

@@ -42,6 +42,8 @@ export async function createServer(
   const resolved = resolveOptions(options)
   const env = guarded(time, faultsTo(resolved.logger))
   await warmUp()
+  // Loaded here, so that a program that starts no node does not pay for it.
+  const metrics = new (await import('prom-client')).Registry()
   if (Object.values(resolved.filters).some((filter) => filter?.schema)) await loadValidators()
   const checking = resolved.authenticates ? plugins.find((one) => 'authenticate' in one) : undefined
   const tokens = await checking?.authenticate?.(resolved, env)
@@ -58,8 +60,6 @@ export async function createServer(
     await tokens?.keepKeysIn(store)
     const { secrets } = accessControl
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
-    // Loaded here, so that a program that starts no node does not pay for it.
-    const metrics = new (await import('prom-client')).Registry()
     const context = { store, options: resolved, env, accessControl, headers, metrics }
     for (const plugin of plugins) if (plugin.open) features.push(await plugin.open(context))
     return new Server(context, clock, features)

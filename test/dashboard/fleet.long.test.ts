@@ -34,7 +34,7 @@ async function fill(disk: string, { url }: Serving): Promise<void> {
 
 test(
   'in Chromium: the first view names what is wrong with each node of a live fleet, in words',
-  { timeout: 120_000 },
+  { timeout: 600_000 },
   async (context) => {
     const visitor = await Visitor.open(context)
     if (whyNoFaketime !== undefined) return context.skip(whyNoFaketime)

@@ -44,24 +44,30 @@ test('a write whose sync failed is not acknowledged, and does not come to life a
   expect((await again.state.get('lamp'))?.data).toBe(1)
 })
 
-test('a running node finds an unreadable page, salvages the rest, and fetches its entries from a peer', async (context) => {
-  const [data, faults] = [scratchDir(), scratchDir()]
-  const leader = await createServer({ memory: true, port: 0 })
-  onTestFinished(() => leader.close())
-  await leader.listen()
-  for (let at = 0; at < 200; at++) await leader.state.set(`stock/${at + 100}`, distinctText(at))
-  const first = await createServer({ data, port: 0, leader: leader.url })
-  await first.listen()
-  await expect.poll(async () => (await first.state.list('stock/*')).length).toBe(200)
-  await first.close()
-  const file = databaseIn(data)
-  const at = (await readFile(file)).indexOf(distinctText(100))
-  await writeFile(join(faults, `read-${(await stat(file)).ino}-${at - (at % PAGE_BYTES)}`), '')
+// The scrub begins a second after the store opens. On a busy machine it can find the page before the node runs, and
+// the start then fails.
+test(
+  'a running node finds an unreadable page, salvages the rest, and fetches its entries from a peer',
+  { retry: 4 },
+  async (context) => {
+    const [data, faults] = [scratchDir(), scratchDir()]
+    const leader = await createServer({ memory: true, port: 0 })
+    onTestFinished(() => leader.close())
+    await leader.listen()
+    for (let at = 0; at < 200; at++) await leader.state.set(`stock/${at + 100}`, distinctText(at))
+    const first = await createServer({ data, port: 0, leader: leader.url })
+    await first.listen()
+    await expect.poll(async () => (await first.state.list('stock/*')).length).toBe(200)
+    await first.close()
+    const file = databaseIn(data)
+    const at = (await readFile(file)).indexOf(distinctText(100))
+    await writeFile(join(faults, `read-${(await stat(file)).ino}-${at - (at % PAGE_BYTES)}`), '')
 
-  const { ask } = await faultyNode(context, faults, ['--data', data, '--leader', leader.url])
-  await expect
-    .poll(() => ask('_skerry/status'))
-    .toMatchObject({ lostWrites: "data.sqlite can't be read in full" })
-  await expect.poll(() => ask('stock/*')).toHaveLength(200)
-  expect(await ask('stock/200')).toMatchObject({ data: distinctText(100) })
-})
+    const { ask } = await faultyNode(context, faults, ['--data', data, '--leader', leader.url])
+    await expect
+      .poll(() => ask('_skerry/status'))
+      .toMatchObject({ lostWrites: "data.sqlite can't be read in full" })
+    await expect.poll(() => ask('stock/*')).toHaveLength(200)
+    expect(await ask('stock/200')).toMatchObject({ data: distinctText(100) })
+  },
+)
