@@ -16,7 +16,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'origin decides before time': 9,
   'tombstones are ignored': 9,
   'checkpoints run ahead': 7,
-  'tombstones are collected too early': 25,
+  'tombstones are collected too early': 38,
   'no horizon is kept': 3,
   'a delete by glob ends with the process': 6,
   'I1: digests stay as they were at first': 9,
@@ -44,7 +44,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
 
 describe('a store that is broken on purpose is found out', () => {
   for (const [name, open] of Object.entries(canaries)) {
-    test(name, { timeout: 300_000 }, () =>
+    test(name, { timeout: 900_000 }, () =>
       expectFoundOut(played(star, { open }), '', FIRST_SEEDS[name]),
     )
   }

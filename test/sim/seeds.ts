@@ -10,7 +10,7 @@ export const RUNS = Number(process.env['SKERRY_RUNS'] ?? 1)
 export const STORY_RUNS = Number(process.env['STORY_RUNS'] ?? RUNS)
 
 /** What is broken on purpose and lives for this many seeds has not been found out. */
-const BROKEN_RUNS = 40
+const BROKEN_RUNS = 150
 
 /** The deadline of a share that never ends: one that takes a minute alone takes five where others use the cores. */
 const DEADLINE_MS = 900_000

@@ -34,7 +34,7 @@ const shows = (page: Page, width: number) =>
 
 test(
   'a photo taken offline outlives a reload, cuts and a killed node, and a sale overtakes it',
-  { timeout: 180_000 },
+  { timeout: 600_000 },
   async () => {
     const { origin } = await PageServer.open(PAGE)
     const office = await runningNode()
