@@ -16,7 +16,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'origin decides before time': 9,
   'tombstones are ignored': 9,
   'checkpoints run ahead': 7,
-  'tombstones are collected too early': 38,
+  'tombstones are collected too early': 42,
   'no horizon is kept': 3,
   'a delete by glob ends with the process': 6,
   'I1: digests stay as they were at first': 9,

@@ -1,4 +1,5 @@
 import { pack, readStamp, unpack } from '../../core/codec.ts'
+import { stampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Engine } from '../engine.ts'
 import type { Group } from '../commit/group.ts'
@@ -38,6 +39,11 @@ export async function deliver(
   const losses = new Losses(group, origin, engine)
   let mark = before
   let joinedPlace: Delivery['place']
+  /** True if a restamped write came before, under another id of its client. */
+  function isStored({ path, stamp, setBack }: Delivery): boolean {
+    const held = setBack ? group.held(path) : undefined
+    return held !== undefined && stampOf(held.entry) === stamp
+  }
   function apply(delivery: Delivery): Delivered {
     const { path, place } = delivery
     const stamp = lastStampOf(delivery)
@@ -46,7 +52,7 @@ export async function deliver(
     const { stamp: own, setBack = 0n } = delivery
     // What was settled under a fast clock spans the corrected stamps too. So a restamped write that is new to this
     // client id is a repeat only if its first stamp was settled.
-    const isNew = stamp > before && !includes(spans ?? [], own + setBack)
+    const isNew = stamp > before && !includes(spans ?? [], own + setBack) && !isStored(delivery)
     if (spans !== undefined && includes(spans, own) && !isNew)
       return { path, outcome: losses.ofRepeat(delivery) }
     if (stamp > horizon) return { path, outcome: 'ahead' }
