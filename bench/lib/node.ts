@@ -37,6 +37,8 @@ async function startOn(dir: string, options: readonly string[]): Promise<ServedN
   const args = [BUILT, 'serve', '--json', '--port', '0', '--data', dir]
   const child = spawn(process.execPath, [...args, '--log-level', 'error', ...options], {
     stdio: ['ignore', 'pipe', 'inherit'],
+    // A node refuses variables such as SKERRY_SEED, which are none of its options.
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^SKERRY_/.test(name))),
   })
   const kill = (): unknown => child.kill('SIGKILL')
   process.on('exit', kill)

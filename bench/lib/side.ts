@@ -93,7 +93,9 @@ export async function builtStore() {
 }
 
 async function built(door: string): Promise<unknown> {
-  const url = new URL(`../../dist/src/${door}.js`, import.meta.url)
+  // Only the exports are bundled.
+  const folder = door.includes('/') ? 'modules' : 'src'
+  const url = new URL(`../../dist/${folder}/${door}.js`, import.meta.url)
   if (!existsSync(url)) throw new Error('build it first: npm run build')
   return import(url.href)
 }
