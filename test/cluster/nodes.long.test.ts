@@ -7,7 +7,7 @@ import { until } from '../redis-server.ts'
 import { runningNode } from '../server/running.ts'
 
 /** The lease is longer than a restart takes, so that rights could last. */
-const TIMING = { slots: 64, leaseMs: 4_000, heartbeatIntervalMs: 500 }
+const TIMING = { slots: 64, leaseMs: 12_000, heartbeatIntervalMs: 500 }
 
 /** A node that keeps the registry on its disk, and can be started again at its address. */
 async function registryNode() {
