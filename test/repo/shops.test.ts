@@ -97,5 +97,7 @@ test('docs/access.md: everybody reads what is public, and nobody does more', asy
 
 test('the files do not start a node before their tokens are replaced', async () => {
   const tokenFile = join(root, 'deploy/shops/office-tokens.json')
-  await expect(runningNode({ tokenFile })).rejects.toThrow(/token \(of .operator.\) may have only letters/)
+  await expect(runningNode({ tokenFile })).rejects.toThrow(
+    /token \(of .operator.\) may have only letters/,
+  )
 })
