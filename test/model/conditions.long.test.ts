@@ -21,6 +21,9 @@ const where = is<Where>(
   { group: { before: LATE } },
 )
 
+/** A delete by `ne` is refused where it meets an array, as `test/find/delete.test.ts` holds. */
+const whereToDelete = where.map((one): Where => (one['group']?.['ne'] ? { n: { ne: 2 } } : one))
+
 const glob = is('shared/*')
 const data = fc.record({ group, n: fc.nat(5), text: is(10) })
 const list: fc.Arbitrary<Read> = fc.record({
@@ -34,7 +37,7 @@ modelTest('lists, watches and deletes take just the entries that meet their cond
   steps: weighted<Step['does']>(
     [10, fc.record({ op: is('set'), path: is('shared/a', 'shared/b', 'shared/z'), data })],
     [2, writes],
-    [4, fc.record({ op: is('delete'), path: glob, where })],
+    [4, fc.record({ op: is('delete'), path: glob, where: whereToDelete })],
     [4, list],
     [1, list.map((read) => ({ ...read, op: 'count' }))],
     [2, list.map(watch)],
