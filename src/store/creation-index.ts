@@ -8,7 +8,7 @@ export interface CreationRange {
   readonly to?: bigint | undefined
   /** True to read from newest to oldest. */
   readonly reverse?: boolean
-  /** The number of entries that the caller expects to read. The index may use it to size its first read. */
+  /** The number of entries after which the caller may stop. It sizes the first read. */
   readonly expected?: number
 }
 

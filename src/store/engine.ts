@@ -88,6 +88,25 @@ export interface Engine {
 /** The most records that a scan yields in one chunk. */
 export const SCAN_CHUNK = 1000
 
+const SMALLEST_CHUNK = 32
+
+/** How much of a scan its caller needs. */
+export interface Extent {
+  /** The most records to return; all of them by default. */
+  readonly limit?: number
+  /** The records after which the caller may stop, as for one page of a list. By default it reads to the end. */
+  readonly expected?: number
+}
+
+/**
+ * Returns the length of a scan's next chunk, after `read` records. A scan that may stop early begins small and then
+ * grows. Other scans take whole chunks at once, since each chunk costs a turn of the event loop.
+ */
+export function chunkLength({ expected = SCAN_CHUNK }: Extent, read: number): number {
+  // One more, by which the caller sees that it may stop.
+  return Math.min(SCAN_CHUNK, Math.max(SMALLEST_CHUNK, expected + 1, 3 * read))
+}
+
 /** Collects all chunks of a scan into one array. Use it only for short scans. */
 export async function allOf<Item>(chunks: AsyncIterable<readonly Item[]>): Promise<Item[]> {
   const items: Item[] = []

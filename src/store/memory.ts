@@ -3,7 +3,7 @@ import type { Env } from '../core/env.ts'
 import { BTree } from '../core/tree.ts'
 import { TimeSlice } from '../core/time-slice.ts'
 import { pathHash } from './digest.ts'
-import { type EngineItem, type EngineRange, SCAN_CHUNK } from './engine.ts'
+import { chunkLength, type EngineItem, type EngineRange, type Extent } from './engine.ts'
 import { type StoredVersion, visible } from './stored-version.ts'
 import { creationKey, creationRange, deferredKey, heldKey, patternRange } from './layout.ts'
 import {
@@ -55,11 +55,11 @@ export class MemoryEngine implements StoreEngine {
   }
 
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
-    return this.#chunksOf(this.#records.clone(), range, (pair) => pair as EngineItem, range.limit)
+    return this.#chunksOf(this.#records.clone(), range, (pair) => pair as EngineItem, range)
   }
 
   walk(walk: Walk): AsyncIterable<readonly StoredVersion[]> {
-    return this.#chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk.limit)
+    return this.#chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk)
   }
 
   /** Returns the metadata records with keys from `from` (inclusive) to `to` (exclusive). */
@@ -97,14 +97,15 @@ export class MemoryEngine implements StoreEngine {
     tree: Tree<Value>,
     { from, to, reverse = false }: Range,
     itemOf: (pair: readonly [Key, Value]) => Item,
-    limit = Infinity,
+    extent: Extent,
   ): AsyncGenerator<readonly Item[]> {
     const chunk: Item[] = []
     const slice = this.#env && new TimeSlice(this.#env)
-    let left = limit
+    const { limit = Infinity } = extent
+    let read = 0
     for (const pair of reverse ? tree.entriesReversed(to, undefined, true) : tree.entries(from)) {
-      if (pair[0] < from || pair[0] >= to || left-- <= 0) break
-      if (chunk.push(itemOf(pair)) < SCAN_CHUNK) continue
+      if (pair[0] < from || pair[0] >= to || read++ >= limit) break
+      if (chunk.push(itemOf(pair)) < chunkLength(extent, read - chunk.length)) continue
       yield chunk.splice(0)
       if (slice?.isOver) await slice.next()
     }

@@ -1,7 +1,7 @@
 import type { Hash } from '../core/entry.ts'
 import type { TimeSlice } from '../core/time-slice.ts'
 import type { CreationRange } from './creation-index.ts'
-import type { DamageListener, Engine, EngineOp } from './engine.ts'
+import type { DamageListener, Engine, EngineOp, Extent } from './engine.ts'
 import type { StoredVersion } from './stored-version.ts'
 
 /** The length from which the data of an entry takes milliseconds to read or copy. */
@@ -35,8 +35,7 @@ export type Order =
   | { readonly by: 'hash'; readonly hash: Hash; readonly from: string; readonly to: string }
   | { readonly by: 'due' }
 
-export type Walk = Order & {
-  readonly limit?: number
+export type Walk = Order & Extent & {
   /** Called with the storage key of each damaged record that the scan skips. */
   readonly damaged?: DamageListener | undefined
 }

@@ -159,6 +159,24 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
     await where.remove()
   })
 
+  test('a walk that may stop early begins with a small chunk, and still has all records', async () => {
+    const where = await place()
+    const engine = await where.open()
+    const paths = Array.from({ length: 300 }, (_, at) => `many/${at}`)
+    const steps = paths.map((path, at) => {
+      const entry = { path, created: BigInt(at + 1), updated: 0n, origin: 'n', data: '1' }
+      return { path, held: { entry, seq: at + 1, from: '' }, old: undefined }
+    })
+    await engine.write(steps)
+    const chunks: (readonly StoredVersion[])[] = []
+    for await (const chunk of engine.walk({ by: 'creation', glob: 'many/*', expected: 21 }))
+      chunks.push(chunk)
+    expect(chunks.map(({ length }) => length)).toEqual([32, 96, 172])
+    expect(chunks.flat().map(({ entry }) => entry.path)).toEqual(paths)
+    await engine.close()
+    await where.remove()
+  })
+
   test('a walk goes on in the moment in which it began', async () => {
     const where = await place()
     const engine = await where.open()

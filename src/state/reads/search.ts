@@ -136,13 +136,12 @@ export class Search {
 }
 
 /** Returns the range of creation times to scan for a query. The range may be slightly wider than needed. */
-function creationRangeOf({ options, clauses, limit, isDescending }: Query): CreationRange {
+function creationRangeOf({ options, limit, isDescending }: Query): CreationRange {
   const { from = 0n, to = LAST_TIME, after } = options
   const first = after !== undefined && !isDescending && after.created > from ? after.created : from
   const last = after !== undefined && isDescending && after.created < to ? after.created : to
   const clamp = (time: bigint): bigint => (time < 0n ? 0n : time > LAST_TIME ? LAST_TIME : time)
-  const range = { from: clamp(first), to: clamp(last), reverse: isDescending }
-  return clauses.length === 0 ? { ...range, expected: limit + 1 } : range
+  return { from: clamp(first), to: clamp(last), reverse: isDescending, expected: limit + 1 }
 }
 
 /** Waits until the store has announced all its commits to this server's listeners. Returns false on timeout. */

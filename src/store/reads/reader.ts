@@ -177,7 +177,7 @@ export class Reader implements OrderedReads, CreationIndex {
    */
   async hashed(key: string, range: HashRange, limit: number, size: number): Promise<HashedPage> {
     const { hash } = this.#env
-    const byHash = () => this.#engine.walk({ by: 'hash', hash, ...range })
+    const byHash = () => this.#engine.walk({ by: 'hash', hash, ...range, expected: limit })
     const page = size > SMALL_KEY && (await this.#pageOf(key, byHash(), { ...range, limit, size }))
     if (page) return page
     const byPath = this.#sortedByHash(key, range)

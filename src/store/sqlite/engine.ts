@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib'
 import { sizeOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
 import { TURN_MS } from '../../core/time-slice.ts'
-import { type DamageListener, type EngineItem, type EngineRange, SCAN_CHUNK } from '../engine.ts'
+import { chunkLength, type DamageListener, type EngineItem, type EngineRange, type Extent } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { heldKey } from '../layout.ts'
 import {
@@ -95,7 +95,8 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     }
   }
 
-  scan({ from, to, limit, reverse, damaged }: EngineRange): AsyncIterable<readonly EngineItem[]> {
+  scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
+    const { from, to, reverse, damaged } = range
     // A driver may end a text at its first NUL.
     const [above, first] = from.endsWith('\0') ? ['>', from.slice(0, -1)] : ['>=', from]
     const [below, last] = to.endsWith('\0') ? ['<=', to.slice(0, -1)] : ['<', to]
@@ -103,7 +104,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
       ORDER BY key ${reverse === true ? 'DESC' : 'ASC'}`
     const rows = this.session.snapshots.current.rows(sql, first, last)
     const size = ([key, value]: EngineItem) => key.length + value.length
-    return this.#cursor(chunksOf(rows, (row) => this.#item(row, damaged), size, limit))
+    return this.#cursor(chunksOf(rows, (row) => this.#item(row, damaged), size, range))
   }
 
   walk(walk: Walk): AsyncIterable<readonly StoredVersion[]> {
@@ -111,7 +112,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
     const rows =
       walk.by === 'hash' ? this.session.hashes.rows(connection, walk) : rowsBy(connection, walk)
     const decode = (row: Row) => this.#held(row, connection, walk.damaged)
-    return this.#cursor(chunksOf(rows, decode, ({ entry }) => sizeOf(entry), walk.limit))
+    return this.#cursor(chunksOf(rows, decode, ({ entry }) => sizeOf(entry), walk))
   }
 
   #cursor<Item>(chunks: Chunks<Item>): Cursor<Item> {
@@ -147,10 +148,11 @@ function* chunksOf<Item>(
   rows: Iterable<Row | undefined>,
   decode: (row: Row) => Item | undefined,
   sizeOfItem: (item: Item) => number,
-  limit = Infinity,
+  extent: Extent,
 ): Chunks<Item> {
-  let [chunk, size, left, fromMs] = [[] as Item[], 0, limit, performance.now()]
-  for (const row of left > 0 ? rows : []) {
+  const { limit = Infinity } = extent
+  let [chunk, size, read, fromMs] = [[] as Item[], 0, 0, performance.now()]
+  for (const row of limit > 0 ? rows : []) {
     // Pause when the time slice is over. Garbage collection can make even small rows slow.
     if (performance.now() - fromMs >= TURN_MS) {
       yield []
@@ -160,9 +162,10 @@ function* chunksOf<Item>(
     if (item !== undefined) {
       chunk.push(item)
       size += sizeOfItem(item)
-      if (--left === 0) break
+      if (++read === limit) break
     }
-    if (row !== undefined && chunk.length < SCAN_CHUNK && size < CHUNK_SIZE) continue
+    const hasRoom = chunk.length < chunkLength(extent, read - chunk.length) && size < CHUNK_SIZE
+    if (row !== undefined && hasRoom) continue
     yield chunk
     chunk = []
     size = 0

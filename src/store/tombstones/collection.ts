@@ -56,7 +56,7 @@ export class Collection {
 
   async #due(after: number, rule: CollectionRule): Promise<Due[]> {
     const due: Due[] = []
-    for await (const chunk of this.#parts.engine.walk({ by: 'deletion', after })) {
+    for await (const chunk of this.#parts.engine.walk({ by: 'deletion', after, expected: 0 })) {
       for (const { entry, seq } of chunk) {
         if (seq > (rule.keptAfter ?? Infinity)) return due
         const { path } = entry
