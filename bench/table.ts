@@ -1,5 +1,5 @@
 /**
- * Measures a node where speed counts. The short set of all questions, in about ten minutes: ours beside another program
+ * Measures a node where speed counts. The short set of all questions, in about eight minutes: ours beside another program
  * or the bare limit, measured in turn in the same run. It is what `npm run bench` runs without a name.
  *
  * It prints the table, and writes the same to bench.json. `--write` puts it into docs/performance.md and README.md too,
@@ -13,25 +13,27 @@ import { parseArgs } from 'node:util'
 import { writeDataSet } from './lib/data-set.ts'
 import { startNode } from './lib/node.ts'
 import { isInstalled } from './lib/program.ts'
+import { catchUp } from './table/catch-up.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
 import { csvImport } from './table/csv.ts'
 import { firstSync } from './table/first-sync.ts'
 import { globDelete } from './table/glob-delete.ts'
 import { idle } from './table/idle.ts'
-import { posts } from './table/posts.ts'
 import { machine, rowJson, tableOf, writeTable } from './table/print.ts'
 import { reads } from './table/reads.ts'
+import { gets, posts } from './table/requests.ts'
 import type { DataSet, Row } from './table/row.ts'
 import { seenElsewhere } from './table/seen-elsewhere.ts'
 import { socketWrites } from './table/socket-writes.ts'
+import { memoryAtStart } from './table/start.ts'
 import { storeWrites } from './table/store-writes.ts'
 import { subscription } from './table/subscription.ts'
 import { thinLinks } from './table/thin-links.ts'
 
-const PROGRAMS = ['redis-server', 'etcd', 'nats-server']
+const PROGRAMS = ['redis-server', 'etcd', 'nats-server', 'pocketbase']
 
 /** Questions whose answer does not depend on how much the node holds. */
-const QUESTIONS = { socketWrites, storeWrites, posts, seenElsewhere, thinLinks }
+const QUESTIONS = { socketWrites, storeWrites, posts, gets, seenElsewhere, catchUp, memoryAtStart, thinLinks }
 
 /** The others, in their order: the first one brings the data, and the last one deletes some of it. */
 const SIZED = {

@@ -3,6 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { percentile } from './figures.ts'
 import { Load, type NextRequest, requestBytes } from './load.ts'
+import { recordId, RECORDS, startPocketBase } from './pocketbase.ts'
 import { builtPackage, isSide, type Serve, type Served, type Side, startSide } from './side.ts'
 
 const CONNECTIONS = 64
@@ -65,9 +66,17 @@ function randomPath(): string {
   return `/users/${Math.floor(Math.random() * PATHS)}`
 }
 
-function randomBody(): string {
+function randomRecord(): string {
+  return `${RECORDS}/${recordId(Math.floor(Math.random() * PATHS))}`
+}
+
+function randomName(): string {
   const at = Math.floor(Math.random() * (padding.length - 200))
-  return `{"name":"${padding.slice(at, at + 100)}"}`
+  return padding.slice(at, at + 100)
+}
+
+function randomBody(): string {
+  return `{"name":"${randomName()}"}`
 }
 
 /** Goes round and round through requests made beforehand. */
@@ -79,6 +88,8 @@ function cycle(make: () => Buffer): NextRequest {
 
 export const get = cycle(() => requestBytes('GET', randomPath()))
 export const post = cycle(() => requestBytes('POST', randomPath(), randomBody()))
+export const pocketBaseGet = cycle(() => requestBytes('GET', randomRecord()))
+export const pocketBasePatch = cycle(() => requestBytes('PATCH', randomRecord(), randomBody()))
 
 export interface Figures {
   readonly perSecond: number
@@ -91,10 +102,10 @@ export interface Figures {
 
 /** One side under load. */
 class Contender {
-  readonly #side: Side
+  readonly #side: Pick<Side, 'cpuUs' | 'stop'>
   readonly #load: Load
 
-  constructor(side: Side, load: Load) {
+  constructor(side: Pick<Side, 'cpuUs' | 'stop'>, load: Load) {
     this.#side = side
     this.#load = load
   }
@@ -113,6 +124,13 @@ class Contender {
       warm += (await load.put(next, ROUND_MS)).count
     }
     return new Contender(side, load)
+  }
+
+  /** A compiled program needs no warm-up. */
+  static async ofPocketBase(): Promise<Contender> {
+    const side = await startPocketBase()
+    await side.fill(Array.from({ length: PATHS }, randomName))
+    return new Contender(side, await Load.open(side.port, CONNECTIONS))
   }
 
   async round(next: NextRequest): Promise<Figures> {
@@ -135,23 +153,31 @@ class Contender {
 export interface Round {
   readonly ours: Figures
   readonly theirs: Figures
+  readonly pocketBase: Figures | undefined
 }
 
-/** Measures one process of each side, in turn: a node of that kind, and bare `node:http`. */
+/**
+ * Measures one process of each side, in turn: a node of that kind, and bare `node:http`.
+ * @param forPocketBase the same requests for PocketBase, to measure that too
+ */
 export async function roundsOf(
   name: 'memory' | 'durable',
   next: NextRequest,
   count: number,
+  forPocketBase?: NextRequest,
 ): Promise<Round[]> {
+  const peer = forPocketBase && (await Contender.ofPocketBase())
   const ours = await Contender.of(name, next)
   const theirs = await Contender.of('bare', next)
   const rounds: Round[] = []
   for (let round = -WARMUP_ROUNDS; round < count; round++) {
     const figures = { ours: await ours.round(next), theirs: await theirs.round(next) }
-    if (round >= 0) rounds.push(figures)
+    const pocketBase = await peer?.round(forPocketBase!)
+    if (round >= 0) rounds.push({ ...figures, pocketBase })
   }
   await ours.close()
   await theirs.close()
+  await peer?.close()
   return rounds
 }
 

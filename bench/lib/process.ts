@@ -9,10 +9,19 @@ export function cpuSeconds(pid: number): number {
   return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e9
 }
 
+/** Memory of a process in bytes, as `top` shows it (Linux). */
+export function residentBytes(pid: number): number {
+  return bytesInStatus(pid, 'VmRSS')
+}
+
 /** Memory of a process in bytes, without the files that it has mapped: the system takes that back at need (Linux). */
 export function heldBytes(pid: number): number {
+  return bytesInStatus(pid, 'RssAnon')
+}
+
+function bytesInStatus(pid: number, field: string): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
-  return Number(/^RssAnon:\s+(\d+)/m.exec(status)![1]) * 1024
+  return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)![1]) * 1024
 }
 
 /** Bytes that a process has sent to the disk so far, without the journal of the file system (Linux). */

@@ -17,7 +17,7 @@ const OLDEST: Readonly<Record<string, readonly [major: number, minor: number]>> 
 export function isInstalled(program: string): boolean {
   const { error, stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' })
   if (error !== undefined) return false
-  const [, major, minor] = /(\d+)\.(\d+)/.exec(stdout) ?? []
+  const [, major = 0, minor = 0] = /(\d+)\.(\d+)/.exec(stdout) ?? []
   const [least, further] = OLDEST[program] ?? [0, 0]
   return Number(major) > least || (Number(major) === least && Number(minor) >= further)
 }
@@ -58,6 +58,10 @@ export class Program {
       await new Promise((resolve) => setTimeout(resolve, 50))
     }
     return new Program(child, dir)
+  }
+
+  get pid(): number {
+    return this.#child.pid!
   }
 
   async stop(): Promise<void> {
