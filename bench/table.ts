@@ -33,7 +33,16 @@ import { thinLinks } from './table/thin-links.ts'
 const PROGRAMS = ['redis-server', 'etcd', 'nats-server', 'pocketbase']
 
 /** Questions whose answer does not depend on how much the node holds. */
-const QUESTIONS = { socketWrites, storeWrites, posts, gets, seenElsewhere, catchUp, memoryAtStart, thinLinks }
+const QUESTIONS = {
+  socketWrites,
+  storeWrites,
+  posts,
+  gets,
+  seenElsewhere,
+  catchUp,
+  memoryAtStart,
+  thinLinks,
+}
 
 /** The others, in their order: the first one brings the data, and the last one deletes some of it. */
 const SIZED = {

@@ -35,10 +35,11 @@ export type Order =
   | { readonly by: 'hash'; readonly hash: Hash; readonly from: string; readonly to: string }
   | { readonly by: 'due' }
 
-export type Walk = Order & Extent & {
-  /** Called with the storage key of each damaged record that the scan skips. */
-  readonly damaged?: DamageListener | undefined
-}
+export type Walk = Order &
+  Extent & {
+    /** Called with the storage key of each damaged record that the scan skips. */
+    readonly damaged?: DamageListener | undefined
+  }
 
 /** Receives what other servers do to a shared engine. No group of the store runs meanwhile. */
 export interface Follower {

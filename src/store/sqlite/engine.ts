@@ -3,7 +3,13 @@ import { crc32 } from 'node:zlib'
 import { sizeOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
 import { TURN_MS } from '../../core/time-slice.ts'
-import { chunkLength, type DamageListener, type EngineItem, type EngineRange, type Extent } from '../engine.ts'
+import {
+  chunkLength,
+  type DamageListener,
+  type EngineItem,
+  type EngineRange,
+  type Extent,
+} from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { heldKey } from '../layout.ts'
 import {
