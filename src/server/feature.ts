@@ -127,6 +127,8 @@ export interface PeerProtocol {
   adapt(options: SyncOptions, sync: () => Sync): SyncOptions
   /** Called before each REST read, to start fetching data from peers in the background. The read doesn't wait. */
   beforeRead(pattern: string): void
+  /** Fetches what this protocol's leaders have now. Resolves to the addresses of those that did not answer in time. */
+  inquire(): Promise<readonly string[]>
   /** Measures replication lag: counts the changes that this protocol's peers have not received. */
   measureLag(): Promise<unknown>
   /** Returns each peer's replication lag, as of the last call of `measureLag`. */

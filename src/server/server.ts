@@ -448,9 +448,13 @@ export class Server {
     healthRoutes(app, {
       status: (caller) => this.#status(caller),
       fresh: () => this.#lag.fresh(),
-      inquire: () => {
+      inquire: async () => {
         this.#links.pingQuietPeers()
-        return this.#links.inquire()
+        const [linked, others = []] = await Promise.all([
+          this.#links.inquire(),
+          this.#protocol?.inquire(),
+        ])
+        return () => [...linked(), ...others]
       },
       isFilled: async () => !this.#options.waitForSync || this.#links.sync.addresses.hasSynced(),
     })

@@ -237,10 +237,12 @@ test.each<[command: string, answer: Answer, code: number, stderr: string]>([
   ['rollout a --check', { ...applied, trial: { nodes: [], state: 'running' } }, 1, ''],
   ['events repair', { report: { ...report, missing: 1 } }, 1, 'SKERRY_EVENTS_MISSING'],
   ['events repair', { report: { ...report, conflicts: 1 } }, 1, 'SKERRY_EVENTS_MISSING'],
+  ['events repair', { report: { ...report, unreachable: ['b'] } }, 1, "don't answer: b"],
   ['events repair', { seen: 1, key: 'k' }, 1, 'broke off'],
   ['events repair', { code: 'SKERRY_CLOSED', message: 'it closes' }, 1, 'it closes'],
   ['history --by ada --origin shop', { changes: [] }, 0, 'written by ada at shop.'],
   ['withheld', {}, 0, 'Nothing is withheld.'],
+  ['withheld', { pivot: { withheld: 2 } }, 0, 'a Go leader has deleted or lost are withheld: 2'],
   ['export -', [200, '{}\n', { 'x-skerry-total': 2 }], 1, '1 of 2 entries came'],
   [
     'export -',

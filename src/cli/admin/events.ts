@@ -157,6 +157,10 @@ async function repair(flags: RangeFlags): Promise<void> {
   if (report.missing + report.conflicts > 0) {
     throw skerryError('EVENTS_MISSING', report.missing, report.conflicts)
   }
+  // A sweep assumes that a node out of reach has its events, so it has proved nothing about them.
+  if (report.unreachable.length > 0) {
+    throw skerryError('EVENTS_INCOMPLETE', report.unreachable.join(', '))
+  }
 }
 
 type RepairLine =

@@ -75,9 +75,24 @@ async function withheld(flags: WithheldFlags): Promise<void> {
     count += mine.length
   }
   if (count > 0 || flags.json === true) return
+  const others = flags.from === undefined ? await withheldUnderGoLeaders(remote) : 0
+  if (others > 0) {
+    process.stderr.write(
+      `Only entries that a Go leader has deleted or lost are withheld: ${others}. skerry status says how to list and decide them.\n`,
+    )
+    return
+  }
   process.stderr.write(
     `Nothing${flags.from === undefined ? '' : ` of ${flags.from}`} is withheld.\n`,
   )
+}
+
+/** Counts the entries that a Go leader has deleted or lost. They are withheld too, but have routes of their own. */
+async function withheldUnderGoLeaders(remote: Remote): Promise<number> {
+  const status = JSON.parse(await remote.text('GET', '/_skerry/status')) as {
+    readonly pivot?: { readonly withheld?: number }
+  }
+  return status.pivot?.withheld ?? 0
 }
 
 function readPage(answer: string): Page {

@@ -1,22 +1,46 @@
-import type { Diagnosis, OnlyHere } from '../../core/fleet/findings.ts'
-import { counted } from '../../core/fleet/words.ts'
+import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
+import { counted, listed } from '../../core/fleet/words.ts'
 import type { MembershipStatus } from './membership.ts'
 
-/** Reports keepers of the registry that are missing, and a node that fails to join. */
+/** Reports a registry that lacks keepers or does not answer, and members that are out. */
 export function diagnoseCluster(node: string, status: MembershipStatus): Diagnosis {
-  const { name, keepers = [], state, lastError } = status
+  const findings = [keeperFinding(status) ?? registryFinding(node, status), memberFinding(status)]
+  return { findings: findings.filter((finding) => finding !== undefined) }
+}
+
+function keeperFinding({ keepers = [] }: MembershipStatus): Finding | undefined {
   const missing = keepers.filter((keeper) => keeper.state !== 'ready')
-  if (missing.length > 0) {
-    const states = missing.map((keeper) => `${keeper.url} is ${keeper.state.replace('-', ' ')}`)
-    const says = `The registry lacks ${counted(missing.length, 'keeper')}: ${states.join(', ')}.`
-    const advice =
-      'Work stops without a majority. Start all keepers: one with a new disk has to hear from each of the others. Only if all stay catching up, restore them from a backup.'
-    return { findings: [{ kind: 'keeper', urgency: 'now', says, advice }] }
+  if (missing.length === 0) return undefined
+  const states = missing.map((keeper) => `${keeper.url} is ${keeper.state.replace('-', ' ')}`)
+  const says = `The registry lacks ${counted(missing.length, 'keeper')}: ${states.join(', ')}.`
+  const advice =
+    'Work stops without a majority. Start all keepers: one with a new disk has to hear from each of the others. Only if all stay catching up, restore them from a backup.'
+  return { kind: 'keeper', urgency: 'now', says, advice }
+}
+
+function registryFinding(node: string, status: MembershipStatus): Finding | undefined {
+  const { name, state, lastError, registryError } = status
+  const [error, says] =
+    state === 'joining'
+      ? [lastError, `has not joined the cluster '${name}', and gets no work.`]
+      : [registryError, `has lost the registry of the cluster '${name}', so its jobs stop.`]
+  if (error === undefined) return undefined
+  const advice = `Check its registry. The last attempt failed: ${error}`
+  return { kind: 'cluster', urgency: 'now', node, says, advice }
+}
+
+/** Members need no link with each other, so nothing else in the status shows a lost zone. */
+function memberFinding({ name, state, members = [] }: MembershipStatus): Finding | undefined {
+  const out = members.filter(({ status, stopped }) => status !== 'alive' || stopped)
+  if (state !== 'joined' || out.length === 0) return undefined
+  const states = out.map(({ id, status, stopped }) => `${id} (${stopped ? 'stopped' : status})`)
+  const isLost = out.some(({ status, stopped }) => status === 'dead' && !stopped)
+  return {
+    ...{ kind: 'cluster', urgency: isLost ? 'now' : 'later', command: 'skerry cluster members' },
+    says: `The cluster '${name}' lacks ${out.length} of ${counted(members.length, 'member')}: ${listed(states)}.`,
+    advice:
+      'Start them. Only if one is gone for good, remove it by skerry cluster leave: events that no other member has are then given up.',
   }
-  if (state !== 'joining' || lastError === undefined) return {}
-  const says = `has not joined the cluster '${name}', and gets no work.`
-  const advice = `Check its registry. The last attempt failed: ${lastError}`
-  return { findings: [{ kind: 'cluster', urgency: 'now', node, says, advice }] }
 }
 
 /** A registry that one node hosts alone goes with that node. */

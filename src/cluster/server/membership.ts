@@ -12,7 +12,7 @@ import { ReopeningRegistry } from '../registry/reopening.ts'
 import type { ClusterStatus } from '../status.ts'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
-import { messageOf, skerryError } from '../../core/errors.ts'
+import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { Deferred } from '../../core/deferred.ts'
 import { withoutPassword } from '../../features/redis/address.ts'
 import type { DamageHealth } from '../../store/disk-health.ts'
@@ -42,6 +42,8 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly state: 'joining' | 'joined' | 'left'
   /** The latest error, such as the reason for a failed join. A connection error is cleared once it is over. */
   readonly lastError?: string
+  /** Why the registry does not answer, while that lasts. The members are then those last heard of. */
+  readonly registryError?: string
   /** The nodes that keep the registry together. Absent unless this node is one of them. */
   readonly keepers?: readonly KeeperHealth[]
 }
@@ -71,6 +73,7 @@ export class Membership {
   #attempts = 0
   #isConnected = false
   #lastError: string | undefined
+  #registryError: string | undefined
   #cancelRetry: CancelTimer = () => {}
   #attempt: Promise<void> = Promise.resolve()
   #closed = false
@@ -81,7 +84,11 @@ export class Membership {
     if (options.registry === undefined)
       this.#embedded = ownRegistry(env, directory, options.cluster.leaseMs)
     this.#cluster = this.#newCluster()
-    this.#cluster.on('error', ({ error }) => this.#noteError(error))
+    this.#cluster.on('error', ({ error }) => {
+      this.#noteError(error)
+      if (error instanceof SkerryError && error.code === 'SKERRY_REGISTRY_UNAVAILABLE')
+        this.#registryError = error.message
+    })
   }
 
   /** @throws SKERRY_CLUSTER_JOINING until the node has joined */
@@ -166,7 +173,8 @@ export class Membership {
     if (!this.#hasJoined) return { ...about, state: 'joining', ...lastError }
     const status = this.#cluster.status()
     const isMember = status.members.some(({ id }) => id === this.#id)
-    return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...status }
+    const away = this.#registryError !== undefined && { registryError: this.#registryError }
+    return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...away, ...status }
   }
 
   /**
@@ -258,6 +266,7 @@ export class Membership {
       waiting: () => this.#joiningError(),
       recovering: (isRecovering) => this.#logRecovery(isRecovering),
       recovered: (message) => {
+        this.#registryError = undefined
         if (message === this.#lastError) this.#lastError = undefined
       },
     })

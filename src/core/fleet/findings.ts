@@ -22,7 +22,7 @@ export const FINDINGS = {
   away: row('is away', 'SkerryPeerAway'),
   'cut-off': row('is linked with no other node', 'SkerryPeerAway'),
   keeper: row('misses a keeper of the registry', 'SkerryKeeperMissing'),
-  cluster: row('has not joined its cluster'),
+  cluster: row('misses the registry or members of its cluster'),
   'cannot-merge': row('can’t pass counts and patches through its pivot peers'),
   'refused-writes': row('refuses writes that clients keep'),
   files: row('has files that its leader does not get'),

@@ -3,6 +3,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, isGlob, matches, pathFault } from '../../core/path.ts'
 import type { Commit, Store, Writer } from '../../store/store.ts'
+import { INQUIRY_MS } from '../../sync/fleet/inquiries.ts'
 import type { UnlinkedReplicas } from '../../sync/peers/unlinked.ts'
 import { Activity } from './activity.ts'
 import { type Caller, type HttpClient, LOCAL_CALLER } from './protocol/http.ts'
@@ -397,6 +398,26 @@ export class Pivot {
     if (this.#followers.length === 0) return false
     await Promise.all(this.#followers.map((follower) => follower.pull(path)))
     return true
+  }
+
+  /**
+   * Pulls from all leaders now. Without that, a write whose notification was lost shows only at the next poll.
+   * @returns the URLs of the leaders whose pull failed, or took longer than 4 s
+   */
+  async inquire(): Promise<string[]> {
+    const asked = this.#followers.map(
+      (follower) =>
+        new Promise<string[]>((resolve) => {
+          const unconfirmed = (): void => resolve([follower.url])
+          const cancel = this.#options.env.setTimer(INQUIRY_MS, unconfirmed)
+          // The status of the follower has the reason for a failure.
+          follower
+            .pull()
+            .finally(cancel)
+            .then(() => resolve([]), unconfirmed)
+        }),
+    )
+    return (await Promise.all(asked)).flat()
   }
 
   /**

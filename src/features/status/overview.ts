@@ -308,7 +308,7 @@ const UNKNOWN = {
   findings: [],
 }
 
-function pivotNodes({ pivot, fleet = [] }: FleetStatus, self: NodeReport): FleetNode[] {
+function pivotNodes({ pivot, fleet = [], unconfirmed }: FleetStatus, self: NodeReport): FleetNode[] {
   if (pivot === undefined) return []
   const stateOf = (healthy: boolean): NodeState => (healthy ? 'linked' : 'away')
   // A registered Skerry node is counted by its id.
@@ -325,6 +325,7 @@ function pivotNodes({ pivot, fleet = [] }: FleetStatus, self: NodeReport): Fleet
       .map(({ leader, failures }) => ({
         ...{ ...UNKNOWN, isLeader: true, id: leader, via: self.id },
         ...{ state: stateOf(failures === 0), missing: undefined, more: false, behindMs: 0 },
+        isUnconfirmed: unconfirmed?.includes(leader),
       })),
   ]
 }

@@ -8,7 +8,7 @@ import { Stranded } from '../peers/stranded.ts'
 import { FOLLOWS, type Inquiry, type InquiryAnswer, supports } from '../protocol/messages.ts'
 
 /** The time that a peer has to take this node's changes, and to answer. */
-const INQUIRY_MS = 4000
+export const INQUIRY_MS = 4000
 
 /** The time for an audit, which reads all entries of the peer. */
 const AUDIT_MS = 600_000

@@ -315,3 +315,23 @@ test.each(['stops', 'links natively'])('a call that waits ends when the node %s'
   await (how === 'stops' ? pivot.stop() : pivot.follow(LEADER, false))
   expect(await pulled).toBe(true)
 })
+
+test('steady reads of one key do not put off the poll of the others', async () => {
+  const { pivot, peer, store, pass } = await scene(LEADER, {}, BOTH)
+  peer.requests.length = 0
+  for (let reads = 0; reads < 7; reads++) {
+    pivot.beforeRead(store, 'users/a')
+    await pass(5000)
+  }
+  expect(peer.sent('GET /pivot/rooms')).toHaveLength(1)
+})
+
+test('an inquiry names a leader that fails or is silent', async () => {
+  const { pivot, peer, pass } = await scene(LEADER)
+  const inquired = async () => (await Promise.all([pivot.inquire(), pass(4000, 1000)]))[0]
+  expect(await inquired()).toEqual([])
+  peer.answer = down
+  expect(await inquired()).toEqual([LEADER])
+  peer.answer = () => new Promise(() => undefined)
+  expect(await inquired()).toEqual([LEADER])
+})

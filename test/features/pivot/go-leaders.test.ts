@@ -121,3 +121,11 @@ test('a leader without /_pivot/version is named as too old', async () => {
   const node = await runningNode({ keys: KEYS, leader: leader.url })
   await becomes(() => JSON.stringify(node.status().sync).includes('its pivot is too old'))
 })
+
+test('the status that an operator asks for first fetches what the Go leader has not announced', async () => {
+  const { leader, node } = await followerOf({ last: { users: 10 }, lists: {} }, 3_600_000)
+  leader.script.lists = { users: [goEntry('last', 10)] }
+  const status = await fetch(`${node.url}/_skerry/status?inquire`)
+  expect(await status.json()).toMatchObject({ unconfirmed: [] })
+  expect((await node.store.read('users/last'))?.data).toBe('"last"')
+})

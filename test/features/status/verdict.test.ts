@@ -353,6 +353,25 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     withSync({}, { cluster: { name: 'c', state: 'joining', lastError: 'refused' } }),
     ["now cluster: office has not joined the cluster 'c', and gets no work. [What to do]"],
   ],
+  ...(
+    [
+      [{ status: 'dead' }, 'now', 'dead'],
+      [{ status: 'suspect' }, 'later', 'suspect'],
+      [{ status: 'alive', stopped: true }, 'later', 'stopped'],
+    ] as const
+  ).map(([health, urgency, word]): [string, ReturnType<typeof withSync>, string[]] => {
+    const members = [
+      { id: 'office', status: 'alive' },
+      { id: 'west', ...health },
+    ]
+    return [
+      `a member of the cluster that is ${word}`,
+      withSync({}, { cluster: { name: 'c', state: 'joined', members } }),
+      [
+        `${urgency} cluster:  The cluster 'c' lacks 1 of 2 members: west (${word}). [What to do]`,
+      ],
+    ]
+  }),
   [
     'a broken app',
     withSync({}, { appProblem: 'no index.html' }),

@@ -111,7 +111,7 @@ export class Follower {
   readonly #survey: LagSurvey
   /** The paths and globs waiting to be pulled from the leader, each with the callers that await the pull. */
   #duePulls = new Map<Followed, Waiter[]>()
-  #cancel: CancelTimer = () => undefined
+  #nextPoll: { readonly dueMs: number; readonly cancel: CancelTimer } | undefined
   #running: Promise<void> | undefined
   #isActive = false
   #isOpen = false
@@ -177,7 +177,7 @@ export class Follower {
     if (this.#stopped || (isSame && isActive) || (!isActive && !this.#isActive)) return
     this.#isActive = isActive
     this.#followed = followed
-    this.#cancel()
+    this.#cancelPoll()
     this.#settleWaiters(undefined)
     if (isActive) {
       this.#startOver()
@@ -313,7 +313,7 @@ export class Follower {
 
   async stop(): Promise<void> {
     this.#stopped = true
-    this.#cancel()
+    this.#cancelPoll()
     await this.#running
     this.#settleWaiters(undefined)
   }
@@ -348,7 +348,6 @@ export class Follower {
 
   #wake(): void {
     if (this.#running !== undefined || this.#stopped || !this.#isActive || !this.#isOpen) return
-    this.#cancel()
     this.#running = this.#run().finally(() => {
       this.#running = undefined
       if (this.#failures === 0 && this.#hasWork()) this.#wake()
@@ -374,6 +373,7 @@ export class Follower {
       this.#failures++
       this.#settleWaiters(error)
       this.#recordResult(messageOf(error))
+      this.#cancelPoll()
       this.#schedule(backoffMs(this.#failures, env.random()))
     }
   }
@@ -490,10 +490,14 @@ export class Follower {
     }
   }
 
+  /** Polls all keys within `delayMs`. An earlier poll stays: steady reads of one key would put it off for ever. */
   #schedule(delayMs: number): void {
-    if (this.#stopped || !this.#isActive) return
-    this.#cancel()
-    this.#cancel = this.#options.env.setTimer(delayMs, () => {
+    const { env } = this.#options
+    const dueMs = env.monotonicMs() + delayMs
+    if (this.#stopped || !this.#isActive || (this.#nextPoll?.dueMs ?? Infinity) <= dueMs) return
+    this.#cancelPoll()
+    const cancel = env.setTimer(delayMs, () => {
+      this.#nextPoll = undefined
       for (const followed of this.#followed) {
         followed.notified = true
         this.#requestPull(followed)
@@ -501,6 +505,12 @@ export class Follower {
       }
       this.#wake()
     })
+    this.#nextPoll = { dueMs, cancel }
+  }
+
+  #cancelPoll(): void {
+    this.#nextPoll?.cancel()
+    this.#nextPoll = undefined
   }
 }
 

@@ -146,6 +146,7 @@ function protocolOf(side: Side, context: NodeContext): PeerProtocol {
       }
     },
     beforeRead: (pattern) => pivot.beforeRead(store, pattern),
+    inquire: () => pivot.inquire(),
     measureLag: () => pivot.measureLag().then(() => board.changed()),
     lags: () => pivotLags(pivotStatus(pivot.status)),
     async close() {
