@@ -92,7 +92,9 @@ test('the status and the log say why the registry is out of reach, until it is b
   await seat.close()
   await expect.poll(() => node.status().cluster).toMatchObject({ state: 'joined', lastError })
   const findings = () => node.status().fleet[0]!.findings!.filter((one) => one.node === 'b')
-  await expect.poll(findings).toMatchObject([{ kind: 'cluster', urgency: 'now', advice: lastError }])
+  await expect
+    .poll(findings)
+    .toMatchObject([{ kind: 'cluster', urgency: 'now', advice: lastError }])
   await runningNode(options)
   await expect.poll(() => node.status().cluster).not.toHaveProperty('lastError')
   await expect.poll(findings).toEqual([])

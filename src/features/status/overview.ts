@@ -308,7 +308,10 @@ const UNKNOWN = {
   findings: [],
 }
 
-function pivotNodes({ pivot, fleet = [], unconfirmed }: FleetStatus, self: NodeReport): FleetNode[] {
+function pivotNodes(
+  { pivot, fleet = [], unconfirmed }: FleetStatus,
+  self: NodeReport,
+): FleetNode[] {
   if (pivot === undefined) return []
   const stateOf = (healthy: boolean): NodeState => (healthy ? 'linked' : 'away')
   // A registered Skerry node is counted by its id.

@@ -367,9 +367,7 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     return [
       `a member of the cluster that is ${word}`,
       withSync({}, { cluster: { name: 'c', state: 'joined', members } }),
-      [
-        `${urgency} cluster:  The cluster 'c' lacks 1 of 2 members: west (${word}). [What to do]`,
-      ],
+      [`${urgency} cluster:  The cluster 'c' lacks 1 of 2 members: west (${word}). [What to do]`],
     ]
   }),
   [
