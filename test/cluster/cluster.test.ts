@@ -4,6 +4,7 @@ import { createCluster } from '../../src/cluster.ts'
 import type { Cluster, ClusterOptions, MemberInput } from '../../src/cluster.ts'
 import { Endpoint } from './endpoint.ts'
 import { until } from '../redis-server.ts'
+import { LONG_LEASE_MS } from './leases.ts'
 
 const cleanUp: (() => Promise<unknown>)[] = []
 afterEach(async () => {
@@ -11,7 +12,7 @@ afterEach(async () => {
 })
 
 async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = createCluster({ slots: 128, leaseMs: 300, ...options })
+  const cluster = createCluster({ slots: 128, leaseMs: LONG_LEASE_MS, ...options })
   cleanUp.push(() => cluster.destroy())
   await cluster.start()
   return cluster

@@ -3,8 +3,9 @@ import { freePort } from '../free-port.ts'
 import { runningNode } from '../server/running.ts'
 import { serve, SkerryCommand, type Serving } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
+import { LONG_LEASE_MS } from './leases.ts'
 
-const QUICK = ['--lease-ms=400', '--heartbeat-interval-ms=100', '--slots=64']
+const QUICK = [`--lease-ms=${LONG_LEASE_MS}`, '--heartbeat-interval-ms=100', '--slots=64']
 const PATIENCE = { timeout: 60_000, interval: 50 }
 /** Each command is a process that has to start first, on a machine that may be busy. */
 const MINUTES = { timeout: 300_000 }

@@ -10,6 +10,7 @@ import { openEngine } from '../../src/store/sqlite.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { runningNode } from '../server/running.ts'
 import { registrySuite } from '../../src/testing.ts'
+import { LONG_LEASE_MS } from './leases.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'skerry-cluster-'))
 afterAll(() => rmSync(scratch, { recursive: true }))
@@ -54,7 +55,11 @@ test('no slot is granted until its epoch is reserved on the disk', async () => {
 })
 
 test('on a disk, members, owners, keys and epochs outlive the process', async () => {
-  const options = { registry: { directory: join(scratch, 'kept') }, slots: 64, leaseMs: 300 }
+  const options = {
+    registry: { directory: join(scratch, 'kept') },
+    slots: 64,
+    leaseMs: LONG_LEASE_MS,
+  }
   const keys = Array.from({ length: 500 }, (_, index) => `key ${index} é`)
   const first = createCluster(options)
   await first.start()

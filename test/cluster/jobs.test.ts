@@ -1,18 +1,19 @@
-import { afterEach, expect, test } from 'vitest'
-import { createCluster } from '../../src/cluster.ts'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Cluster, ClusterOptions, Job, Registry, Worker } from '../../src/cluster.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
-import { machineEnv } from '../../src/server/machine/env.ts'
 import { Redis } from 'ioredis'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
+import { PacedEnv } from './leases.ts'
 
 const cleanUp: (() => Promise<unknown>)[] = []
+let time: PacedEnv
+beforeEach(() => void (time = new PacedEnv()))
 afterEach(async () => {
   for (const step of cleanUp.splice(0).reverse()) await step()
 })
 
 async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = createCluster({ slots: 64, leaseMs: 400, ...options })
+  const cluster = time.cluster({ slots: 64, leaseMs: 400, ...options })
   cleanUp.push(() => cluster.destroy())
   await cluster.start()
   return cluster
@@ -40,7 +41,7 @@ interface Crewman {
 
 /** A registry that can be taken away. */
 function fragileRegistry(): { registry: Registry; away: (isAway: boolean) => void } {
-  const inner = new EmbeddedRegistry(machineEnv)
+  const inner = new EmbeddedRegistry(time)
   let isAway = false
   const registry = new Proxy(inner, {
     get(target, name) {
@@ -99,7 +100,7 @@ test('a job moves only after its function has returned', async () => {
 })
 
 test('a job that fails is told of and started again, and one that returns is not', async () => {
-  const cluster = await startCluster({ leaseMs: 60_000 })
+  const cluster = await startCluster()
   await cluster.distribute(['fails', 'returns'])
   await cluster.join({ id: 'one', address: 'localhost', port: 1 })
   const worker = cluster.worker('one')
@@ -120,7 +121,7 @@ test('a job that fails is told of and started again, and one that returns is not
 })
 
 test('the checkpoint moves with the job, and a write with an old epoch is refused', async () => {
-  const cluster = await startCluster({ slots: 1, leaseMs: 4_000 })
+  const cluster = await startCluster({ slots: 1 })
   await cluster.distribute(['feed'])
   const first = await employ(cluster, 'one')
   await until(() => first.jobs.has('feed'), 'the job')
@@ -150,7 +151,7 @@ test('the checkpoint moves with the job, and a write with an old epoch is refuse
 
 test('while the registry is away, a worker knows its keys as long as its rights hold', async () => {
   const { registry, away } = fragileRegistry()
-  const cluster = await startCluster({ registry, leaseMs: 2_000 })
+  const cluster = await startCluster({ registry })
   await cluster.distribute(['a', 'b', 'c'])
   const { worker, keys } = await employ(cluster, 'one')
   await until(() => keys().length === 3, 'the jobs')

@@ -6,9 +6,12 @@ import { run } from '../cli/in-process.ts'
 import { freePort } from '../free-port.ts'
 import { directory } from '../server/directory.ts'
 import { failure, runningNode } from '../server/running.ts'
+import { LONG_LEASE_MS, PacedEnv } from './leases.ts'
 
 /** No health check comes by itself within a test. */
-const CALM = { slots: 4, leaseMs: 300, heartbeatIntervalMs: 86_400_000 }
+const CALM = { slots: 4, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 86_400_000 }
+/** For tests that wait for a lease, or for the polls that follow its length. They run in a `PacedEnv`. */
+const SOON = { ...CALM, leaseMs: 300 }
 const far = (id: string) => ({ id, address: '127.0.0.1', port: 1 })
 
 function ask({ url }: Server, path: string, body?: string): Promise<Response> {
@@ -28,8 +31,8 @@ test('a node logs and counts what happens to the members, and counts them by con
   const logger = recorder()
   const fetch = async (url: string) => ({ status: Number(/\/(\d+)$/.exec(url)?.[1] ?? 200) })
   const checks = { heartbeatIntervalMs: 50, heartbeatMaxFailures: 1000, probe: { fetch } }
-  const options = { ...CALM, ...checks, meta: { rack: 1 }, restartGraceMs: 86_400_000 }
-  const node = await runningNode({ id: 'a', logger, cluster: options })
+  const options = { ...SOON, ...checks, meta: { rack: 1 }, restartGraceMs: 86_400_000 }
+  const node = await runningNode({ id: 'a', logger, cluster: options }, new PacedEnv())
   const { cluster } = node
   await cluster.join({ ...far('failing'), path: '/500', weight: 0 })
   await cluster.join({ ...far('unready'), path: '/503', weight: 0 })
@@ -66,7 +69,8 @@ test('the status and the log say why the registry is out of reach, until it is b
   const port = await freePort()
   const logger = recorder()
   const registry = `http://127.0.0.1:${port}`
-  const node = await runningNode({ id: 'b', logger, cluster: { ...CALM, registry } })
+  const time = new PacedEnv()
+  const node = await runningNode({ id: 'b', logger, cluster: { ...SOON, registry } }, time)
   const lastError = expect.stringContaining(registry) as string
   expect(node.status().cluster).toEqual({
     name: 'my-cluster',
@@ -85,8 +89,8 @@ test('the status and the log say why the registry is out of reach, until it is b
     expect(call).toThrow(registry)
   await expect(cluster.distribute([])).rejects.toMatchObject({ code: 'SKERRY_CLUSTER_JOINING' })
 
-  const options = { id: 'a', port, memory: false, data: await directory(), cluster: CALM }
-  const seat = await runningNode(options)
+  const options = { id: 'a', port, memory: false, data: await directory(), cluster: SOON }
+  const seat = await runningNode(options, time)
   await node.joined()
   expect(node.status().cluster).not.toHaveProperty('lastError')
   await seat.close()
@@ -95,7 +99,7 @@ test('the status and the log say why the registry is out of reach, until it is b
   await expect
     .poll(findings)
     .toMatchObject([{ kind: 'cluster', urgency: 'now', advice: lastError }])
-  await runningNode(options)
+  await runningNode(options, time)
   await expect.poll(() => node.status().cluster).not.toHaveProperty('lastError')
   await expect.poll(findings).toEqual([])
 })
@@ -112,7 +116,7 @@ test('the status names a Redis Cluster by its hosts, and sentinels by their mast
 })
 
 test('the routes name what is wrong with a request', async () => {
-  const node = await runningNode({ id: 'a', cluster: { ...CALM, leaseMs: 3_600_000 } })
+  const node = await runningNode({ id: 'a', cluster: CALM })
   expect(await metricsOf(node)).toMatchObject({ recovering: 1 })
   const resign = '["keeper",{"type":"resign","term":1,"from":"b"}]'
   for (const [path, body, code] of [
@@ -149,7 +153,7 @@ test('the stream of events carries the message of an error', async () => {
 })
 
 test('the registry of another node takes keys in batches, and passes on a lasting refusal', async () => {
-  const seat = await runningNode({ id: 'a', cluster: CALM })
+  const seat = await runningNode({ id: 'a', cluster: SOON }, new PacedEnv())
   const remote = (url: string) => {
     const registry = new RemoteRegistry({ url, name: 'my-cluster' })
     onTestFinished(() => registry.close())
@@ -216,15 +220,16 @@ test('the commands work on the registry alone, and need an id there', async () =
 test('three nodes keep the registry on their disks, and a fourth uses it', async () => {
   const ports = [await freePort(), await freePort(), await freePort()]
   const registry = ports.map((port) => `http://127.0.0.1:${port}/`).join()
-  const cluster = { ...CALM, monitor: false, registry }
-  const forgetful = await runningNode({ port: ports[0]!, cluster })
+  const cluster = { ...SOON, monitor: false, registry }
+  const time = new PacedEnv()
+  const forgetful = await runningNode({ port: ports[0]!, cluster }, time)
   expect(forgetful.status().cluster?.lastError).toMatch(/need a data directory/)
   await forgetful.close()
 
   const all: ServerOptions[] = [{ id: 'guest' }]
   for (const port of ports)
     all.push({ id: `n${port}`, port, memory: false, data: await directory() })
-  const nodes = await Promise.all(all.map((options) => runningNode({ ...options, cluster })))
+  const nodes = await Promise.all(all.map((options) => runningNode({ ...options, cluster }, time)))
   const [guest, keeper] = await Promise.all(nodes.map((node) => node.joined()))
   expect([await guest!.distribute(['k']), await keeper!.distribute(['k'])]).toEqual([1, 0])
   await expect.poll(() => guest!.members().length).toBe(4)
@@ -238,7 +243,7 @@ test('three nodes keep the registry on their disks, and a fourth uses it', async
 
 test('a node logs for how long the first jobs wait, and when they can start', async () => {
   const logger = recorder()
-  await runningNode({ id: 'a', logger, cluster: CALM })
+  await runningNode({ id: 'a', logger, cluster: SOON }, new PacedEnv())
   const lines = () => logger.info.mock.calls.filter(([, text]) => /jobs/.test(text as string))
   await expect.poll(lines, { timeout: 30_000 }).toEqual([
     [{ cluster: 'my-cluster', waitMs: 375 }, expect.stringContaining('new jobs wait about 1 s')],

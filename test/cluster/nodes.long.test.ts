@@ -5,6 +5,7 @@ import { scratchDir } from '../cli/command.ts'
 import { freePort } from '../free-port.ts'
 import { until } from '../redis-server.ts'
 import { runningNode } from '../server/running.ts'
+import { LONG_LEASE_MS } from './leases.ts'
 
 /** The lease is longer than a restart takes, so that rights could last. */
 const TIMING = { slots: 64, leaseMs: 12_000, heartbeatIntervalMs: 500 }
@@ -98,7 +99,12 @@ test('a registry node that restarts within a lease takes no right from anybody, 
 })
 
 test('a planned stop is no death, and tells since when the node is away', async () => {
-  const options = { ...TIMING, leaseMs: 400, heartbeatIntervalMs: 100, heartbeatTimeoutMs: 1_000 }
+  const options = {
+    ...TIMING,
+    leaseMs: LONG_LEASE_MS,
+    heartbeatIntervalMs: 100,
+    heartbeatTimeoutMs: 1_000,
+  }
   const seat = await runningNode({ id: 'seat', cluster: options })
   const cluster = await seat.joined()
   const heard: string[] = []

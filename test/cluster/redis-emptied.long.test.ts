@@ -1,10 +1,10 @@
 import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { createCluster } from '../../src/cluster.ts'
 import type { Cluster } from '../../src/cluster.ts'
 import { newMember } from '../../src/cluster/member.ts'
 import { RedisRegistry } from '../../src/cluster/redis/registry.ts'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
+import { PacedEnv } from './leases.ts'
 
 const SLOTS = 32
 
@@ -21,6 +21,8 @@ beforeEach(async (context) => {
   admin = new Redis({ port: server.port })
   await admin.flushall()
 })
+let time: PacedEnv
+beforeEach(() => void (time = new PacedEnv()))
 afterEach(async () => {
   await Promise.all(clusters.splice(0).map((cluster) => cluster.destroy()))
   admin?.disconnect()
@@ -28,7 +30,7 @@ afterEach(async () => {
 afterAll(() => server?.stop())
 
 async function start(): Promise<Cluster> {
-  const cluster = createCluster({ registry: server.url, slots: SLOTS, leaseMs: 400 })
+  const cluster = time.cluster({ registry: server.url, slots: SLOTS, leaseMs: 400 })
   clusters.push(cluster)
   await cluster.start()
   return cluster
@@ -114,7 +116,7 @@ test('who joins an emptied registry first does not take the place of the others'
 test('a Redis that may evict the registry is told of at the start', async () => {
   await admin.config('SET', 'maxmemory-policy', 'allkeys-lru')
   try {
-    const cluster = createCluster({ registry: server.url, slots: SLOTS })
+    const cluster = time.cluster({ registry: server.url, slots: SLOTS })
     clusters.push(cluster)
     const errors: unknown[] = []
     cluster.on('error', ({ error }) => errors.push(error))

@@ -1,6 +1,5 @@
 import type { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { createCluster } from '../../src/cluster.ts'
 import type { Cluster, RedisOptions } from '../../src/cluster.ts'
 import type { Registry } from '../../src/cluster/registry/registry.ts'
 import { connect } from '../../src/features/redis/connection.ts'
@@ -11,6 +10,7 @@ import { startRedisCluster, startSentinel, startTls } from '../features/redis/ki
 import type { RedisKind } from '../features/redis/kinds.ts'
 import { registrySuite, type RegistryUnderTest } from '../../src/testing.ts'
 import { runningNode } from '../server/running.ts'
+import { PacedEnv } from './leases.ts'
 
 // The other ways a Redis may stand: Redis Cluster, Sentinel with a real failover, TLS.
 
@@ -19,6 +19,8 @@ beforeEach((context) => {
   const why = whyNoRedis()
   if (why) context.skip(why)
 })
+let time: PacedEnv
+beforeEach(() => void (time = new PacedEnv()))
 afterEach(async () => {
   for (const step of cleanUp.splice(0).reverse()) await step()
 })
@@ -37,7 +39,7 @@ function opened(options: RedisOptions): RegistryUnderTest {
 }
 
 async function startCluster(registry: RedisOptions): Promise<Cluster> {
-  const cluster = createCluster({ registry, name: 'kinds', slots: 32, leaseMs: 500 })
+  const cluster = time.cluster({ registry, name: 'kinds', slots: 32, leaseMs: 500 })
   cleanUp.push(() => cluster.destroy())
   await cluster.start()
   return cluster

@@ -1,18 +1,22 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import type { Cluster } from '../../src/cluster.ts'
 import { slotOf } from '../../src/cluster/ring/slots.ts'
 import { createServer, type Server } from '../../src/index.ts'
 import { releasedBuild } from '../released/builds.ts'
+import { PacedEnv } from './leases.ts'
 
 const SLOTS = 60
 const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`)
 
 type Release = { createServer: typeof createServer }
 
+let time: PacedEnv
+beforeEach(() => void (time = new PacedEnv()))
+
 async function start(release: Release, id: string, registry?: string): Promise<Server> {
   const shared = registry === undefined ? {} : { registry }
   const cluster = { leaseMs: 400, slots: SLOTS, ...shared }
-  const server = await release.createServer({ port: 0, memory: true, id, cluster })
+  const server = await release.createServer({ port: 0, memory: true, id, cluster }, time)
   onTestFinished(() => server.close())
   await server.listen()
   await expect.poll(() => server.status().cluster?.state).toBe('joined')

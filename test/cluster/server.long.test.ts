@@ -8,9 +8,15 @@ import { silentServer } from './silent.ts'
 import { freePort } from '../free-port.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { failure, PATIENT_EVENTS, runningNode } from '../server/running.ts'
+import { LONG_LEASE_MS } from './leases.ts'
 
 /** A cluster that notices at once what takes half a minute by default. */
-const QUICK = { slots: 64, leaseMs: 400, heartbeatIntervalMs: 100, heartbeatTimeoutMs: 2_000 }
+const QUICK = {
+  slots: 64,
+  leaseMs: LONG_LEASE_MS,
+  heartbeatIntervalMs: 100,
+  heartbeatTimeoutMs: 2_000,
+}
 const PATIENCE = { timeout: 60_000, interval: 20 }
 
 type Parts = Omit<ServerOptions, 'cluster'> & { readonly cluster?: ServerOptions['cluster'] }

@@ -1,17 +1,19 @@
-import { afterEach, expect, test } from 'vitest'
-import { createCluster } from '../../src/cluster.ts'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Cluster, Worker } from '../../src/cluster.ts'
 import { until } from '../redis-server.ts'
+import { PacedEnv } from './leases.ts'
 
 const SLOTS = 60
 
 const cleanUp: (() => Promise<unknown>)[] = []
+let time: PacedEnv
+beforeEach(() => void (time = new PacedEnv()))
 afterEach(async () => {
   for (const step of cleanUp.splice(0).reverse()) await step()
 })
 
 async function startCluster(): Promise<Cluster> {
-  const cluster = createCluster({ slots: SLOTS, leaseMs: 400 })
+  const cluster = time.cluster({ slots: SLOTS, leaseMs: 400 })
   cleanUp.push(() => cluster.destroy())
   await cluster.start()
   return cluster

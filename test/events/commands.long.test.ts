@@ -6,8 +6,14 @@ import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
 import { scratchDir, serve, SkerryCommand, type Serving } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
+import { LONG_LEASE_MS } from '../cluster/leases.ts'
 
-const QUICK = ['--cluster=c', '--slots=64', '--lease-ms=1000', '--heartbeat-interval-ms=250']
+const QUICK = [
+  '--cluster=c',
+  '--slots=64',
+  `--lease-ms=${LONG_LEASE_MS}`,
+  '--heartbeat-interval-ms=250',
+]
 const EVENTS = ['--replication-factor=3', '--other-zone-replicas=2']
 const PATIENCE = { timeout: 60_000, interval: 50 }
 /** Each command is a process that has to start first, on a machine that may be busy. */
@@ -29,7 +35,7 @@ const inProcess: Start<Node> = (id, registry) =>
   runningNode({
     ...{ id, memory: false, data: scratchDir() },
     cluster: {
-      ...{ name: 'c', zone: id, slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 250 },
+      ...{ name: 'c', zone: id, slots: 64, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 250 },
       ...(registry !== undefined && { registry }),
     },
     events: {

@@ -5,6 +5,7 @@ import { createServer, type Server, type ServerOptions } from '../../src/index.t
 import { directory } from '../server/directory.ts'
 import { PATIENT_EVENTS } from '../server/running.ts'
 import { databaseIn, distinctText, edit, flipBits, sortLog } from '../faults/files.ts'
+import { LONG_LEASE_MS } from '../cluster/leases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 20 }
 
@@ -19,7 +20,7 @@ async function node(options: ServerOptions): Promise<Server> {
 }
 
 test('events that a disk has damaged or lost are told, and come back from other nodes', async () => {
-  const cluster = { heartbeatIntervalMs: 250, leaseMs: 1_000 }
+  const cluster = { heartbeatIntervalMs: 250, leaseMs: LONG_LEASE_MS }
   const first = await node({ id: 'a', memory: true, cluster })
   const options = {
     ...{ id: 'b', data: await directory(), memory: false },
@@ -60,7 +61,7 @@ test('events that a disk has damaged or lost are told, and come back from other 
 
 test('a registry whose table is damaged opens all the same', async () => {
   const dir = await directory()
-  const options = { registry: { directory: dir }, slots: 8, leaseMs: 300 }
+  const options = { registry: { directory: dir }, slots: 8, leaseMs: LONG_LEASE_MS }
   const first = createCluster(options)
   await first.start()
   await first.join({ id: 'a', address: 'localhost', port: 1 })

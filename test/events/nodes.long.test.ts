@@ -5,8 +5,9 @@ import { createServer, type Server, type ServerOptions } from '../../src/index.t
 import { scratchDir } from '../cli/command.ts'
 import { freePort } from '../free-port.ts'
 import { until } from '../redis-server.ts'
+import { LONG_LEASE_MS } from '../cluster/leases.ts'
 
-const TIMING = { leaseMs: 1_000, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 1_000 }
+const TIMING = { leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 1_000 }
 
 /** Nodes on disks, of which the first keeps the registry; each can be started again at its address. */
 async function nodesOf(ids: readonly string[], replicationFactor: number) {

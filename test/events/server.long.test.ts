@@ -12,8 +12,14 @@ import { resolveServerEvents } from '../../src/events/server/options.ts'
 import { silent } from '../../src/server/log.ts'
 import { scratchDir } from '../cli/command.ts'
 import { failure, runningNode } from '../server/running.ts'
+import { LONG_LEASE_MS } from '../cluster/leases.ts'
 
-const QUICK = { slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 2_000 }
+const QUICK = {
+  slots: 64,
+  leaseMs: LONG_LEASE_MS,
+  heartbeatIntervalMs: 250,
+  heartbeatTimeoutMs: 2_000,
+}
 const PATIENCE = { timeout: 60_000, interval: 20 }
 
 /** Two copies in other zones, so that each event is in all three. */

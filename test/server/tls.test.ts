@@ -11,6 +11,7 @@ import { silent } from '../../src/server/log.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { directory } from './directory.ts'
 import { PATIENT_EVENTS, runningNode } from './running.ts'
+import { LONG_LEASE_MS } from '../cluster/leases.ts'
 
 const PATIENCE = { timeout: 60_000 }
 
@@ -154,7 +155,7 @@ test('a leader calls the nodes of the pivot protocol by HTTPS if it is told to',
 test('a cluster with its registry at a node, and its events, goes over TLS with certificates', async () => {
   const tls = await files(first)
   const strict = { ...tls, ca: tls.cert, requestClientCertificate: true }
-  const quick = { slots: 64, leaseMs: 1000, heartbeatIntervalMs: 100 }
+  const quick = { slots: 64, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 100 }
   const events = { ...PATIENT_EVENTS, replicationFactor: 2 }
   const seat = await runningNode({ id: 'a', cluster: quick, events, tls: strict })
   const other = await runningNode({

@@ -7,6 +7,7 @@ import { machineEnv } from '../../../src/server/machine/env.ts'
 import { registrySuite } from '../../../src/testing.ts'
 import { newName, timeoutMs, withPostgres } from './scene.ts'
 import { sql } from './server.ts'
+import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 
 const postgres = withPostgres()
 
@@ -92,7 +93,7 @@ test('so has one that was restored to an earlier time', async () => {
 
 test('nodes find each other and replicate events by it, and show no password', async () => {
   const registry = `${postgres.url.replace('@', ':hush@')}?password=hush`
-  const cluster = { registry, name: newName(), slots: 16, leaseMs: 1000 }
+  const cluster = { registry, name: newName(), slots: 16, leaseMs: LONG_LEASE_MS }
   const start = async (id: string) => {
     const node = await createServer({ id, memory: true, port: 0, cluster, events: {} })
     onTestFinished(() => node.close())

@@ -9,6 +9,7 @@ import { smallDisk } from '../../faults/small-disk.ts'
 import { runningNode } from '../../server/running.ts'
 import { scratchDir, serve, SkerryCommand } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
+import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 
 /** A node in this process, for tests that neither kill it nor need another process to hold its directory. */
 const onDisk = (data: string, options: ServerOptions = {}) =>
@@ -167,7 +168,11 @@ test(
     const [data, backup, restored, dataOfPeer] = ['data', 'backup', 'restored', 'peer'].map(
       (name) => join(directory, name),
     ) as [string, string, string, string]
-    const flags = ['--replication-factor=2', '--heartbeat-interval-ms=250', '--lease-ms=1000']
+    const flags = [
+      '--replication-factor=2',
+      '--heartbeat-interval-ms=250',
+      `--lease-ms=${LONG_LEASE_MS}`,
+    ]
     const node = await serve('--data', data, '--id=x', '--cluster=c', ...flags)
     const peer = (url: string) =>
       serve('--data', dataOfPeer, '--id=y', '--cluster=c', `--registry=${url}`, ...flags)

@@ -8,6 +8,7 @@ import { ManualEnv } from '../../../state/manual-env.ts'
 import { Client } from '../../../server/client.ts'
 import { directory } from '../../../server/directory.ts'
 import { PATIENT_EVENTS, runningNode } from '../../../server/running.ts'
+import { LONG_LEASE_MS } from '../../../cluster/leases.ts'
 
 const PATIENCE = { timeout: 60_000 }
 
@@ -215,7 +216,7 @@ test('metrics tell how far peers are behind that are away, native ones and those
 })
 
 test('metrics tell of the cluster: members by how they are, slots, who leads', async () => {
-  const quick = { slots: 64, leaseMs: 300, heartbeatIntervalMs: 100 }
+  const quick = { slots: 64, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 100 }
   const seat = await runningNode({ id: 'a', cluster: quick })
   const other = await runningNode({ id: 'b', cluster: { ...quick, registry: seat.url } })
   await seat.cluster.join({ id: 'gone', address: '127.0.0.1', port: 1 })
@@ -236,7 +237,7 @@ test('metrics tell of the cluster: members by how they are, slots, who leads', a
 })
 
 test('metrics tell of events: puts by verdict, hints, what lacks replicas, repair', async () => {
-  const quick = { slots: 64, leaseMs: 300, heartbeatIntervalMs: 100 }
+  const quick = { slots: 64, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 100 }
   const events = { ...PATIENT_EVENTS, replicationFactor: 2 }
   const node = await runningNode({ id: 'a', cluster: quick, events })
   const told = () => metrics(node.url)
