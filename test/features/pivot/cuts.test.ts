@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseActivity } from '../../../src/features/pivot/protocol/wire.ts'
+import type { Server } from '../../../src/index.ts'
 import { runningNode } from '../../server/running.ts'
 import { becomes, holds, shows } from '../../server/shown.ts'
 import { GoPeer, type GoPeerOptions } from './go-peer.ts'
@@ -14,7 +15,11 @@ const LEADERS: [string, Omit<GoPeerOptions, 'keys'>][] = [
 ]
 
 /** Replaces the only order at a Go leader while its node can't reach it. */
-async function afterCut(kind: Omit<GoPeerOptions, 'keys'>, lose: (leader: GoPeer) => unknown) {
+async function afterCut(
+  kind: Omit<GoPeerOptions, 'keys'>,
+  lose: (leader: GoPeer) => unknown,
+  look = (node: Server): Promise<unknown> => node.pivot.synchronize(),
+) {
   const keys = ['orders/*', 'things/*']
   const leader = await GoPeer.start({ keys, ...kind })
   await leader.set('orders/first', '1')
@@ -25,7 +30,12 @@ async function afterCut(kind: Omit<GoPeerOptions, 'keys'>, lose: (leader: GoPeer
   await lose(leader)
   await leader.set('orders/second', '2')
   await leader.listen()
-  await becomes(() => node.pivot.synchronize().catch(() => false))
+  await becomes(() =>
+    look(node).then(
+      () => true,
+      () => false,
+    ),
+  )
   return { leader, node }
 }
 
@@ -40,6 +50,12 @@ test.each(LEADERS)('%s that was wiped and written to gets its entries back', asy
   const { leader, node } = await afterCut(kind, (go) => go.forget())
   await holds(leader, { 'orders/first': '1', 'orders/second': '2', 'things/shop': '0' })
   expect(node.pivot.status.withheld).toBe(0)
+})
+
+test('a loss that shows in one key brings back the entries of the others too', async () => {
+  const look = (node: Server) => node.pivot.pull('things/*')
+  const { leader } = await afterCut({ forgetsVersions: true }, (go) => go.forget(), look)
+  await holds(leader, { 'orders/first': '1', 'orders/second': '2', 'things/shop': '0' })
 })
 
 test('a version vector that fell shows a loss, also to a node that has restarted', async () => {

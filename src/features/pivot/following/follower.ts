@@ -426,8 +426,17 @@ export class Follower {
         refusal ??= error
       }
     }
-    for (let more = true; more && !this.#stopped && this.#isActive;) {
+    const pullDue = async (): Promise<void> => {
       for (const followed of this.#followed) await attempt(followed, () => this.#pull(followed))
+    }
+    for (let more = true; more && !this.#stopped && this.#isActive;) {
+      const whole = this.#followed.filter(({ puller }) => !puller.isRewound)
+      await pullDue()
+      // A leader loses all its keys at once. Compare the others now, since a resend would cover the signs of the loss.
+      if (whole.some(({ puller }) => puller.isRewound)) {
+        for (const followed of whole) followed.behind ||= !followed.puller.isRewound
+        await pullDue()
+      }
       const pushing = this.#followed.filter((one) => hasUnsent(one) && !failed.has(one))
       for (const followed of pushing) await attempt(followed, () => this.#push(followed))
       // Records each round, since those with a busy leader never end.
