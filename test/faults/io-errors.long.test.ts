@@ -44,12 +44,12 @@ test('a write whose sync failed is not acknowledged, and does not come to life a
   expect((await again.state.get('lamp'))?.data).toBe(1)
 })
 
-// The scrub begins a second after the store opens. On a busy machine it can find the page before the node runs, and
-// the start then fails.
-test(
-  'a running node finds an unreadable page, salvages the rest, and fetches its entries from a peer',
-  { retry: 4 },
-  async (context) => {
+test.for([
+  ['the scrub', []],
+  ['the start itself', ['--nodes-key', 'stock/*']],
+] as const)(
+  'a node salvages its database when %s meets an unreadable page, and fetches the rest from a peer',
+  async ([, flags], context) => {
     const [data, faults] = [scratchDir(), scratchDir()]
     const leader = await createServer({ memory: true, port: 0 })
     onTestFinished(() => leader.close())
@@ -63,7 +63,13 @@ test(
     const at = (await readFile(file)).indexOf(distinctText(100))
     await writeFile(join(faults, `read-${(await stat(file)).ino}-${at - (at % PAGE_BYTES)}`), '')
 
-    const { ask } = await faultyNode(context, faults, ['--data', data, '--leader', leader.url])
+    const { ask } = await faultyNode(context, faults, [
+      '--data',
+      data,
+      '--leader',
+      leader.url,
+      ...flags,
+    ])
     await expect
       .poll(() => ask('_skerry/status'))
       .toMatchObject({ lostWrites: "data.sqlite can't be read in full" })

@@ -1,6 +1,6 @@
 import { type Logger, destination, pino } from 'pino'
 import { plugins } from '../../assembly/plugins.ts'
-import { type Server, type ServerOptions, createServer } from '../../index.ts'
+import { type Server, type ServerOptions, createServer, SkerryError } from '../../index.ts'
 import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
@@ -11,6 +11,9 @@ const STOP_LIMIT_MS = 10_000
 
 /** The time that a node keeps serving after SIGTERM in Kubernetes, which still routes requests to it for a moment. */
 const POD_DRAIN_MS = 5000
+
+/** How a start fails if it, or a check beside it, meets a damaged page. The store then salvages its database. */
+const MET_DAMAGE: ReadonlySet<string> = new Set(['SKERRY_STORE_UNREADABLE', 'SKERRY_STORE_FAILED'])
 
 const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'
 
@@ -25,12 +28,14 @@ export async function serve(settings: Settings): Promise<void> {
     setTimeout(() => giveUp(logger), drain + STOP_LIMIT_MS).unref()
     return drain
   })
-  const server = await createServer({ ...nodeOptions(settings), logger })
   const { data = serveOptions.data.default } = settings
-  // An empty store may also mean that the disk is not mounted.
-  if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
+  const start = () => listening({ ...nodeOptions(settings), logger }, data, logger)
+  const server = await start().catch((error: unknown) => {
+    if (!(error instanceof SkerryError && MET_DAMAGE.has(error.code))) throw error
+    logger.warn({ err: error }, 'the disk failed during the start; the node starts once more')
+    return start()
+  })
   try {
-    await server.listen()
     announce({ ...settings, data }, server)
     logger.info({ url: server.url, id: server.id }, 'serving')
     const drain = await stop
@@ -39,6 +44,19 @@ export async function serve(settings: Settings): Promise<void> {
     await server.close()
   }
   logger.info({}, 'stopped')
+}
+
+async function listening(options: ServerOptions, data: string, logger: Logger): Promise<Server> {
+  const server = await createServer(options)
+  // An empty store may also mean that the disk is not mounted.
+  if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
+  try {
+    await server.listen()
+    return server
+  } catch (error) {
+    await server.close()
+    throw error
+  }
 }
 
 export function nodeOptions(settings: Settings): ServerOptions {
