@@ -155,10 +155,13 @@ export class Server {
     this.#features.push(feature)
     if (feature.leave) this.#closeHooks.add('stopping', () => feature.leave!(), name)
     if (feature.stop) this.#closeHooks.add('drained', () => feature.stop!(), name)
-    void this.app.register(async (scope) => {
+    if (feature.routes === undefined) return
+    const routes = async (scope: FastifyInstance): Promise<void> => {
       declareAccess(scope, OPERATORS)
-      feature.routes?.(scope, this)
-    })
+      feature.routes!(scope, this)
+    }
+    // Fastify would search all loaded modules for the name of a plugin that has none.
+    void this.app.register(Object.assign(routes, { [Symbol.for('fastify.display-name')]: name }))
   }
 
   get id(): string {
