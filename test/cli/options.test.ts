@@ -13,7 +13,9 @@ import { serveOptions } from '../../src/cli/options.ts'
 import { type ServerConfig, SkerryError } from '../../src/index.ts'
 import { checkOptions } from '../../src/server/options/option.ts'
 import { packageFile, read } from '../repo/sources.ts'
-import { run, scratchDir, serve } from './command.ts'
+import { runningNode } from '../server/running.ts'
+import { run as runProcess, scratchDir, serve } from './command.ts'
+import { run } from './in-process.ts'
 
 function configFile(text: string): string {
   const file = join(scratchDir(), 'skerry.json')
@@ -25,7 +27,7 @@ const resolved = async (flags: Record<string, unknown>, env = {}) =>
   resolveOptions(nodeOptions(resolveSettings(flags, env)))
 
 describe('where options come from', () => {
-  test('nothing said: loopback, port 8800, data on disk', async () => {
+  test('without options, a node listens on loopback at port 8800, and keeps its data on disk', async () => {
     expect(await resolved({})).toMatchObject({
       host: '127.0.0.1',
       port: 8800,
@@ -49,7 +51,7 @@ describe('where options come from', () => {
     expect(() => resolveSettings({}, { SKERRY_PROT: '1' })).toThrow(/SKERRY_PROT/)
   })
 
-  test('lists: a flag again and again, a variable with commas, an array in the file', async () => {
+  test('a list is a repeated flag, a variable with commas, or an array in the file', async () => {
     const key = ['users/*', 'settings']
     expect((await resolved({ key }, {})).keys).toEqual(key)
     expect((await resolved({}, { SKERRY_KEY: 'users/*,settings' })).keys).toEqual(key)
@@ -61,7 +63,7 @@ describe('where options come from', () => {
     expect((await resolved({ config: single }, {})).keys).toEqual(['users/*'])
   })
 
-  test('a leader is one address, or all where it may be', () => {
+  test('the leader in a config file is one address or a list of them', () => {
     for (const leader of ['office:1', ['office:1', 'office:2']]) {
       const config = configFile(JSON.stringify({ leader }))
       expect(resolveSettings({ config }, {}).leader).toEqual([leader].flat())
@@ -199,8 +201,8 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     expect(failure?.exitCode).toBe(2)
   })
 
-  test('a URL of no Redis, by a process that prints that line alone', async () => {
-    const { code, stdout, stderr } = await run(['serve', '--redis=http://:pw@h'])
+  test('a process with a wrong URL of Redis prints that line alone, without the password', async () => {
+    const { code, stdout, stderr } = await runProcess(['serve', '--redis=http://:pw@h'])
     expect(stderr).toMatch(/^SKERRY_OPTION_INVALID: (?!.*pw).*redis:/)
     expect(stderr.trimEnd()).not.toContain('\n')
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
@@ -226,7 +228,7 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     expect(failure?.exitCode).toBe(2)
   })
 
-  test('an unknown command, and no command at all', async () => {
+  test('an unknown command is named, and no command at all prints nothing on stdout', async () => {
     const unknown = await run(['sevre'])
     expect(unknown).toMatchObject({ code: 2, stdout: '' })
     expect(unknown.stderr).toMatch(/^SKERRY_OPTION_INVALID: .*'sevre'.*--help\n$/)
@@ -240,8 +242,7 @@ test('--version prints the version of the package, alone', async () => {
 })
 
 test('keys with leaders of their own come from flags and from the file alike', async () => {
-  const leader = await serve('--memory')
-  const branch = await serve('--memory')
+  const [leader, branch] = [await runningNode(), await runningNode()]
   const localKey = ['mine/*']
   const config = configFile(JSON.stringify({ memory: true, leader: leader.url, localKey }))
   const flags = ['--key=users/*', `--key-leader=log/*=${branch.url}`]

@@ -7,7 +7,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Remote } from '../../src/cli/remote.ts'
 import { NODE_HEADER } from '../../src/core/headers.ts'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir } from './command.ts'
+import { run as runProcess, scratchDir } from './command.ts'
+import { run } from './in-process.ts'
 
 /** A server as commands may meet one, by its address. */
 async function served(listener: RequestListener): Promise<string> {
@@ -71,7 +72,7 @@ test('a command that fails before it has read the answer ends', async () => {
   const url = await served((_request, response) => response.write('x'.repeat(100_000)))
   const directory = scratchDir()
   writeFileSync(`${directory}/letter`, 'dear')
-  const { code, stderr } = await run(['backup', directory, '--url', url])
+  const { code, stderr } = await runProcess(['backup', directory, '--url', url])
   expect({ code, stderr }).toEqual({
     code: 1,
     stderr: expect.stringMatching(/^SKERRY_DIR_NOT_EMPTY: /) as string,

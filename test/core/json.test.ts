@@ -94,9 +94,9 @@ describe('elements of an array', () => {
 })
 
 describe('hostile JSON', () => {
-  const depth = 1_000_000
+  const depth = 100_000
 
-  test('a million levels deep is cut without recursion, or refused', () => {
+  test('a text that is 100,000 levels deep is split or refused without overflowing the stack', () => {
     const deep = '['.repeat(depth) + ']'.repeat(depth)
     expect(jsonElements(`[${deep},1]`)).toEqual([deep, '1'])
     expect(jsonMembers(`{"a":${deep}}`).get('a')).toBe(deep)

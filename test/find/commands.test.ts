@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { run, SkerryCommand } from '../cli/command.ts'
+import { SkerryCommand } from '../cli/command.ts'
+import { run } from '../cli/in-process.ts'
 import { shop } from './shop.ts'
 
 test('count and watch take conditions', async () => {

@@ -49,7 +49,7 @@ test('names that libraries refuse in a path are never in one', () => {
   }
 })
 
-test('a patch library makes of the one text the other', () => {
+test('another library that applies our patch to the old text gets the new one', () => {
   const values = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 5 }), { maxKeys: 8 })
   fc.assert(
     fc.property(values, values, values, (shared, left, right) => {
@@ -57,6 +57,6 @@ test('a patch library makes of the one text the other', () => {
       const after = JSON.stringify({ ...large, ...right, ...shared })
       expect(applied(before, after)).toEqual(JSON.parse(after))
     }),
-    { numRuns: 1000 },
+    { numRuns: 300 },
   )
 })

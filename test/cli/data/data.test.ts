@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../../server/running.ts'
-import { run as runProcess, scratchDir, serve, SkerryCommand } from '../command.ts'
+import { run as runProcess, scratchDir, SkerryCommand } from '../command.ts'
 import { run } from '../in-process.ts'
 
 async function node(command = run) {
@@ -52,7 +52,12 @@ test('push prints the path it made, list prints paths and data, newest first', a
 })
 
 test('a write that too few nodes have in time is printed, and ends with 1 and their names', async () => {
-  const { url } = await serve('--data', scratchDir(), '--id', 'alone', '--leader', '127.0.0.1:9')
+  const { url } = await runningNode({
+    memory: false,
+    data: scratchDir(),
+    id: 'alone',
+    leader: '127.0.0.1:9',
+  })
   const write = (...args: string[]) => run([...args, '--url', url])
   expect(await write('set', 'a', '1', '--commit', 'ONE')).toMatchObject({ code: 0, stdout: 'a\n' })
   const flags = ['--commit', 'ALL', '--commit-timeout-ms', '1']

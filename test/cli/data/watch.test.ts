@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../../server/running.ts'
-import { run, SkerryCommand } from '../command.ts'
+import { SkerryCommand } from '../command.ts'
+import { run } from '../in-process.ts'
 
 test('watch of a glob prints what is there, then each change, and ends with 0 when told to', async () => {
   const { url } = await runningNode()

@@ -1,7 +1,8 @@
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { Tokens } from '../../../src/server/tokens/tokens.ts'
-import { run, scratchDir } from '../../cli/command.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { run } from '../../cli/in-process.ts'
 
 const add = (file: string, words: string) =>
   run(['token', 'add', '--token-file', file, ...words.split(' ')])
