@@ -112,7 +112,7 @@ describe('bad input is refused at once, naming what is wrong', () => {
   })
 })
 
-test('a member is taken as it is shown, to join again', async () => {
+test('a member from the status can be passed to join again', async () => {
   const cluster = await startCluster()
   await cluster.join(member('a', { zone: 'z', weight: 2 }))
   await cluster.drain('a').catch(() => undefined)
@@ -137,7 +137,7 @@ test('every option has the documented default', () => {
   expect(Object.isFrozen(cluster.options)).toBe(true)
 })
 
-test('any string is an id and a key', async () => {
+test('ids and keys may be any well-formed string', async () => {
   const cluster = await startCluster()
   const ids = ['a:b', '{x}', '*', ' ', '__proto__', 'constructor', 'é🏝️\n']
   for (const id of ids) await cluster.join(member(id))
@@ -147,7 +147,7 @@ test('any string is an id and a key', async () => {
   expect(found.flat().sort()).toEqual([...new Set(keys)].sort())
 })
 
-test('without members there are no owners, without others the last one is not drained', async () => {
+test('keys have no owner without members, and the last member is not drained', async () => {
   const cluster = await startCluster()
   expect(cluster.getKeyNode('a')).toBeUndefined()
   expect(cluster.getKeyNodes('a', 2)).toEqual([])
@@ -274,7 +274,7 @@ test("events have types, come by for await and by Node's once", async () => {
   ])
 })
 
-test('a reader that is far too slow is told so, and nobody else is held up', async () => {
+test('a reader of events that falls far behind gets an error, and holds up no change', async () => {
   const cluster = await startCluster({ slots: 1 })
   const events = cluster.events()
   for (let round = 0; round < 1_700; round++) {

@@ -27,7 +27,7 @@ async function ids(url: string): Promise<string[]> {
   return members.map(({ id }) => id)
 }
 
-test('members, owner, keys, drain, leave and join, by a node', MINUTES, async () => {
+test('the commands list, drain, remove and join members through a node', MINUTES, async () => {
   const a = await member('a', '--zone=z1', '--region=eu')
   const b = await member('b', `--registry=${a.url}`, '--zone=z2', '--weight=3')
   const at = `--url=${b.url}`
@@ -79,7 +79,7 @@ test('join with an id alone rejoins that member, not the node asked', async () =
 })
 
 test(
-  'the same by the registry that a node keeps, and what happens told live',
+  'the commands join and remove members through a registry, and events prints both',
   MINUTES,
   async () => {
     const a = await member('a')
@@ -135,11 +135,14 @@ test.each([
     /^SKERRY_OPTION_INVALID: .*--count.*\n$/,
   ],
   ['an unknown flag', ['members', '--all'], 2, /^SKERRY_OPTION_UNKNOWN: .*--all.*\n$/],
-])('one line, and an exit code: %s', async (_what, args, code, said) => {
-  const ending = await run(['cluster', ...args])
-  expect(ending).toMatchObject({ code, stdout: '' })
-  expect(ending.stderr).toMatch(said)
-})
+])(
+  'a failed command prints one line and has its exit code: %s',
+  async (_what, args, code, said) => {
+    const ending = await run(['cluster', ...args])
+    expect(ending).toMatchObject({ code, stdout: '' })
+    expect(ending.stderr).toMatch(said)
+  },
+)
 
 test('a node without a cluster says so; an unknown member is named', MINUTES, async () => {
   const alone = await runningNode()

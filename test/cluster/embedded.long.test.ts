@@ -85,7 +85,7 @@ test('on a disk, members, owners, keys and epochs outlive the process', async ()
   await second.destroy()
 })
 
-test('a restart waits for workers of others, but only where any ever had a right', async () => {
+test('a shared registry waits for earlier leases after a restart, if it ever granted one', async () => {
   const directory = join(scratch, 'shared')
   const openStore = async () => LocalStore.open(await openEngine(directory), machineEnv)
   const open = async () => {
@@ -110,7 +110,7 @@ test('a restart waits for workers of others, but only where any ever had a right
   await third.close()
 })
 
-test('a registry from a backup outruns rights that it never heard of, and recovers first', async () => {
+test('a restored registry recovers first, and then grants epochs above those that it lost', async () => {
   const directory = join(scratch, 'restored')
   const openStore = async () => LocalStore.open(await openEngine(directory), machineEnv)
   const open = async () => {

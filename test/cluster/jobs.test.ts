@@ -56,7 +56,7 @@ function fragileRegistry(): { registry: Registry; away: (isAway: boolean) => voi
   return { registry, away: (is) => (isAway = is) }
 }
 
-test('a function runs for each job, from when it comes until it goes', async () => {
+test('a worker runs its function for each key, from its assignment until its release or move', async () => {
   const cluster = await startCluster()
   await cluster.distribute(['a', 'b', 'c'])
   const first = await employ(cluster, 'one')
@@ -99,7 +99,7 @@ test('a job moves only after its function has returned', async () => {
   await until(() => second.jobs.has('a'), 'the job')
 })
 
-test('a job that fails is told of and started again, and one that returns is not', async () => {
+test('a job that throws is reported and started again, and one that returns is not', async () => {
   const cluster = await startCluster()
   await cluster.distribute(['fails', 'returns'])
   await cluster.join({ id: 'one', address: 'localhost', port: 1 })

@@ -98,7 +98,7 @@ test('a registry node that restarts within a lease takes no right from anybody, 
   expect(lost).toEqual([])
 })
 
-test('a planned stop is no death, and tells since when the node is away', async () => {
+test('a planned stop causes no event of death, and the health says since when the node is away', async () => {
   const options = {
     ...TIMING,
     leaseMs: LONG_LEASE_MS,

@@ -81,7 +81,7 @@ async function expectEachKeyOnce(cluster: Cluster, keys: readonly string[]): Pro
   expect(found.sort()).toEqual([...keys].sort())
 }
 
-test('README start: it starts with no optional argument', async () => {
+test('a cluster without options starts, takes a member, and gives it the keys', async () => {
   const cluster = createCluster()
   cleanUp.push(() => cluster.destroy())
   let started = 0
@@ -94,7 +94,7 @@ test('README start: it starts with no optional argument', async () => {
   expect(started).toBe(1)
 })
 
-test('Death: a member that is down dies, once', async () => {
+test('a member that is down is declared dead once, and revived when it answers', async () => {
   const cluster = await startCluster({ heartbeatMaxFailures: 2 })
   const events = record(cluster)
   const port = await freePort()
@@ -108,7 +108,7 @@ test('Death: a member that is down dies, once', async () => {
   expect(typesOf(events, 'node-1')).toEqual(['joined', 'suspect', 'died', 'revived'])
 })
 
-test('Counter: only consecutive misses count', async () => {
+test('a passed health check resets the count of misses', async () => {
   const cluster = await startCluster({ heartbeatMaxFailures: 3 })
   const events = record(cluster)
   const [endpoint] = await startEndpoints(1)
@@ -122,7 +122,7 @@ test('Counter: only consecutive misses count', async () => {
   expect(typesOf(events, 'node-1')).toEqual(['joined', 'suspect', 'suspect', 'suspect'])
 })
 
-test('Events: nobody who emits waits for who listens', async () => {
+test('a listener that throws, leaves or never reads holds up no change of members', async () => {
   const cluster = createCluster(quick)
   cleanUp.push(() => cluster.destroy())
   const events = record(cluster)
@@ -145,7 +145,7 @@ test('Events: nobody who emits waits for who listens', async () => {
   expect((await unread.next()).value).toMatchObject({ type: 'started' })
 })
 
-test('Events: a miss and a recovery are no return from the dead', async () => {
+test('a suspect member that answers again causes no event of revival', async () => {
   const cluster = await startCluster()
   const events = record(cluster)
   const [endpoint] = await startEndpoints(1)
@@ -157,7 +157,7 @@ test('Events: a miss and a recovery are no return from the dead', async () => {
   expect(typesOf(events, 'node-1')).toEqual(['joined', 'suspect'])
 })
 
-test('Restart: the ring is there before start() resolves', async (context) => {
+test('a restarted process knows all owners when start() resolves', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const first = await startCluster({ registry: redis.url })
   await joinAll(first, await startEndpoints(3))
@@ -172,7 +172,7 @@ test('Restart: the ring is there before start() resolves', async (context) => {
   await expectEachKeyOnce(second, [...names(300), 'one more'])
 })
 
-test('RemoveNode: any order of adding and removing is as a fresh ring', () => {
+test('a ring names the same owners after any order of adding and removing', () => {
   for (const algorithm of ['crc32', 'ketama', 'maglev', 'rendezvous'] as const) {
     const ring = createRing({ algorithm, virtualNodes: 10 })
     for (const id of ['a', 'b', 'c', 'd']) ring.add({ id })
@@ -189,7 +189,7 @@ test('RemoveNode: any order of adding and removing is as a fresh ring', () => {
   }
 })
 
-test('Join and leave: every key once after every event, and only its share moves', async () => {
+test('each key has one owner after a join, leave or drain, and a newcomer takes only its share', async () => {
   const cluster = await startCluster()
   const endpoints = await startEndpoints(4)
   await joinAll(cluster, endpoints.slice(0, 3))
@@ -214,7 +214,7 @@ test('Join and leave: every key once after every event, and only its share moves
   await expectEachKeyOnce(cluster, keys.slice(100))
 })
 
-test('Death and return: one source of truth', async (context) => {
+test('a dead member has no keys, and gets its share again when it returns', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const cluster = await startCluster({ registry: redis.url })
   const endpoints = await startEndpoints(2)
@@ -233,7 +233,7 @@ test('Death and return: one source of truth', async (context) => {
   await expectEachKeyOnce(cluster, keys)
 })
 
-test('Poisoned row: it is isolated and told, and joining repairs it', async (context) => {
+test('an unreadable member is reported and skipped, and can join again', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const rows = 'skerry:test:members'
   const first = await startCluster({ registry: redis.url })
@@ -264,7 +264,7 @@ test('Poisoned row: it is isolated and told, and joining repairs it', async (con
   expect(await client.hkeys(rows)).toEqual(['node-1'])
 })
 
-test('Poisoned table and row: what they owned is dealt out anew, to who is there', async (context) => {
+test('the slots of an unreadable member or table go to the other members', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const first = await startCluster({ registry: redis.url })
   const endpoints = await startEndpoints(3)
@@ -291,7 +291,7 @@ test('Poisoned table and row: what they owned is dealt out anew, to who is there
   }
 })
 
-test('Two managers: both converge, and a failure is counted once', async (context) => {
+test('two monitors report the same death, and count each miss once', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const clusters = [
     await startCluster({ registry: redis.url }),
@@ -316,7 +316,7 @@ test('Two managers: both converge, and a failure is counted once', async (contex
   expect(stories[1]).toEqual(stories[0])
 })
 
-test('Shutdown: at any moment, and nothing is left', async (context) => {
+test('a cluster that is destroyed at any moment leaves no timer or socket', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   // A process of its own: it ends by itself only if no timer and no socket is left, and
   // an unhandled rejection would end it with another code.
@@ -332,7 +332,7 @@ test('Shutdown: at any moment, and nothing is left', async (context) => {
   }
 })
 
-test('Redis: the database number counts, and a late server is waited for', async (context) => {
+test('a registry uses the given database of Redis, and waits for a server that starts late', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const cluster = await startCluster({ registry: { url: redis.url, database: 5 } })
   await joinAll(cluster, await startEndpoints(1))
@@ -345,7 +345,7 @@ test('Redis: the database number counts, and a late server is waited for', async
   expect((await starting).members()).toEqual([])
 })
 
-test('Redis: no KEYS, and no command whose cost grows with the number of keys', async (context) => {
+test('a registry sends Redis no command that reads all keys', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const cluster = await startCluster({ registry: redis.url, slots: 4_096 })
   await joinAll(cluster, await startEndpoints(5))
@@ -362,7 +362,7 @@ test('Redis: no KEYS, and no command whose cost grows with the number of keys', 
   expect(stats).not.toMatch(/cmdstat_(keys|scan|hkeys|hvals|sunion)\b/)
 })
 
-test('Cost: 10,000 keys are a few round trips, not 20,000', async (context) => {
+test('distributing 10,000 keys takes fewer than 100 reads at Redis', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const cluster = await startCluster({ registry: redis.url, monitor: false, slots: 4_096 })
   await cluster.join({ id: 'node-1', address: '127.0.0.1', port: 1 })
@@ -374,7 +374,7 @@ test('Cost: 10,000 keys are a few round trips, not 20,000', async (context) => {
   expect((await reads()) - before).toBeLessThan(100)
 })
 
-test('Probe: scheme, path and connections', async () => {
+test('a health check asks the path of its member, and leaves no connection open', async () => {
   const cluster = await startCluster()
   const endpoints = await startEndpoints(2)
   const [plain, schemed] = endpoints
@@ -398,7 +398,7 @@ test('Probe: scheme, path and connections', async () => {
   await expect(cluster.pingNode('nobody')).rejects.toThrow(/no member has the id 'nobody'/)
 })
 
-test('Joining again: a new port is an update, and the dead are alive again', async (context) => {
+test('a dead member that joins with a new port is alive, and is checked there', async (context) => {
   if (!redis) return context.skip(whyNoRedis())
   const cluster = await startCluster({ registry: redis.url })
   const events = record(cluster)
@@ -413,7 +413,7 @@ test('Joining again: a new port is an update, and the dead are alive again', asy
   expect(cluster.members()).toHaveLength(1)
 })
 
-test('Stale read: from the moment of a death nothing is assigned to the dead', async () => {
+test('a listener to a death sees no key assigned to the dead member', async () => {
   const cluster = await startCluster()
   const endpoints = await startEndpoints(3)
   await joinAll(cluster, endpoints)

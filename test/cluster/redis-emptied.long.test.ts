@@ -90,7 +90,7 @@ test.each([
   expect(late.members()).toHaveLength(3)
 })
 
-test('who joins an emptied registry first does not take the place of the others', async () => {
+test('the first member to join an emptied registry does not displace the earlier ones', async () => {
   const both = await startWorking()
   const registry = new RedisRegistry({ url: server.url }, 'skerry', 'my-cluster')
   try {
@@ -113,7 +113,7 @@ test('who joins an emptied registry first does not take the place of the others'
   expect(new Set(ownersOf(both[0]!))).toEqual(new Set(['node-0', 'node-1']))
 })
 
-test('a Redis that may evict the registry is told of at the start', async () => {
+test('a start reports a Redis that may evict the registry', async () => {
   await admin.config('SET', 'maxmemory-policy', 'allkeys-lru')
   try {
     const cluster = time.cluster({ registry: server.url, slots: SLOTS })

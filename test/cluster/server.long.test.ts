@@ -68,13 +68,13 @@ test('servers join by themselves, with address, zone and region, and all see the
   })
 })
 
-test('what is advertised is what others reach a node by', async () => {
+test('a member is listed with its advertised address', async () => {
   const port = await freePort()
   const [seat] = await nodes(['a'], { cluster: { advertise: `localhost:${port}` } })
   expect(await ask(seat!, '/members')).toMatchObject([{ address: 'localhost', port }])
 })
 
-test('drain, leave, join, reset and distribute by HTTP', async () => {
+test('the routes drain, remove, join and reset members, and distribute keys', async () => {
   const [a, b] = (await nodes(['a', 'b'])) as [Server, Server]
   const keys = Array.from({ length: 200 }, (_, index) => `feed ${index}`)
   expect(await ask(b, '/distribute', { keys })).toEqual({ added: 200 })
@@ -159,7 +159,7 @@ test('a node stops at once while it waits for a registry that says nothing', asy
   await listening
 })
 
-test('the registry on the disk of a node outlives it: members, owners, keys', async () => {
+test('a registry on disk has its members and keys after a restart of its node', async () => {
   const options = { id: 'a', memory: false, data: scratch(), cluster: QUICK }
   const first = await runningNode(options)
   await first.cluster.join({ id: 'elsewhere', address: '127.0.0.1', port: 1 })
@@ -171,7 +171,7 @@ test('the registry on the disk of a node outlives it: members, owners, keys', as
   expect(keys.flat().sort()).toEqual(['k1', 'k2', 'k3'])
 })
 
-test('what happens in the cluster is told live, a line each', async () => {
+test('the stream of events has a line for each join and move', async () => {
   const [a, b] = (await nodes(['a', 'b'])) as [Server, Server]
   await expect.poll(() => idsSeenBy(b), PATIENCE).toEqual(['a', 'b'])
   const response = await fetch(new URL('/_skerry/cluster/events', b.url))
@@ -195,7 +195,7 @@ test('a stop ends the live streams instead of waiting for them', async () => {
   await expect(response.text()).resolves.toBe('\n')
 })
 
-test('members of one Redis: servers see each other, a dead one is noticed', async (context) => {
+test('nodes with one Redis as registry see each other, and notice a death', async (context) => {
   const missing = whyNoRedis()
   if (missing !== undefined) return context.skip(missing)
   const redis = await RedisServer.start()
@@ -248,7 +248,7 @@ function scratch(): string {
   return directory
 }
 
-test('nodes behind tokens show each other theirs, and turn away who has none', async () => {
+test('nodes with tokens form a cluster, and refuse callers without one', async () => {
   const directory = scratch()
   const [peerTokenFile, tokenFile] = [join(directory, 'peer'), join(directory, 'tokens.json')]
   const token = 'node-0123456789abcdef'
