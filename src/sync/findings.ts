@@ -105,7 +105,7 @@ function leaderLacks(node: string, { peer, surplus }: LinkStatus): Finding[] {
     {
       ...{ kind: 'leader-lacks', urgency: 'later', node, paths: [path] },
       says: `keeps ${counted(count, 'pulled entry', 'pulled entries')} that ${peer} lacks, such as ${path}.`,
-      advice: `The leader may have lost its data. Export these entries at ${node}, and import them at ${peer}. Then delete there what should go.`,
+      advice: `The leader may have lost its data. Export these entries at ${node}, and import them at ${peer}, or at its leader if it pulls them too. Then delete there what should go.`,
     },
   ]
 }

@@ -153,7 +153,7 @@ test('an emptied office deletes nothing if it shares the key only at a later lin
   expect([await chain.prices(), chain.surplus]).toEqual([PRICES, 3])
 })
 
-test('an office whose disk has lost entries deletes nothing, also after its next start', async () => {
+test('an office whose disk has lost entries deletes nothing, and the shop names them before and after its next start', async () => {
   const chain = await Chain.open()
   const backup = chain.office.engine.copy()
   await put(chain.office, 'prices/new', 2).then(() => chain.loop.settled())
@@ -161,6 +161,7 @@ test('an office whose disk has lost entries deletes nothing, also after its next
   chain.office = await loopNode(chain.loop, 'office', { engine: await restored(backup) })
   Object.defineProperty(chain.office.store.disk.damage, 'lost', { value: 'a page is damaged' })
   await chain.pass()
+  expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
   await chain.startOffice(chain.office.engine.copy())
   expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
 })

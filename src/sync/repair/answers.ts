@@ -81,10 +81,10 @@ export async function answerItems(
   }
   const entries = await repairEntries(link, key, found)
   const answer = { kind: 'entries', id, wanted, upTo: page.upTo, ...entries } as const
-  // A follower deletes what its leader lacks, so a leader whose disk has lost something must not say what that is.
-  if (!leads || !isSent || !supports(link.peer, 'mirror') || hasLostEntries(link.store))
-    return answer
+  if (!leads || !isSent || !supports(link.peer, 'mirror')) return answer
   const lacking = [...theirs.keys()].filter((hash) => hash < page.upTo)
+  // A follower deletes what is `lacking`. What this node may have lost is only `wanted`, which the follower reports.
+  if (hasLostEntries(link.store)) return { ...answer, wanted: lacking }
   // The field `had` comes before `lacking` in the frame, and means nothing under a pulled key.
   return { ...answer, had: [], lacking }
 }

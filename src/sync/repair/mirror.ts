@@ -4,7 +4,7 @@ import { matches } from '../../core/path.ts'
 import type { HashedEntry, Write } from '../../store/store.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { isPeerEpoch } from '../protocol/epochs.ts'
-import { AFTER_LOSS, type Resume } from '../protocol/messages.ts'
+import { AFTER_LOSS, type Entries, type Resume } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 
 /** The most paths of surplus entries that are remembered for a key. Once the leader has these, a repair finds the next. */
@@ -24,7 +24,7 @@ interface Comparison extends Surplus {
   readonly key: string
   /** The paths that the stream has brought meanwhile. An answer that the leader lacks one of them is out of date. */
   readonly streamed: Set<string>
-  /** True if the leader could not say what it lacks: it is of an older release, or its disk is damaged. */
+  /** True if the leader can't vouch for what it lacks: it is of an older release, or has lost data. */
   isInconclusive: boolean
 }
 
@@ -112,24 +112,18 @@ export class Mirror {
     this.#forget([...found.streamed])
   }
 
-  /**
-   * Deletes or counts those of a repair's local entries that the leader lacks.
-   * @param lacking their path hashes; undefined if the leader can't tell
-   */
-  async compared(
-    local: readonly HashedEntry[],
-    lacking: readonly string[] | undefined,
-  ): Promise<void> {
+  /** Deletes or counts those of a repair's local entries that the leader lacks. What it may have lost is only counted. */
+  async compared(local: readonly HashedEntry[], { lacking, wanted }: Entries): Promise<void> {
     const found = this.#comparison!
-    if (lacking === undefined) return void (found.isInconclusive = true)
-    const hashes = new Set(lacking)
+    if (lacking === undefined) found.isInconclusive = true
+    const hashes = new Set(lacking ?? wanted)
     const surplus = local
       .filter(
         ({ hash, entry }) =>
           hashes.has(hash) && entry.data !== null && !found.streamed.has(entry.path),
       )
       .map(({ entry }) => entry)
-    if (this.#mirrored.has(found.key)) {
+    if (lacking !== undefined && this.#mirrored.has(found.key)) {
       // One write each, since all of them together may be too large for one atomic step.
       await Promise.all(surplus.map((entry) => this.#link.store.write([removalOf(entry)])))
       return

@@ -187,7 +187,7 @@ export class Repair {
     const link = this.#link
     const { key, index } = this.#target
     if (link.sharing.follows(key)) {
-      await link.mirror.compared(local, answer.lacking)
+      await link.mirror.compared(local, answer)
       return adoptOlder(link, local, answer.entries)
     }
     const wanted = new Set(answer.wanted)
