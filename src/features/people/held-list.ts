@@ -37,18 +37,20 @@ export class HeldList {
     return this.#appliedDigest === this.#savedDigest ? this.#savedDigest : ''
   }
 
-  /** Puts the saved list into effect, if it is new to this process. */
+  /**
+   * Puts the saved list into effect, if it is new to this process. If a shared store was restored without one, the list
+   * stays in effect but counts as unsaved, so that the leader sends it again.
+   */
   load(): Promise<void> {
     return this.#inTurn(async () => {
       const version = await noted<Version>(this.#store, VERSION)
-      if (version === undefined) return
-      if (version.digest !== this.#savedDigest) {
-        const text = await noted<string>(this.#store, LIST)
-        if (text === undefined) return
+      if (version?.digest !== this.#savedDigest) {
+        const text = version && (await noted<string>(this.#store, LIST))
+        if (text === undefined) return void (this.#savedDigest = '')
         this.#apply(text)
         this.#appliedDigest = this.#savedDigest = this.#hash(text)
       }
-      if (version.digest === this.digest) this.asOfMs = version.asOfMs
+      if (version?.digest === this.digest) this.asOfMs = version.asOfMs
     })
   }
 

@@ -5,7 +5,7 @@ import { redisStore } from '../../../src/redis.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { Client } from '../../server/client.ts'
 import { runningNode } from '../../server/running.ts'
-import { leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
+import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from '../postgres/scene.ts'
 import {
   admitted,
   bearer,
@@ -52,6 +52,31 @@ describe('on PostgreSQL', () => {
   test('the servers of a store share people and sign-ins, also after a takeover', async () => {
     const name = newName()
     await expectServersToAgree(() => postgresStore(database.url, { name, leaseMs, timeoutMs }))
+  })
+
+  test('a server that starts after a restore lets in whom the running one does', async () => {
+    const [name, backup] = [newName(), newName()]
+    const store = () => postgresStore(database.url, { name, leaseMs, timeoutMs })
+    // Like a backup, this store has neither a list of people nor a key for their tokens.
+    await (await runningNode({ id: 'depot', memory: false, store: store() })).close()
+    await copyStore(database.url, name, backup)
+    const { office } = await officeWith({
+      people: [await person('ada', 'north/*')],
+      tokens: [linkToken('depot', 'north/depot')],
+    })
+    const { options } = await followerOf(office, 'depot')
+    const start = () => runningNode({ ...options, memory: false, store: store() })
+    const first = await start()
+    const isCurrent = () => first.status().people?.list?.current
+    await expect.poll(isCurrent).toBe(true)
+    await signedIn(first, 'ada')
+    const { epoch } = first.store
+    await copyStore(database.url, backup, name)
+    await expect.poll(() => first.status().lostWrites).toBeDefined()
+    await expect.poll(() => first.store.epoch !== epoch && isCurrent()).toBe(true)
+    const second = await start()
+    await expect.poll(() => second.status().people?.count).toBe(1)
+    expect(await statusWith(second, await signedIn(first, 'ada'))).toBe(200)
   })
 })
 

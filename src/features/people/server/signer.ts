@@ -8,7 +8,7 @@ import { Holder } from '../../../server/tokens/rights.ts'
 import type { Person } from '../../../server/tokens/tokens.ts'
 import { VerifiedTokens } from '../../../server/tokens/verified.ts'
 import { SECRET_NOTES } from '../../../store/layout.ts'
-import { notedBelow, noteOf } from '../notes.ts'
+import { noted, notedBelow, noteOf } from '../notes.ts'
 import type { People } from './people.ts'
 
 const KEYS = `${SECRET_NOTES}people/key/`
@@ -31,7 +31,6 @@ export class Signer {
   /** The node's keys by id. There are several if servers of one store made their first at the same time. */
   readonly #keys = new Map<string, string>()
   #loading: Promise<void> | undefined
-  #made: Promise<void> | undefined
 
   constructor(context: NodeContext, people: People, failed: (error: unknown) => void) {
     this.#context = context
@@ -51,9 +50,11 @@ export class Signer {
 
   async sign({ name, password }: Person): Promise<{ token: string; expires: string }> {
     const { env, store } = this.#context
-    if (this.#keys.size === 0) this.#made = this.#makeKey()
-    await this.#made
+    if (this.#keys.size === 0)
+      this.#keys.set(randomBytes(6).toString('hex'), randomBytes(32).toString('hex'))
     const [kid = ''] = this.#keys.keys()
+    // People must get in on a full disk too. They then sign in again after a restart.
+    await this.#save(kid).catch(this.#failed)
     const exp = Math.floor(Number(env.now() / NS_PER_MS) / 1000) + LIFETIME_SECONDS
     const token = await new SignJWT({ sub: name, aud: store.nodeId, exp })
       .setProtectedHeader({ alg: ALGORITHM, kid })
@@ -69,11 +70,11 @@ export class Signer {
     return claimsOf(token) && this.#verified.principalOf(token)
   }
 
-  async #makeKey(): Promise<void> {
-    const [id, key] = [randomBytes(6).toString('hex'), randomBytes(32).toString('hex')]
-    this.#keys.set(id, key)
-    // People must get in on a full disk too. They then sign in again after a restart.
-    await this.#context.store.saveNotes([noteOf(KEYS + id, key)], 'any server').catch(this.#failed)
+  /** Saves a key that the store lacks: a new one, or one that a restore of a shared store has taken away. */
+  async #save(kid: string): Promise<void> {
+    const { store } = this.#context
+    if ((await noted<string>(store, KEYS + kid)) !== undefined) return
+    await store.saveNotes([noteOf(KEYS + kid, this.#keys.get(kid))], 'any server')
   }
 
   #keyOf(kid: string, passwordHash: string): Uint8Array {
