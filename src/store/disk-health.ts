@@ -28,6 +28,8 @@ export interface DiskHealth {
   readonly medium?: 'redis' | 'postgres' | undefined
   /** The settings of PostgreSQL that may lose data. */
   readonly risks?: readonly string[] | undefined
+  /** Says where this server keeps writes that its database has lost. Unlike a loss, that outlasts a restart. */
+  readonly unrescued?: string | undefined
   /** Used and free memory of Redis, if it has a memory limit. */
   readonly space?: Space | undefined
   /** The reason why writes are currently rejected, if any. The store recovers automatically. */

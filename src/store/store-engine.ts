@@ -54,6 +54,8 @@ export interface Sharing {
   readonly medium: 'postgres'
   /** The settings of the medium that may lose data. */
   readonly risks: readonly string[]
+  /** Says where this server keeps writes that its database has lost. Unlike a loss, that outlasts a restart. */
+  readonly unrescued?: string | undefined
   /**
    * Runs a task that may write once. The follower has all earlier commits by then, and no other server's comes between.
    * If there is no turn to be had, the engine reports trouble and rejects.

@@ -74,13 +74,19 @@ function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {
   }
 }
 
-function lostWrites({ id: node, lostWrites: loss }: ServerFacts): Finding | undefined {
+function lostWrites(
+  { id: node, lostWrites: loss }: ServerFacts,
+  report?: DiskReport,
+): Finding | undefined {
   if (loss === undefined) return undefined
+  const rescue =
+    report?.medium === 'postgres'
+      ? 'For the rest, serve that folder with --leave-postgres and without links, and export it. Delete the folder'
+      : 'Take the rest from a backup'
   return {
     ...{ kind: 'lost-writes', urgency: 'now', node },
     says: `has lost acknowledged writes: ${loss}.`,
-    advice:
-      'Linked nodes send back what they have. Take the rest from a backup, then restart the node to clear this.',
+    advice: `Linked nodes send back what they have. ${rescue}, then restart the node to clear this.`,
   }
 }
 

@@ -29,7 +29,7 @@ export interface NodeStatus {
   /** The number of damaged records not yet repaired. `damaged` lists the first ones, by path or record key. */
   readonly damagedCount: number
   readonly damaged: readonly string[]
-  /** Describes acknowledged writes that the disk has lost, if any. Cleared by a restart. */
+  /** Describes acknowledged writes that the disk has lost, if any. Cleared by a restart, once no folder `ahead-…` is left. */
   readonly lostWrites?: string
   /** The number of versions that are hidden for now because their timestamps lie in the future. Capped at 1,000. */
   readonly deferred: number
@@ -65,11 +65,14 @@ export function storeStatus(
   { epoch, run, seq, durable, disk }: Store,
   besides: readonly PartDamage[],
 ) {
-  const { trouble, damage } = disk ?? {}
+  const { trouble, damage, unrescued } = disk ?? {}
   const parts: PartDamage[] = [...(damage === undefined ? [] : [['', damage] as const]), ...besides]
   const inPart = (part: string, text: string) => (part === '' ? text : `${part}: ${text}`)
   const named = parts.flatMap(([part, of]) => of.list(MAX_DAMAGED).map((key) => inPart(part, key)))
-  const lost = parts.flatMap(([part, of]) => (of.lost === undefined ? [] : inPart(part, of.lost)))
+  const lost = [
+    unrescued ?? damage?.lost,
+    ...besides.map(([part, of]) => of.lost && inPart(part, of.lost)),
+  ].filter((why) => why !== undefined)
   return {
     ...{ epoch, run, seq, durable, disk: trouble?.kind ?? ('ok' as const) },
     damagedCount: parts.reduce((sum, [, { count }]) => sum + count, 0),

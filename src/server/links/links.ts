@@ -73,6 +73,8 @@ export class Links {
   diagnose(): Diagnosis {
     if (this.#running || this.#store.lead === undefined || !this.#mayHavePeers)
       return diagnoseSync(this.#sync.status())
+    // Without its database, this server can't know who runs the links. That outage is a finding of its own.
+    if (this.#store.available === false) return {}
     const says = 'can’t tell here how its fleet is, since another server runs the links.'
     const advice = 'Ask the server whose /readyz?leads answers 200.'
     return {

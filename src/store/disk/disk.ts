@@ -44,6 +44,10 @@ export class Disk implements DiskHealth {
     return this.#engine.sharing?.medium
   }
 
+  get unrescued(): string | undefined {
+    return this.#engine.sharing?.unrescued
+  }
+
   get risks(): DiskHealth['risks'] {
     return this.#engine.sharing?.risks
   }

@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openPostgresEngine } from '../../../src/features/postgres/store/engine.ts'
@@ -52,7 +52,7 @@ describe('servers of one store', () => {
   })
 
   test('leave the verdict on a fleet to the one that runs the links', async () => {
-    const { a, b } = await pair()
+    const { a, b, line } = await pair()
     const kindsAt = async ({ url }: Server) => {
       const { fleet } = (await (await fetch(`${url}/_skerry/status`)).json()) as NodeStatus
       return fleet[0]!.findings!.map(({ kind }) => kind)
@@ -61,6 +61,10 @@ describe('servers of one store', () => {
     await runningNode({ leader: a.url })
     await expect.poll(() => kindsAt(b)).toEqual(['standby'])
     expect(await kindsAt(a)).toEqual([])
+    // Without its database, a server can't know whether another one runs the links.
+    line.cut()
+    await expect.poll(() => answerOf(a, 'readyz')).toBe(UNAVAILABLE)
+    expect(await kindsAt(a)).not.toContain('standby')
   })
 
   test('are one node, and each way to read shows what another has just acknowledged', async () => {
@@ -401,7 +405,19 @@ test.for(['running', 'stopped', 'replaced'])(
       readdirSync(data).find((file) => file.startsWith('ahead-'))!,
     )
     expect(office.status().lostWrites).toContain(kept)
-    expect(await dataOf(await started({ data: kept, leavePostgres: true }), 'p/*')).toEqual(all)
+    const restart = async () => {
+      await office.close()
+      office = await serverOn(postgres.url, { name, data })
+      return office.status().fleet[0]!.findings!.filter(({ kind }) => kind === 'lost-writes')
+    }
+    expect(await restart()).toMatchObject([
+      { says: expect.stringContaining(kept), advice: expect.stringContaining('--leave-postgres') },
+    ])
+    const rescuer = await started({ data: kept, leavePostgres: true })
+    expect(await dataOf(rescuer, 'p/*')).toEqual(all)
+    await rescuer.close()
+    rmSync(kept, { recursive: true })
+    expect(await restart()).toEqual([])
   },
 )
 

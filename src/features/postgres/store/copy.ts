@@ -11,6 +11,9 @@ import { DATABASE } from '../../../store/sqlite/schema.ts'
 import { isHeldStep, type StoreEngine, type StoreStep } from '../../../store/store-engine.ts'
 import { fingerprintOf, type Label, labelIn, labelOp } from './label.ts'
 
+/** The start of the name of each folder that has a copy which was ahead of the database. */
+const AHEAD = 'ahead-'
+
 /** A server's copy of a store: an ordinary data directory with a {@link Label}. */
 export class Copy {
   readonly directory: string
@@ -19,6 +22,8 @@ export class Copy {
   fingerprint = ''
   /** Tells what the copy has lost, if anything. */
   damage: string | undefined
+  /** The paths of the folders in which copies were set aside, as of the last opening. */
+  setAside: readonly string[] = []
   readonly #isTemporary: boolean
   #engine!: StoreEngine
 
@@ -67,10 +72,11 @@ export class Copy {
       yield chunk.map(([key, value]) => ({ key, value }))
   }
 
-  /** Empties the copy. With `keepIn`, what it had becomes the data directory of that name inside this one. */
-  async clear(keepIn?: string): Promise<void> {
+  /** Empties the copy. With `setsAside`, what it had becomes a data directory inside this one. */
+  async clear(setsAside = false): Promise<void> {
     const { directory } = this
-    if (keepIn) await mkdir(join(directory, keepIn), { recursive: true })
+    const keepIn = setsAside && `${AHEAD}${Date.now()}`
+    if (keepIn) await mkdir(join(directory, keepIn), { recursive: true, mode: 0o700 })
     this.label &&= { ...this.label, isWhole: false }
     await this.#engine.close()
     // Take the database last. Its other files without it would count as damage at the next start.
@@ -101,5 +107,7 @@ export class Copy {
       // Fail the read: the database has the record, so it must not count as missing.
       throw skerryError('ENTRY_DAMAGED', pathOfHeldKey(key) ?? key)
     })
+    const folders = (await readdir(this.directory)).filter((name) => name.startsWith(AHEAD))
+    this.setAside = folders.sort().map((name) => join(this.directory, name))
   }
 }

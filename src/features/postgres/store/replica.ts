@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto'
-import { join } from 'node:path'
 import { readCount, unpack } from '../../../core/codec.ts'
 import { skerryError } from '../../../core/errors.ts'
 import type { EngineOp } from '../../../store/engine.ts'
@@ -8,6 +7,8 @@ import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../../store/layout.ts'
 import type { Follower } from '../../../store/store-engine.ts'
 import type { Copy } from './copy.ts'
 import type { Head, Mark, Tables } from './tables.ts'
+
+const WENT_BACK = 'the database went back in time'
 
 /** Thrown if the log can't bring the copy up to date. */
 export class Astray extends Error {
@@ -30,6 +31,13 @@ export class Replica {
   constructor(tables: Tables, copy: Copy) {
     this.#tables = tables
     this.#copy = copy
+  }
+
+  /** Names the folders that still hold what the database has lost. */
+  get unrescued(): string | undefined {
+    const { setAside } = this.#copy
+    if (setAside.length === 0) return undefined
+    return `${WENT_BACK}; what this server had is in ${setAside.join(' and ')}`
   }
 
   get needsRebuild(): boolean {
@@ -94,9 +102,8 @@ export class Replica {
     const copy = this.#copy
     this.#isAstray = true
     if (copy.label?.isWhole && (await this.#tables.includes(copy.label)) === false) {
-      const kept = `ahead-${Date.now()}`
-      this.loss = `the database went back in time; what this server had is in ${join(copy.directory, kept)}`
-      await copy.clear(kept)
+      this.loss = WENT_BACK
+      await copy.clear(true)
     } else if (copy.label || copy.damage) await copy.clear()
     await copy.write([], { life, position, id, isWhole: false })
     for await (const ops of this.#tables.records()) {

@@ -75,6 +75,10 @@ export class PostgresSharing implements Sharing {
     this.#replaces = settings.replace
   }
 
+  get unrescued(): string | undefined {
+    return this.#replica.unrescued
+  }
+
   /** Resolves once the server can work. */
   async open(): Promise<void> {
     this.risks = await checkSettings(this.#tables.database)
