@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, open, opendir, rename, rm, stat, statfs } from 'node:fs/promises'
+import { appendFile, mkdir, open, opendir, rename, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { skerryError } from '../core/errors.ts'
+import { skerryError, skerryErrorFrom } from '../core/errors.ts'
 import { FILE_HASH, MAX_PIECE_BYTES } from '../core/file.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../core/mode.ts'
 import { syncPath } from '../runtime/fsync.ts'
@@ -39,16 +39,12 @@ export class FolderVolume implements Volume {
   }
 
   async append(name: string, at: number, bytes: Uint8Array): Promise<void> {
-    if (at === 0) await mkdir(this.#folder, { recursive: true, mode: PRIVATE_DIRECTORY })
-    const handle = await open(join(this.#folder, name), 'a', PRIVATE_FILE)
     try {
-      await handle.appendFile(bytes)
-      if ((at % SYNCED_BYTES) + bytes.length >= SYNCED_BYTES) await handle.datasync()
+      if (at === 0) await mkdir(this.#folder, { recursive: true, mode: PRIVATE_DIRECTORY })
+      await appendFile(join(this.#folder, name), bytes, { mode: PRIVATE_FILE })
+      if ((at % SYNCED_BYTES) + bytes.length >= SYNCED_BYTES) await this.#sync(name)
     } catch (error) {
-      const isFull = /^(ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? '')
-      throw isFull ? skerryError('FILES_FULL') : error
-    } finally {
-      await handle.close()
+      throw writeFailure(error, name)
     }
   }
 
@@ -68,9 +64,26 @@ export class FolderVolume implements Volume {
   }
 
   async finish(name: string, file: string): Promise<void> {
-    await syncPath(join(this.#folder, name))
-    await rename(join(this.#folder, name), join(this.#folder, file))
-    for (const folder of [this.#folder, this.#data]) await syncPath(folder)
+    try {
+      await this.#sync(name)
+      await rename(join(this.#folder, name), join(this.#folder, file))
+      for (const folder of [this.#folder, this.#data]) await syncPath(folder)
+    } catch (error) {
+      throw writeFailure(error, name)
+    }
+  }
+
+  /**
+   * Removes an arriving file if its sync fails. Linux then no longer tries to write its bytes, but still shows them
+   * from memory. So they would have the right hash and the next sync would succeed, though the disk lacks them.
+   */
+  async #sync(name: string): Promise<void> {
+    try {
+      await syncPath(join(this.#folder, name))
+    } catch (error) {
+      if (!FILE_HASH.test(name)) await this.remove(name)
+      throw error
+    }
   }
 
   remove(name: string): Promise<void> {
@@ -98,6 +111,14 @@ export class FolderVolume implements Volume {
       if (Number(at) + bytes.length === Number(size)) await this.finish(`${file}.part`, file)
     }
   }
+}
+
+/** Names the cause by its code alone, since the system's message has the path of the data directory. */
+function writeFailure(error: unknown, name: string): unknown {
+  const { code } = error as NodeJS.ErrnoException
+  if (code === undefined) return error
+  if (code === 'ENOSPC' || code === 'EDQUOT') return skerryError('FILES_FULL')
+  return skerryErrorFrom(error, 'FILE_FAILED', name.split('.')[0]!, `the disk answers ${code}`)
 }
 
 /** Computes the SHA-256 of what a volume has stored under this name. */

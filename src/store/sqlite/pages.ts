@@ -24,12 +24,19 @@ const LEAST_LOCAL = Math.floor(((PAGE_BYTES - 12) * 32) / 255) - 23
 /** Integer widths in bytes, by SQLite serial type. */
 const INTEGER_BYTES = [0, 1, 2, 3, 4, 6, 8]
 
+/** How often a read is tried before its bytes count as unreadable. */
+const TRIES = 4
+
+type Place = readonly [file: number, at: number, length: number]
+
 /** Reads raw database pages, preferring newer copies in the write-ahead log. */
 export class Pages {
   readonly #file: number
   readonly #log: number | undefined
   /** The offset of each page's newest copy in the log. */
   readonly #logged = new Map<number, number>()
+  readonly #unreadable: Place[] = []
+  #lastRead: Place | undefined
 
   constructor(path: string) {
     this.#file = openSync(path, 'r')
@@ -41,6 +48,20 @@ export class Pages {
     const inFile = Math.floor(fstatSync(this.#file).size / PAGE_BYTES)
     for (let page = 1; page <= inFile; page++) yield page
     for (const page of this.#logged.keys()) if (page > inFile) yield page
+  }
+
+  /**
+   * True if what could not be read still can't, while something else can. Otherwise the disk as a whole was or is
+   * failing, as with a loose cable, and the bytes are not lost.
+   */
+  get areFailuresLasting(): boolean {
+    if (this.#unreadable.length === 0) return true
+    const isReadable = (place: Place) => read(place) !== undefined
+    return (
+      !this.#unreadable.some(isReadable) &&
+      this.#lastRead !== undefined &&
+      isReadable(this.#lastRead)
+    )
   }
 
   close(): void {
@@ -62,11 +83,11 @@ export class Pages {
 
   /** Finds the committed pages in SQLite's write-ahead log. Does not verify them: rows have their own checksums. */
   #readLog(): void {
-    const head = this.#log === undefined ? undefined : read(this.#log, 0, LOG_HEAD_BYTES)
+    const head = this.#log === undefined ? undefined : this.#read(this.#log, 0, LOG_HEAD_BYTES)
     if (head === undefined) return
     let written: [page: number, at: number][] = []
     for (let at = LOG_HEAD_BYTES; ; at += FRAME_HEAD_BYTES + PAGE_BYTES) {
-      const frame = read(this.#log!, at, FRAME_HEAD_BYTES)
+      const frame = this.#read(this.#log!, at, FRAME_HEAD_BYTES)
       // Both have the same salt, unless the frame is left from before the log began anew.
       if (frame?.compare(head, 16, 24, 8, 16) !== 0) return
       written.push([frame.readUInt32BE(0), at + FRAME_HEAD_BYTES])
@@ -78,8 +99,17 @@ export class Pages {
 
   #page(number: number): Buffer | undefined {
     const place = this.#logged.get(number)
-    if (place !== undefined) return read(this.#log!, place, PAGE_BYTES)
-    return read(this.#file, (number - 1) * PAGE_BYTES, PAGE_BYTES)
+    if (place !== undefined) return this.#read(this.#log!, place, PAGE_BYTES)
+    return this.#read(this.#file, (number - 1) * PAGE_BYTES, PAGE_BYTES)
+  }
+
+  /** Returns undefined if the file is too short or the read fails. */
+  #read(...place: Place): Buffer | undefined {
+    const bytes = read(place)
+    if (bytes === undefined) this.#unreadable.push(place)
+    if (bytes?.length !== place[2]) return undefined
+    this.#lastRead = place
+    return bytes
   }
 
   /** True for a page on the free list, which may still contain deleted rows. */
@@ -113,10 +143,14 @@ export class Pages {
   }
 }
 
-/** Reads `length` bytes of a file at offset `at`; undefined if the file is too short or the read fails. */
-function read(file: number, at: number, length: number): Buffer | undefined {
+/** Reads `length` bytes at offset `at`, or fewer at the end of the file; undefined if every try fails. */
+function read([file, at, length]: Place): Buffer | undefined {
   const bytes = Buffer.allocUnsafe(length)
-  return attempt(() => readSync(file, bytes, 0, length, at)) === length ? bytes : undefined
+  for (let tries = 0; tries < TRIES; tries++) {
+    const count = attempt(() => readSync(file, bytes, 0, length, at))
+    if (count !== undefined) return bytes.subarray(0, count)
+  }
+  return undefined
 }
 
 /** Returns undefined if `run` throws, since parsing corrupt bytes can cause any error. */

@@ -28,18 +28,22 @@ const COPIED: Record<string, (row: Row) => boolean> = {
 
 /**
  * Replaces a damaged database by a new one with all its readable rows. The database must be closed.
- * @throws SKERRY_DATA_DIR_DAMAGED if no row is readable
+ * @throws SKERRY_DATA_DIR_DAMAGED if no row is readable; an error if reads fail only at times. Nothing is replaced then.
  */
 export async function salvage(dir: string): Promise<void> {
   const made = join(dir, UNFINISHED)
   await rm(made, { force: true })
-  makePrivateFile(made)
+  const pages = new Pages(join(dir, DATABASE))
   try {
+    makePrivateFile(made)
     createDatabase(made)
     const target = connect(made)
-    await copyRows(dir, target).finally(() => target.close())
+    await copyRows(dir, pages, target).finally(() => target.close())
+    // Ask only now: the disk has just synced the copy, so an outage during the reads is over.
+    if (!pages.areFailuresLasting) throw new Error(`reads of '${DATABASE}' fail at times`)
     await rename(made, join(dir, SALVAGED))
   } finally {
+    pages.close()
     await rm(made, { force: true })
   }
   await finishSalvage(dir)
@@ -60,29 +64,24 @@ export async function finishSalvage(dir: string): Promise<void> {
   await syncPath(dir)
 }
 
-async function copyRows(dir: string, target: Connection): Promise<void> {
+async function copyRows(dir: string, pages: Pages, target: Connection): Promise<void> {
   // An unfinished file is thrown away, so it needs no log.
   target.database.exec('PRAGMA data.journal_mode = MEMORY')
   target.begin('IMMEDIATE')
   // A page does not name its table, but each table has another number of columns.
   const columns = 'SELECT count(*) FROM pragma_table_info(?)'
   const tables = new Map(Object.keys(COPIED).map((name) => [target.number(columns, name), name]))
-  const pages = new Pages(join(dir, DATABASE))
   let found = 0
-  try {
-    for (const page of pages.numbers()) {
-      for (const row of pages.rows(page)) {
-        const table = tables.get(row.length)
-        if (table === undefined || !COPIED[table]!(row)) continue
-        found += target.run(
-          `INSERT OR IGNORE INTO ${table} VALUES (${row.map(() => '?').join()})`,
-          ...row,
-        )
-      }
-      if (page % TURN_PAGES === 0) await nextTurn()
+  for (const page of pages.numbers()) {
+    for (const row of pages.rows(page)) {
+      const table = tables.get(row.length)
+      if (table === undefined || !COPIED[table]!(row)) continue
+      found += target.run(
+        `INSERT OR IGNORE INTO ${table} VALUES (${row.map(() => '?').join()})`,
+        ...row,
+      )
     }
-  } finally {
-    pages.close()
+    if (page % TURN_PAGES === 0) await nextTurn()
   }
   if (found === 0)
     throw skerryError('DATA_DIR_DAMAGED', dir, `nothing in '${DATABASE}' can be read`)
