@@ -19,11 +19,11 @@ groups:
           description: GET /readyz answers a code that says why; docs/reference/errors.md has the remedy.
 
       - alert: SkerryDiskRefusesWrites
-        expr: skerry_disk_writable == 0
+        expr: skerry_disk_writable == 0 or on (instance) skerry_findings{kind="disk-failed", from="", peer=""}
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} refuses writes, since its disk or its Redis is full or fails.'
+          summary: '{{ $labels.instance }} takes no writes, since its disk or its Redis is full, fails or hangs.'
           description: Make room for at least 30 MB, and leave the node running. See docs/operate/runbook.md.
 
       - alert: SkerryDataDamaged

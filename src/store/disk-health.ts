@@ -34,6 +34,8 @@ export interface DiskHealth {
   readonly space?: Space | undefined
   /** The reason why writes are currently rejected, if any. The store recovers automatically. */
   readonly trouble: Trouble | undefined
+  /** How long the commit in flight has taken so far. A disk that hangs reports no error, so only this shows it. */
+  readonly waitedMs?: number
   /** A promise that resolves once the database has been reopened; undefined unless a reopen is in progress. */
   readonly reopening: Promise<void> | undefined
   readonly damage: DamageHealth

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { diagnoseDisk } from '../../src/server/health/findings.ts'
 import type { LossListener, Trouble, TroubleListener } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
@@ -62,4 +63,20 @@ test('a delivery that a full disk refused is not confirmed when it is repeated i
   engine.trouble = undefined
   expect(await deliver()).toEqual([{ path: 'a', outcome: 'written' }])
   await store.close()
+})
+
+test('a disk that hangs is a finding after 30 s, until it answers', async () => {
+  const [engine, env] = [new GatedEngine(new MemoryEngine()), new VirtualEnv()]
+  const store = await LocalStore.open(engine, env)
+  const findingsAfter = (ms: number) => (env.advance(ms), diagnoseDisk('a', store.disk).findings)
+  expect(findingsAfter(60_000)).toBeUndefined()
+  const arrived = engine.hold()
+  const written = store.write([{ path: 'a', decide: () => '1' }])
+  await arrived
+  expect(findingsAfter(29_000)).toBeUndefined()
+  expect(findingsAfter(1000)).toMatchObject([{ kind: 'disk-failed', urgency: 'now', node: 'a' }])
+  engine.letGo()
+  await written
+  await store.close()
+  expect(findingsAfter(0)).toBeUndefined()
 })

@@ -2,11 +2,15 @@ import { messageOf } from '../../core/errors.ts'
 import { byUrgency, type Diagnosis, type Finding } from '../../core/fleet/findings.ts'
 import type { DiskReport } from '../../core/fleet/report.ts'
 import { counted, countOf, fillingWords, listed } from '../../core/fleet/words.ts'
+import type { DiskHealth } from '../../store/disk-health.ts'
 import type { NodeStatus } from './health.ts'
 
 /** Free disk space is reported as low if it is below both this fraction of the disk and {@link LOW_BYTES}. */
 const LOW_SHARE = 0.1
 const LOW_BYTES = 1e9
+
+/** A commit that takes this long is reported. */
+const HANGING_MS = 30_000
 
 /** A part of a node that can say how it is. */
 export interface DiagnosedPart {
@@ -63,6 +67,19 @@ export function diagnoseServer(facts: ServerFacts, report: DiskReport | undefine
     refusedWrites,
   ]
   return { findings: finders.flatMap((find) => find(facts, report) ?? []) }
+}
+
+/** Reports a disk that neither finishes a commit nor fails it. The node refuses nothing then, since it may be just slow. */
+export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagnosis {
+  const { waitedMs = 0, trouble, medium } = disk ?? {}
+  if (waitedMs < HANGING_MS || trouble !== undefined) return {}
+  const finding: Finding = {
+    ...{ kind: 'disk-failed', urgency: 'now', node, action: 'What to check' },
+    says: `has waited for its ${medium ? 'database' : 'disk'} for over ${HANGING_MS / 1000} s, and answers no write meanwhile.`,
+    advice:
+      'Look at the log of the system there, and at what else uses the disk. The writes go on once it answers.',
+  }
+  return { findings: [finding] }
 }
 
 function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {

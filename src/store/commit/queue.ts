@@ -58,6 +58,7 @@ export class CommitQueue {
   readonly #waiting = new FairQueue<Request>()
   #draining: Promise<void> | undefined
   #underWay: readonly Request[] = []
+  #underWaySinceMs = 0
   #refusal: SkerryError | undefined
   #closed = false
 
@@ -81,6 +82,11 @@ export class CommitQueue {
       this.#waiting.push({ run, caller, isDone, resolve, reject })
       this.#draining ??= this.#drain()
     })
+  }
+
+  /** How long the commit in flight has taken so far; 0 if there is none. */
+  get waitedMs(): number {
+    return this.#underWay.length === 0 ? 0 : this.#env.monotonicMs() - this.#underWaySinceMs
   }
 
   /** Rejects queued and future requests with the error, until {@link CommitQueue.accept} is called. */
@@ -149,6 +155,7 @@ export class CommitQueue {
   /** Makes a group durable, and answers its requests. */
   async #commit(group: Group, staged: readonly Request[]): Promise<void> {
     this.#underWay = staged
+    this.#underWaySinceMs = this.#env.monotonicMs()
     try {
       if (!group.isEmpty) await this.#target.commit(group)
       if (group.delays.length > 0) await Promise.allSettled(group.delays)

@@ -56,6 +56,10 @@ export class Disk implements DiskHealth {
     return this.#engine.trouble
   }
 
+  get waitedMs(): number {
+    return this.#queue.waitedMs
+  }
+
   get reopening(): Promise<void> | undefined {
     return this.#engine.reopening
   }
