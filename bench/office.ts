@@ -75,9 +75,9 @@ function writeTokens(folder: string, ids: readonly string[]): string {
   return join(folder, 'tokens.json')
 }
 
-async function setPrice({ url }: ServedNode, name: string, price: number): Promise<void> {
+async function post({ url }: ServedNode, path: string, value: number): Promise<void> {
   const headers = { authorization: `Bearer ${tokenOf('operator')}` }
-  const answer = await fetch(`${url}/prices/${name}`, { method: 'POST', headers, body: `${price}` })
+  const answer = await fetch(`${url}/${path}`, { method: 'POST', headers, body: `${value}` })
   const text = await answer.text()
   if (!answer.ok) throw new Error(text)
 }
@@ -98,7 +98,7 @@ async function priceEverywhere(server: ServedNode, shops: readonly Shop[], price
     })
   })
   const fromMs = performance.now()
-  await Promise.all([setPrice(server, 'tea', price), ...arrivals])
+  await Promise.all([post(server, 'prices/tea', price), ...arrivals])
   return performance.now() - fromMs
 }
 
@@ -126,7 +126,7 @@ async function measure(url: string, size: number): Promise<Record<string, string
   const options = ['--postgres', url, '--postgres-name', `of-${size}`]
   options.push('--token-file', writeTokens(folder, ids))
   const [first, port] = [await startNode(...options), await freePort()]
-  for (let n = 0; n < ENTRIES; n++) await setPrice(first, `article-${n}`, 0)
+  for (let n = 0; n < ENTRIES; n++) await post(first, `prices/article-${n}`, 0)
   const shops: Shop[] = []
   let sales = 0
   const sell = ({ store }: Shop) =>
@@ -161,6 +161,9 @@ async function measure(url: string, size: number): Promise<Record<string, string
     }
   })
   await allSalesArrived()
+  const unshared = await costOf(servers, url, async () => {
+    for (let n = 0; n < count; n++) await post(first, `notes/${n}`, n)
+  })
   const memory = servers.map(({ pid }) => heldBytes(pid))
 
   if (!(await leads(first))) throw new Error('a server lost its lease; the machine is too busy')
@@ -177,7 +180,8 @@ async function measure(url: string, size: number): Promise<Record<string, string
   const each = (values: number[], digits: number, unit: string) =>
     `${values.map((value) => value.toFixed(digits)).join(' / ')} ${unit}`
   const atRest = rest.used.map((used) => used / rest.seconds)
-  const forSale = busy.used.map((used, at) => (used - atRest[at]! * busy.seconds) / count)
+  const msForEach = ({ used, seconds }: typeof rest) =>
+    used.map((all, at) => (1000 * (all - atRest[at]! * seconds)) / count)
   return {
     'memory: leading server / other server': each(
       memory.map((bytes) => bytes / 1e6),
@@ -189,11 +193,8 @@ async function measure(url: string, size: number): Promise<Record<string, string
       1,
       '%',
     ),
-    'processor time for each sale: leading / other / PostgreSQL': each(
-      forSale.map((s) => 1000 * s),
-      1,
-      'ms',
-    ),
+    'processor time for each sale: leading / other / PostgreSQL': each(msForEach(busy), 1, 'ms'),
+    'the same for a write that is shared with no shop': each(msForEach(unshared), 1, 'ms'),
     'until a price is in every shop': each([median(priceMs)], 0, 'ms'),
     'from a kill of the leading server until every shop has the next price': each(
       [backSeconds],
