@@ -29,9 +29,6 @@ export function addressList(networks: readonly string[]): AddressList {
 
 const REFUSED = "the address is outside 'allowedPeerNetworks'"
 
-/** An allowlist check for the IP addresses that this node may connect to. */
-export type Reach = NonNullable<ReturnType<typeof reachOf>>
-
 /** Restricts outgoing calls to CIDR blocks; an empty list allows all. */
 export function reachOf(networks: readonly string[]) {
   if (networks.length === 0) return undefined
