@@ -1,9 +1,10 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import type { Open, Principal } from '../access/access.ts'
 
-/** The interval between checks for expired tokens of streaming HTTP responses. */
+/** The interval between checks for ended tokens of streaming HTTP responses, and of sockets after a jump of the clock. */
 const LOOK_MS = 5_000
 
+const EXPIRED = 'the token has expired; connect again with a new one'
 const WITHDRAWN = 'the token was withdrawn, or its rights have changed'
 
 /** A client or peer connection that was authenticated by a token. */
@@ -57,14 +58,18 @@ export class Sessions {
     }
   }
 
-  /** Starts periodically checking the open HTTP responses, and ends those whose access token has expired. */
+  /**
+   * Starts periodically checking the open HTTP responses, and ends those whose token has ended. It checks the sockets
+   * too, since their timers don't notice that the clock was set, or that the machine has slept.
+   */
   include(answers: () => Iterable<Open>): void {
     this.#answers = answers
     const look = (): void => {
       this.#cancel = this.#env.setTimer(LOOK_MS, look)
       const endMs = Number(this.#env.now() / NS_PER_MS) - this.#graceMs
-      for (const { principal, end } of [...answers()]) {
-        if ((principal.expiresMs ?? Infinity) <= endMs) end('the token has expired')
+      for (const { principal, end } of [...this.#open, ...answers()]) {
+        if ((principal.expiresMs ?? Infinity) <= endMs) end(EXPIRED)
+        else if (principal.isWithdrawn?.()) end(WITHDRAWN)
       }
     }
     look()
@@ -89,7 +94,7 @@ export class Sessions {
     let cancel = (): void => undefined
     const wait = (): void => {
       const leftMs = timeMs - Number(this.#env.now() / NS_PER_MS)
-      if (leftMs <= 0) return end('the token has expired; connect again with a new one')
+      if (leftMs <= 0) return end(EXPIRED)
       cancel = this.#env.setTimer(leftMs, wait)
     }
     wait()

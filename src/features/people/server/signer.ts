@@ -18,6 +18,9 @@ const ALGORITHM = 'HS256'
 
 const LIFETIME_SECONDS = 12 * 3600
 
+/** The most time that a token can have left. The extra hour is for servers of one store whose clocks differ. */
+const MAX_LEFT_MS = (LIFETIME_SECONDS + 3600) * 1000
+
 /**
  * Makes and checks the tokens of people. The key of a token joins a random key of this node with the hash of the
  * person's password. So it is worthless at other nodes, and ends with that password. It holds no rights: those come
@@ -82,7 +85,7 @@ export class Signer {
   }
 
   async #verify(token: string, nowMs: number): Promise<Principal> {
-    const { store } = this.#context
+    const { env, store } = this.#context
     const { kid, sub } = claimsOf(token)!
     if (!this.#keys.has(kid) && store.lead !== undefined) await this.load()
     // One message for all causes, or made-up tokens would tell which names exist.
@@ -103,10 +106,18 @@ export class Signer {
     // The list may have changed during the check.
     const person = this.#people.named(sub)
     if (person === undefined || person.password !== password) throw unknown()
+    const expiresMs = payload.exp! * 1000
+    // A token from a clock that was a year fast would last for that year, once the clock is set right.
+    const isFromFuture = () => expiresMs - Number(env.now() / NS_PER_MS) > MAX_LEFT_MS
+    if (isFromFuture())
+      throw skerryError(
+        'UNAUTHENTICATED',
+        'the one it brings is from before its clock was set back',
+      )
     return new Holder(person.name, person.rights, {
-      expiresMs: payload.exp! * 1000,
+      expiresMs,
       subject: person.name,
-      isWithdrawn: () => this.#people.named(sub) !== person,
+      isWithdrawn: () => this.#people.named(sub) !== person || isFromFuture(),
     })
   }
 }
