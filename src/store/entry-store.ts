@@ -282,6 +282,8 @@ export interface EntryStore {
   changesAfter(seq: number, limit: number): Promise<FeedPage>
   /** Takes a timestamp that no write of this store gets. Only local stores offer this. */
   nextStamp?(): bigint
+  /** How far in the future new writes are dated, if that is beyond the allowed drift; else 0. Only local stores tell. */
+  readonly stampsAheadMs?: number
   /** Wall time in nanoseconds, corrected by the clocks of other nodes. */
   time(): bigint
 }

@@ -346,6 +346,11 @@ export class LocalStore implements port.Store {
     return this.#clock.time()
   }
 
+  get stampsAheadMs(): number {
+    const clock = this.#clock
+    return clock.isAhead(clock.mark) ? Number(clock.mark - clock.time()) / 1e6 : 0
+  }
+
   nextStamp(): bigint {
     return this.#clock.next()
   }

@@ -25,7 +25,12 @@ const RETRY_MS = { least: 1000, most: 600_000 }
 /** The most paths in one request. */
 const MAX_PATHS = 4
 
-type FilesUser = OfflineUser & { readonly changed: () => void; readonly room: Room }
+interface FilesUser extends OfflineUser {
+  readonly changed: () => void
+  /** Makes the other tabs look again which files are unsent. */
+  readonly tellTabs: () => void
+  readonly room: Room
+}
 
 /** Sends a device's files, fetches those of its kept entries, and removes the rest. */
 export class DeviceFiles implements LocalFiles {
@@ -373,7 +378,7 @@ export class DeviceFiles implements LocalFiles {
 
   #publish(): void {
     if (this.#closing.signal.aborted) return
-    const { status, changed, room } = this.#user
+    const { status, changed, tellTabs, room } = this.#user
     const lacksRoom = [...this.#missing.values()].some(([, file]) => !this.#fits(file))
     room.report('files', lacksRoom)
     const waiting = ['', ...this.#unsent.map(({ file }) => file.$file), ...this.#missing.keys()]
@@ -391,6 +396,7 @@ export class DeviceFiles implements LocalFiles {
           : undefined),
     }
     if (JSON.stringify(files) === JSON.stringify(status.state.files)) return
+    if (files.unsent !== status.state.files.unsent) tellTabs()
     status.change({ files })
     changed()
   }

@@ -17,7 +17,7 @@ export { Replica } from './replica.ts'
 export { Room } from './room.ts'
 export { Outbox } from './outbox.ts'
 export { withLiveClock } from './stamps.ts'
-export { selectByPrincipal, selectByToken } from './storage-map.ts'
+export { selectByPrincipal, selectByToken, storagesOfNobody } from './storage-map.ts'
 
 /** The number of attempts to reopen IndexedDB. Opening can fail while the browser is clearing the database. */
 const REOPEN_TRIES = 5

@@ -135,16 +135,22 @@ export class Offline {
         return next
       })
     }
-    if (this.#user.device) await this.#takeOver().catch((error: unknown) => this.#failed(error))
+    if (this.#user.device || holder)
+      await this.#takeOver().catch((error: unknown) => this.#failed(error))
   }
 
+  /** Takes the unsent work that was made while nobody was signed in, and with `device` that of all other users. */
   async #takeOver(): Promise<void> {
-    const { takeOver } = await this.#module
+    const { storagesOfNobody, takeOver } = await this.#module
     const { name, storage, outbox, files } = await this.#opening
-    const storageMap = await this.#updateStorageMap((before) => before)
+    const storageMap = this.#storageMap
+    const others = new Set(
+      this.#user.device ? Object.values(storageMap) : storagesOfNobody(storageMap),
+    )
+    others.delete(name)
+    if (others.size === 0) return
     let taken = 0
-    for (const other of new Set(Object.values(storageMap))) {
-      if (other === name) continue
+    for (const other of others) {
       await files.store.takeOver(await this.#storage(other))
       taken += await takeOver(await this.#storage(other), storage)
     }
@@ -519,6 +525,7 @@ export class Offline {
     const files = new DeviceFiles(await this.#fileStore(storage), replica.table, {
       ...{ ...this.#user, name, room },
       changed: () => this.#changed(),
+      tellTabs: () => this.#current?.outbox.tellTabs(),
     })
     await replica.load(name)
     room.occupant = { storage, files, entries: replica.store }
@@ -527,6 +534,7 @@ export class Offline {
       ...{ ...this.#user, name },
       landed: (writes) => replica.landed(writes),
       surprised: (writes) => void replica.reread(writes).catch(failed),
+      changedElsewhere: () => files.load().catch(failed),
       changed: (writes) => {
         replica.setWrites(writes)
         files.setWrites(writes)

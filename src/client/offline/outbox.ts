@@ -53,6 +53,8 @@ export interface OutboxUser {
   landed?(writes: readonly PendingWrite[]): void
   /** Called with writes that met another entry on the node than the device had. */
   surprised?(writes: readonly PendingWrite[]): void
+  /** Called when another tab has changed the storage, before the outbox is reread. */
+  changedElsewhere?(): Promise<void>
 }
 
 /**
@@ -181,9 +183,7 @@ export class Outbox {
       // Start both transactions now, so that no delivery comes between them.
       await Promise.all([
         this.#storage.requeue(isRetryable, this.#platform.randomHex(32)),
-        this.#storage.rewrite((record, writes) =>
-          this.#stamps.corrected({ ...record, offset }, writes),
-        ),
+        this.#storage.rewrite((record, writes) => this.#stamps.corrected(record, writes, offset)),
       ])
       await this.refresh()
     } catch (error) {
@@ -238,9 +238,10 @@ export class Outbox {
     this.#user.changed(this.shown)
   }
 
+  /** Delivers the writes that were put into the storage past this outbox. */
   async adopted(): Promise<void> {
     await this.refresh()
-    this.#deliverIfDue()
+    if (this.#writes.length > 0) this.#deliverIfDue()
   }
 
   async retry(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
@@ -282,14 +283,21 @@ export class Outbox {
   #scheduleRefresh(): void {
     this.#cancelRefresh ??= this.#platform.after(REFRESH_DELAY_MS, () => {
       this.#cancelRefresh = undefined
-      this.refresh().catch((error: unknown) => {
+      this.#followOtherTab().catch((error: unknown) => {
         this.#user.status.change({ lastError: storageError(error) })
       })
     })
   }
 
+  /** Delivers what another tab has queued, since that tab may be closed by now, or lack a valid token. */
+  async #followOtherTab(): Promise<void> {
+    await this.#user.changedElsewhere?.()
+    await this.adopted()
+  }
+
   /** Makes the other tabs read the storage again, also after {@link Outbox.close}. */
   tellTabs(): void {
+    if (this.#broadcast) return this.#broadcast.postMessage('outbox')
     const { BroadcastChannel } = this.#platform.globals
     const channel = BroadcastChannel && new BroadcastChannel(this.#user.name)
     channel?.postMessage('outbox')

@@ -37,16 +37,20 @@ export class Stamps {
   }
 
   /**
-   * Gives new timestamps to queued writes that are too far ahead of the server's clock, and keeps their order. A node
-   * with a fast clock may have taken one already, so each tells how far it was set back.
+   * Takes a new offset from the node's clock, and gives new timestamps to the queued writes that are now too far ahead.
+   * They keep their order. If the device's clock has run ahead, they go back by as much: dated now, Monday's write would
+   * beat Tuesday's. If the node's clock was the fast one, they go back only to the present, since the versions that
+   * they replace were dated by that clock too. That node may have taken one already, so each tells how far it went back.
    *
    * Such a node also takes all lower stamps of this client id for repeats. So the client goes on under a new id, if the
    * node supports that. Otherwise its stamps stay above the last delivered one, and wait until that time has come.
    */
   corrected(
-    record: ClientRecord,
+    before: ClientRecord,
     writes: readonly PendingWrite[],
+    offset: bigint,
   ): [ClientRecord, readonly PendingWrite[]] {
+    const record = { ...before, offset }
     const judge = this.#clock({ ...record, mark: 0n })
     const valid = writes.filter(({ stamp }) => !judge.isAhead(stamp))
     if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
@@ -58,9 +62,14 @@ export class Stamps {
     const clock = this.#clock({ ...record, mark })
     clock.observe(record.delivered)
     clock.observe(record.mark)
+    // At an older node, only a write of just now beats what its fast clock has dated.
+    const gained = this.#takesNewNames ? leadOf(record) - leadOf(before) : 0n
     const stamped = writes.slice(valid.length).map((write): PendingWrite => {
-      const stamps = partsOf(write).map(() => clock.next())
-      const stamp = stamps.at(-1)!
+      const [made, now] = [write.stamp - gained, clock.time()]
+      // The first part of a batch gets that time, and the others the stamps after it.
+      clock.raise((made < now ? made : now) - 1n)
+      clock.raise(clock.mark + BigInt(partsOf(write).length))
+      const stamp = clock.mark
       return { ...write, stamp, setBack: (write.setBack ?? 0n) + write.stamp - stamp }
     })
     if (next === record) return [{ ...record, mark: clock.mark }, [...valid, ...stamped]]
@@ -85,6 +94,11 @@ export class Stamps {
     const [byClock, byTicks] = [wallClock() + offset, this.#nodeTimeAtZero + ticks()]
     return byClock > byTicks ? byClock : byTicks
   }
+}
+
+/** Returns how far the device's clock is ahead of the node's, in nanoseconds; 0 if it is behind. */
+function leadOf({ offset }: ClientRecord): bigint {
+  return offset < 0n ? -offset : 0n
 }
 
 /**

@@ -14,10 +14,23 @@ export interface StorageUser {
 /** The maximum number of access tokens remembered for known users. The oldest tokens are dropped first. */
 const MAX_TOKENS = 100
 
+/** The key of the empty token, with which a page starts before anybody has signed in. */
+const NO_TOKEN = 't0'
+
 /** Finds or assigns the offline database for an access token. Returns the map with `last` set to its name. */
 export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser): StorageMap {
-  const name = storageMap[key] ?? unused(storageMap, base)
-  return { ...storageMap, [key]: name, last: name }
+  // If no storage was used yet, `last` names nobody. A storage with only that key would be lost with the first token.
+  const known = key === 'last' && storageMap[key] === undefined ? NO_TOKEN : key
+  const name = storageMap[known] ?? unused(storageMap, base)
+  return { ...storageMap, [known]: name, last: name }
+}
+
+/** Lists the storages that were used without a token or as an anonymous visitor, and belong to no named user. */
+export function storagesOfNobody(storageMap: StorageMap): string[] {
+  const { h: anonymous, ...named } = storageMap
+  return [storageMap[NO_TOKEN], anonymous].filter(
+    (name): name is string => name !== undefined && !isOwned(named, name),
+  )
 }
 
 /**

@@ -91,7 +91,7 @@ export const clientErrors = {
   WRITES_UNSENT: {
     status: 409,
     message: (count: number) =>
-      `${count} writes are on this device only; have them delivered first, or remove them with { unsent: true }`,
+      `this device has the only copy of unsent writes or files (${count}); have them delivered first, or remove them with { unsent: true }`,
   },
   STORAGE_FAILED: {
     status: 507,

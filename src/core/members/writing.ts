@@ -107,8 +107,9 @@ export class EntryWriter {
     const version = versionIn(this.#entry)
     const { whole } = version
     if (isWrite(whole, write) || (id !== 0n && hasWrite(version, write))) return ['known']
-    const now = this.#node.clock.time()
-    const stamp = amounts ? additionStamp(version, amounts, write.stamp, now) : write.stamp
+    const { clock } = this.#node
+    const now = clock.time()
+    const stamp = amounts ? additionStamp(version, amounts, write.stamp, clock) : write.stamp
     if (whole.stamp > stamp) return ['overruled']
     const editor = this.#editor({ stamp, author }, id, now)
     const names = [author.origin, write.outbox]
@@ -244,10 +245,16 @@ export function hasWrite({ members, pages }: Version, write: Stamped & { id: big
   )
 }
 
-/** Dates a fresh addition after an assignment that a fast clock has dated in the future: that one was here first. */
-function additionStamp(version: Version, amounts: Edit, stamp: bigint, now: bigint): bigint {
+/**
+ * Dates a fresh addition after an assignment that a fast clock has dated in the future: that one was here first. If the
+ * assignment is beyond the allowed drift, a late addition goes after it too. Otherwise a stocktake that is dated next
+ * year would swallow the offline sales of a whole year.
+ */
+function additionStamp(version: Version, amounts: Edit, stamp: bigint, clock: HybridClock): bigint {
+  const now = clock.time()
   const floor = floorFor(version, { set: [], added: addedBy(amounts) })
-  return floor >= stamp && floor > now + NS_PER_MS && now - stamp < FRESH_NS ? floor + 1n : stamp
+  const isFresh = floor > now + NS_PER_MS && now - stamp < FRESH_NS
+  return floor >= stamp && (isFresh || clock.isAhead(floor)) ? floor + 1n : stamp
 }
 
 function addedBy(amounts: Edit): Changes['added'] {

@@ -1,7 +1,7 @@
 import { messageOf } from '../../core/errors.ts'
 import { byUrgency, type Diagnosis, type Finding } from '../../core/fleet/findings.ts'
 import type { DiskReport } from '../../core/fleet/report.ts'
-import { counted, countOf, fillingWords, listed } from '../../core/fleet/words.ts'
+import { counted, countOf, fillingWords, listed, spanOf } from '../../core/fleet/words.ts'
 import type { DiskHealth } from '../../store/disk-health.ts'
 import type { NodeStatus } from './health.ts'
 
@@ -78,6 +78,18 @@ export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagno
     says: `has waited for its ${medium ? 'database' : 'disk'} for over ${HANGING_MS / 1000} s, and answers no write meanwhile.`,
     advice:
       'Look at the log of the system there, and at what else uses the disk. The writes go on once it answers.',
+  }
+  return { findings: [finding] }
+}
+
+/** Reports a clock that was set back. Stamps never fall, so they stay ahead until a link has them corrected. */
+export function diagnoseStamps(node: string, aheadMs = 0): Diagnosis {
+  if (aheadMs === 0) return {}
+  const finding: Finding = {
+    ...{ kind: 'clock', urgency: 'now', node },
+    says: `dates its writes ${spanOf(aheadMs)} ahead, since its clock has gone back. Changes from offline devices may lose to them.`,
+    advice:
+      'Check its clock. Once that is right, the next link corrects the dates. A single node needs a second one for that, for a minute.',
   }
   return { findings: [finding] }
 }

@@ -63,10 +63,10 @@ export function deliveredEntry(
   if (!hasLost || delivery.amounts || held?.from !== '' || held.visibleEntry !== undefined)
     return plain
   const { clock, nodeId } = context
-  // This node's clock was fast, and has been set right. A write of just now is later than all that it dated then.
-  if (!clock.isAhead(stampOf(held.entry)) || clock.isBeyondDrift(clock.time() - hand.stamp))
-    return plain
   const { setBack = 0n, place } = delivery
+  // This node's clock was fast, and has been set right. A write of just now is later than all that it dated then.
+  const isOld = setBack === 0n && clock.isBeyondDrift(clock.time() - hand.stamp)
+  if (!clock.isAhead(stampOf(held.entry)) || isOld) return plain
   const minted = hand.stamp + setBack
   const ahead = assignmentsIn(held.entry).filter(({ stamp }) => clock.isAhead(stamp))
   const isOfOutbox = (origin: string) => place !== undefined && origin.endsWith(place.outbox)

@@ -1,6 +1,7 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryEngine } from '../../../src/client/offline/engine.ts'
 import { Outbox } from '../../../src/client/offline/outbox.ts'
+import { platform } from '../../../src/client/offline/platform.ts'
 import { Storage } from '../../../src/client/offline/storage.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { membersIn } from '../../../src/core/json.ts'
@@ -142,4 +143,39 @@ test('a till waits at a node of an earlier release, which would take its sales f
   env.aheadNs = 0n
   await (await connect('works', false)).write([{ op: 'set', path: 'b', data: 1 }])
   expect(status.state).toMatchObject({ pending: 1, lastError: { code: 'SKERRY_STAMP_AHEAD' } })
+})
+
+test('after a fast clock is set right, sales that waited offline count, and the status tells of the dates ahead', async () => {
+  const { env, node, status, connect, dataAt } = await shop()
+  await node.state.set('stock', { sold: 0 })
+  expect(node.status().fleet[0]!.findings ?? []).toEqual([])
+  env.aheadNs = 0n
+  const cut = await connect()
+  cut.lost()
+  await cut.write(sale(1))
+  env.advance(600_000)
+  await connect()
+  await expect.poll(() => status.state.pending).toBe(0)
+  expect([await dataAt('stock'), status.state.overruled]).toEqual([{ sold: 1 }, []])
+  expect(node.status().fleet[0]!.findings ?? []).toMatchObject([
+    { kind: 'clock', says: expect.stringContaining('dates its writes 50 min') as string },
+  ])
+})
+
+test('a write of a till whose clock is as fast as the node’s was replaces what that clock has dated', async () => {
+  const { env, node, status, connect, dataAt } = await shop()
+  const tillNs = env.now()
+  const wallClock = vi.spyOn(platform, 'wallClock').mockReturnValue(tillNs)
+  onTestFinished(() => wallClock.mockRestore())
+  await node.state.set('note', 'before')
+  const cut = await connect()
+  cut.lost()
+  wallClock.mockReturnValue(tillNs + 1_000_000_000n)
+  await cut.write([{ op: 'set', path: 'note', data: 'till' }])
+  env.aheadNs = 0n
+  env.advance(600_000)
+  wallClock.mockReturnValue(tillNs + 600_000_000_000n)
+  await connect()
+  await expect.poll(() => status.state.pending).toBe(0)
+  expect(await dataAt('note')).toBe('till')
 })

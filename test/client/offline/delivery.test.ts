@@ -231,10 +231,10 @@ describe('stamps', () => {
     } as const
     const stamp = 100n * SECOND + 2n
     expect(offset).toBe(50n * SECOND)
-    expect(stamps.corrected(record, [batch])).toEqual([
+    expect(stamps.corrected(record, [batch], offset)).toEqual([
       { ...record, mark: stamp },
       [{ ...batch, stamp, setBack: batch.stamp - stamp }],
     ])
-    expect(stamps.corrected(record, [])[0].mark).toBeLessThan(101n * SECOND)
+    expect(stamps.corrected(record, [], offset)[0].mark).toBeLessThan(101n * SECOND)
   })
 })

@@ -297,3 +297,13 @@ test('a batch waits for an older node to be upgraded, and holds up no other writ
   await vi.advanceTimersByTimeAsync(0)
   expect(deliveries[1]!.at(-1)).toMatchObject({ path: 'b' })
 })
+
+test('writes of a device whose clock was an hour fast go back by that hour, and not to the time of their delivery', async () => {
+  const { outbox, deliveries } = await outboxWith({}, [
+    ['a', NOW - 600n * SECOND],
+    ['b', NOW - 300n * SECOND],
+  ])
+  await outbox.opened({ ...hello, renames: true, time: NOW - 3600n * SECOND })
+  await vi.advanceTimersByTimeAsync(50)
+  expect(deliveries.flat().map(({ stamp }) => (NOW - stamp) / SECOND)).toEqual([4200n, 3900n])
+})

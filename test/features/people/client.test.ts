@@ -1,13 +1,16 @@
+import { text } from 'node:stream/consumers'
 import { runInThisContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, type ClientOptions, connect, signIn } from '../../../src/client.ts'
+import { MemoryEngine } from '../../../src/client/offline/engine.ts'
 import { LinkProxy } from '../../../src/testing.ts'
 import { blocks } from '../../guides/blocks.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
-import { officeWith, passwordOf, person, tokenFileWith } from './fleet.ts'
+import { ManualEnv } from '../../state/manual-env.ts'
+import { officeWith, passwordOf, person, statusWith, tokenFileWith } from './fleet.ts'
 
 const people = [await person('ada'), await person('bob')]
 const as = (name: string) => ({ name, password: passwordOf(name) })
@@ -121,4 +124,66 @@ test('a token function that answers after a sign-in does not bring the person be
   await client.get('sales/1')
   expect(await client.set('notes/bob', 1)).toMatchObject({ outcome: 'written' })
   expect(client.sync.state.principal).toBe('bob')
+})
+
+test.each([
+  ['has no token', {}, undefined],
+  ['has a token function that fails', { token: () => Promise.reject(new Error('no')) }, undefined],
+  ['is a visitor', {}, [{ verbs: ['read' as const], paths: ['news/*'] }]],
+])('what a client writes while it %s arrives after the sign-in', async (_, options, anonymous) => {
+  const { office } = await officeWith({ people, ...(anonymous && { anonymous }) })
+  const line = await lineTo(office.url)
+  const client = opened(line.url, { offline: true, directory: await directory(), ...options })
+  await expect.poll(() => client.sync.state.online || client.sync.state.lastError).toBeTruthy()
+  line.cut()
+  await expect.poll(() => client.sync.state.online).toBe(false)
+  const photo = await client.files.put(new Blob(['dent']))
+  expect(await client.set('sales/1', { photo })).toMatchObject({ outcome: 'pending' })
+  line.heal()
+  await client.signIn(as('ada'))
+  await client.sync.caughtUp()
+  expect((await office.state.get('sales/1'))?.data).toEqual({ photo })
+  await expect.poll(() => client.sync.state.files.unsent).toBe(0)
+  expect(await text(await office.readFile('sales/1', photo))).toBe('dent')
+})
+
+test('a tab that is signed in delivers the writes and files of a tab whose token has ended', async () => {
+  const { office } = await officeWith({ people })
+  const { token } = await signIn(office.url, as('ada'))
+  const engines = new Map<string, MemoryEngine>()
+  const storage = async (name: string) =>
+    engines.get(name) ?? engines.set(name, new MemoryEngine()).get(name)!
+  const line = await lineTo(office.url)
+  const signedIn = opened(line.url, { offline: 'tabs', storage, token })
+  await signedIn.sync.caughtUp()
+  const ended = opened(line.url, { offline: 'tabs', storage, token: `${token}x` })
+  await expect.poll(() => ended.sync.state.lastError?.status).toBe(401)
+  const unsent = () => [signedIn, ended].map(({ sync }) => sync.state.files.unsent)
+  const photo = await ended.files.put(new Blob(['dent']))
+  await ended.set('sales/1', { photo })
+  await expect.poll(() => office.state.get('sales/1')).toMatchObject({ data: { photo } })
+  await expect.poll(unsent).toEqual([0, 0])
+  expect(await text(await office.readFile('sales/1', photo))).toBe('dent')
+
+  line.cut()
+  await expect.poll(() => signedIn.sync.state.online).toBe(false)
+  await ended.files.put(new Blob(['scratch']))
+  await expect.poll(unsent).toEqual([1, 1])
+})
+
+test.each([
+  ['forward', 13],
+  ['back', -2],
+])('a sign-in ends, with its socket, when the clock is set %s', async (_, hours) => {
+  let aheadNs = 0n
+  const env = new ManualEnv()
+  const now = env.now.bind(env)
+  env.now = () => now() + aheadNs
+  const { office } = await officeWith({ people }, {}, env)
+  const client = opened(office.url)
+  const { token } = await client.signIn(as('ada'))
+  aheadNs = BigInt(hours) * 3_600_000_000_000n
+  expect(await statusWith(office, token)).toBe(401)
+  env.advance(5000)
+  await expect.poll(() => client.sync.state.lastError?.status).toBe(401)
 })
