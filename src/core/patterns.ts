@@ -18,6 +18,8 @@ export class Patterns<Item extends { readonly pattern: string }> {
 
   matching(path: string): Item[] {
     const found: Item[] = []
+    // Each change is looked up in several sets, and most of them are empty.
+    if (this.#byPrefix.size === 0) return found
     for (let end = 0; ; end = path.indexOf('/', end) + 1 || path.length) {
       for (const item of this.#byPrefix.get(path.slice(0, end)) ?? []) {
         if (matches(item.pattern, path)) found.push(item)

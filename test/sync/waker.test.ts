@@ -35,6 +35,14 @@ test('a write wakes only the links that share it, and they read nothing that cam
   expect(await write('prices/tea')).toEqual({ from: [3, 3, 3, 3, 3], have: 5 })
 })
 
+test('a change does not wake the link that brought it', async () => {
+  const { loop, office, shops, reads } = await region()
+  await put(shops[3]!, 'prices/tea', 1)
+  await loop.settled()
+  expect(await office.store.read('prices/tea')).toMatchObject({ data: '1' })
+  expect(reads).toHaveBeenCalledTimes(4)
+})
+
 test('a link that was not woken acknowledges the end of the feed when it is asked to', async () => {
   const { loop, office, write } = await region()
   await write('notes/1')
@@ -65,7 +73,7 @@ test('a delete by glob wakes the link that shares it', async () => {
 test('a commit that does not list all its changes wakes every stream, at the number before it', () => {
   const waker = new Waker()
   const woken: string[] = []
-  const add = (key: string) => waker.add({ wake: () => woken.push(`${key} ${waker.seq}`) }, [key])
+  const add = (key: string) => waker.add({ peer: key, wake: () => woken.push(`${key} ${waker.seq}`) }, [key])
   for (const key of ['a/*', 'b/*']) add(key)
   add('a/1')()
   const change = (seq: number) => ({ seq, entry: { path: 'a/1' } }) as Change

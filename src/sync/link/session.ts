@@ -349,24 +349,28 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       .then(async (merged) => {
         await adoptBeaten(this, merged)
         this.#bytesMerging -= bytes
-        const paths = new Set(entries.map(({ path }) => path))
-        this.intake.reportConflicts(merged, known, paths)
-        this.#resendNewer(merged, known, entries)
-        const aside = merged?.aside.filter((path) => paths.has(path)) ?? []
+        const aside = merged ? this.#afterMerge(merged, known, entries) : []
         this.send({ kind: 'ack', upTo, seq: this.store.seq, aside })
       })
       .catch(this.fail)
   }
 
-  /** Resends a version if the peer offers an older one. The peer may have purged the tombstone, for example. */
-  #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
-    // Ignore other frames merged with this one: `known` applies only to this frame.
-    const mine = new Set(offered)
-    const forgotten = (merged?.beaten ?? []).filter(
+  /**
+   * Handles the entries of a frame that did not simply win, and returns the paths of those that are hidden. Ignores the
+   * other frames of the merge, since `known` applies only to this one.
+   */
+  #afterMerge(merged: Merged, known: HasSeen, offered: readonly Entry[]): string[] {
+    const { aside, contests, beaten } = merged
+    if (aside.length + contests.length + beaten.length === 0) return []
+    const [mine, paths] = [new Set(offered), new Set(offered.map(({ path }) => path))]
+    this.intake.reportConflicts(merged, known, paths)
+    // Resend a version if the peer offers an older one. The peer may have purged the tombstone, for example.
+    const forgotten = beaten.filter(
       ({ entry, by: { seq, from } }) =>
         mine.has(entry) && (known(entry.path, seq) || from === this.peer.nodeId),
     )
     if (forgotten.length > 0) this.#outgoing?.resend(forgotten.map(({ entry }) => entry.path))
+    return aside.filter((path) => paths.has(path))
   }
 
   #acknowledge({ upTo, seq, aside }: Ack): void {

@@ -48,6 +48,7 @@ interface SentFrame {
 
 /** Streams this store's backlog and live changes to one peer. A window limits the unacknowledged bytes. */
 export class Outgoing {
+  readonly peer: string
   readonly #store: Store
   readonly #link: OutgoingLink
   readonly #window: SendWindow
@@ -91,6 +92,7 @@ export class Outgoing {
   constructor(link: OutgoingLink, floors: readonly number[]) {
     const { store } = link
     const { window } = link.peer
+    this.peer = link.peer.nodeId
     this.#store = store
     this.#link = link
     this.#startsByKey = new Map(link.sharing.keys.map((key, i) => [key, floors[i]!]))
@@ -153,10 +155,9 @@ export class Outgoing {
   /** Tells the store at once what the peer has acknowledged. A clock correction may restamp only other writes. */
   recordAcks(): void {
     const { sharing, repairs } = this.#link
-    const { nodeId: peer } = this.#link.peer
     for (const key of sharing.sent) {
       const after = repairs.open.has(key) ? this.#startOf(key) : 0
-      this.#store.hear({ peer, key, after, upTo: this.acknowledged.latest })
+      this.#store.hear({ peer: this.peer, key, after, upTo: this.acknowledged.latest })
     }
   }
 
@@ -280,8 +281,8 @@ export class Outgoing {
   }
 
   #mayOvertake({ entry, from, seq }: SequencedEntry): boolean {
-    const { peer, carrier } = this.#link
-    const isDue = from !== peer.nodeId && this.#isStreamed(entry.path, seq)
+    const { carrier } = this.#link
+    const isDue = from !== this.peer && this.#isStreamed(entry.path, seq)
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
@@ -380,15 +381,12 @@ export class Outgoing {
       }
       this.#cursor = seq
       this.#postponed.replaced(entry.path)
-      if (from === this.#link.peer.nodeId || !this.#isStreamed(entry.path, seq)) continue
+      if (from === this.peer || !this.#isStreamed(entry.path, seq)) continue
       const wentAhead = this.#lanes.hasSent(change) && !this.#postponed.lacks(entry.path, 0)
       hasSkipped ||= wentAhead
-      if (wentAhead || this.#postpones(change)) {
-        entries.delete(entry.path)
-        continue
-      }
       // Keep only a path's latest change, in that change's order.
       entries.delete(entry.path)
+      if (wentAhead || this.#postpones(change)) continue
       entries.set(entry.path, change)
       characters += sizeOf(entry)
     }
@@ -398,11 +396,11 @@ export class Outgoing {
   }
 
   #isLargeForPeer({ entry, from }: SequencedEntry): boolean {
-    return from !== this.#link.peer.nodeId && this.#link.carrier.isLarge(entry)
+    return from !== this.peer && this.#link.carrier.isLarge(entry)
   }
 
   #sendVersions(placed: readonly SequencedEntry[], upTo: number, ahead?: LanePage): void {
-    const heard = placed.flatMap((each, place) => (this.#wasReplicated(each) ? [place] : []))
+    const heard = [...placed.keys()].filter((place) => this.#wasReplicated(placed[place]!))
     this.#send(placed, upTo, heard, ahead)
   }
 

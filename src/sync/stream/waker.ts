@@ -3,6 +3,8 @@ import type { Commit } from '../../store/store.ts'
 
 /** A stream of changes to a peer. */
 interface Sleeper {
+  /** The node id of the peer. Its own changes are not sent back to it. */
+  readonly peer: string
   wake(): void
 }
 
@@ -32,9 +34,10 @@ export class Waker {
     // A very large commit, or the news of a rebuilt copy, does not list all changes. Any of them may be anybody's.
     const isComplete = fresh.length === seq - this.seq
     const woken = isComplete ? new Set<Sleeper>() : this.#sleepers
-    for (const { entry } of fresh) {
+    for (const { entry, from } of fresh) {
       if (woken.size === this.#sleepers.size) break
-      for (const { sleeper } of this.#byPath.matching(entry.path)) woken.add(sleeper)
+      for (const { sleeper } of this.#byPath.matching(entry.path))
+        if (sleeper.peer !== from) woken.add(sleeper)
     }
     // Wake them first: each skips to the number before this commit.
     for (const sleeper of woken) sleeper.wake()
