@@ -181,8 +181,9 @@ export class LocalStore implements port.Store {
   }
 
   readNow(path: string): Entry | undefined {
-    this.disk.damage.assertWhole(path, this.pages.get(path))
-    return this.pages.visible(path)
+    const held = this.pages.get(path)
+    this.disk.damage.assertWhole(path, held)
+    return this.pages.visible(held)
   }
 
   async newest(path: string): Promise<Entry | undefined> {

@@ -9,6 +9,8 @@ const IPV6_GROUPS = 4
 /** Identifies an anonymous client by IP address. IPv6 uses the /64 prefix, as one customer owns all of it. */
 export function addressOf(remote: string | undefined): string {
   if (remote === undefined) return 'gone'
+  // Most callers have IPv4, and need neither pattern below.
+  if (!remote.includes(':')) return remote
   const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(remote)
   if (mapped !== null) return mapped[1]!
   if (!isIPv6(remote)) return remote

@@ -63,8 +63,9 @@ export class Reader implements OrderedReads, CreationIndex {
     return held
   }
 
-  visible(path: string): Entry | undefined {
-    return this.isDeleted(path) ? undefined : visible(this.get(path))
+  /** Returns the entry that readers see of a record, unless one of the unfinished glob deletes hides it. */
+  visible(held: StoredVersion | undefined, pending = this.#ranges.pending): Entry | undefined {
+    return deletedBy(held, pending) === undefined ? visible(held) : undefined
   }
 
   /** True if the entry was deleted as part of a glob, but its own tombstone is not written yet. */
@@ -104,7 +105,7 @@ export class Reader implements OrderedReads, CreationIndex {
   /** Reads the visible entries of a path or glob, in no particular order. */
   async *stream(pattern: string): AsyncGenerator<readonly Entry[]> {
     if (!isGlob(pattern)) {
-      const entry = this.visible(pattern)
+      const entry = this.visible(this.get(pattern))
       if (entry !== undefined) yield [entry]
       return
     }
@@ -125,11 +126,9 @@ export class Reader implements OrderedReads, CreationIndex {
     // Take the pending range deletes now, so that they match the snapshot of the scan.
     const { pending } = this.#ranges
     for await (const chunk of this.#engine.walk(walk)) {
-      yield chunk.flatMap((held) => {
-        const entry = visible(held)
-        if (entry === undefined || !matches(pattern, entry.path)) return []
-        return deletedBy(held, pending) === undefined ? entry : []
-      })
+      yield chunk
+        .map((held) => this.visible(held, pending))
+        .filter((entry): entry is Entry => entry !== undefined && matches(pattern, entry.path))
     }
   }
 
