@@ -35,10 +35,16 @@ import { warmUp } from '../server/machine/warmup.ts'
  * await server.state.set('settings', { theme: 'dark' })
  * await server.close()
  */
-export async function createServer(
-  options: ServerConfig = {},
-  time: Env = machineEnv,
-): Promise<Server> {
+export function createServer(options: ServerConfig = {}, time: Env = machineEnv): Promise<Server> {
+  return create(options, time, true)
+}
+
+/** Creates the node of `skerry serve`, which loads nothing for the routes of a program around it. */
+export function createStandalone(options: ServerConfig): Promise<Server> {
+  return create(options, machineEnv, false)
+}
+
+async function create(options: ServerConfig, time: Env, isEmbedded: boolean): Promise<Server> {
   const resolved = resolveOptions(options)
   const env = guarded(time, faultsTo(resolved.logger))
   await warmUp()
@@ -60,7 +66,7 @@ export async function createServer(
     await tokens?.keepKeysIn(store)
     const { secrets } = accessControl
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
-    const context = { store, options: resolved, env, accessControl, headers, metrics }
+    const context = { store, options: resolved, env, accessControl, headers, metrics, isEmbedded }
     for (const plugin of plugins) if (plugin.open) features.push(await plugin.open(context))
     return new Server(context, clock, features)
   } catch (error) {

@@ -146,6 +146,8 @@ export interface NodeContext {
   /** Makes the credentials of requests to other nodes. */
   readonly headers: PeerHeaders
   readonly metrics: Registry
+  /** False for `skerry serve`, where no program adds routes of its own. */
+  readonly isEmbedded: boolean
 }
 
 /** A built-in feature's options and the function that opens it. `assembly/plugins.ts` lists all plugins. */

@@ -57,6 +57,15 @@ const STOP_MS = 9000
 /** Time limit for a whole server shutdown. */
 const STOP_WITH_STORE_MS = 10_000
 
+/** Keeps Fastify from loading its schema compilers, a tenth of a start. No built-in route has a schema. */
+const WITHOUT_SCHEMAS = {
+  compilersFactory: { buildValidator: noSchema, buildSerializer: noSchema },
+}
+
+function noSchema(): never {
+  throw new TypeError('a built-in route must check its input without a schema of Fastify')
+}
+
 /* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- built-in features add these members */
 export interface Server extends FeatureNode {}
 
@@ -122,7 +131,7 @@ export class Server {
     this.#upgrades = this.#createUpgrades()
     this.#inFlight = this.#createInFlight()
 
-    this.app = this.#createApp()
+    this.app = this.#createApp(context)
     refuseUnlistedNarrowings(this.app, [operations, ...features.map((one) => one.operations)])
     this.#attach(features)
     this.#addRoutes(this.app)
@@ -410,12 +419,13 @@ export class Server {
     })
   }
 
-  #createApp(): FastifyInstance {
+  #createApp({ isEmbedded }: NodeContext): FastifyInstance {
     const { bodyLimitBytes, requestTimeoutMs } = this.#options
     const app = fastify({
       serverFactory: this.#serverFactory(),
       bodyLimit: bodyLimitBytes,
       return503OnClosing: false,
+      ...(!isEmbedded && { schemaController: WITHOUT_SCHEMAS }),
       clientErrorHandler: (error, socket) => answerClientError(error, socket, requestTimeoutMs),
       frameworkErrors: (error, request, reply) =>
         answerFailure(failureOf(error, bodyLimitBytes), request, reply, this.#logger),

@@ -1,6 +1,8 @@
 import { type Logger, destination, pino } from 'pino'
+import { createStandalone } from '../../assembly/create.ts'
 import { plugins } from '../../assembly/plugins.ts'
-import { type Server, type ServerOptions, createServer, SkerryError } from '../../index.ts'
+import { SkerryError } from '../../core/errors.ts'
+import type { Server, ServerOptions } from '../../index.ts'
 import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
@@ -47,7 +49,7 @@ export async function serve(settings: Settings): Promise<void> {
 }
 
 async function listening(options: ServerOptions, data: string, logger: Logger): Promise<Server> {
-  const server = await createServer(options)
+  const server = await createStandalone(options)
   // An empty store may also mean that the disk is not mounted.
   if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
   try {

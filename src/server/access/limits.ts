@@ -1,4 +1,3 @@
-import rateLimit from '@fastify/rate-limit'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Server } from 'node:net'
 import { skerryError } from '../../core/errors.ts'
@@ -30,7 +29,7 @@ export class Limits {
     this.#boundConnections(app.server)
     const { maxRequestsPerMinute: max } = this.#options
     if (max === 0) return
-    void app.register(rateLimit, {
+    void app.register(import('@fastify/rate-limit'), {
       global: false,
       max,
       timeWindow: WINDOW_MS,

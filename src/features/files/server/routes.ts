@@ -14,7 +14,6 @@ import type { Operation } from '../../../server/operation.ts'
 import type { State } from '../../../state/state.ts'
 import type { Files } from '../files.ts'
 import { assertMayUpload, bearerOf, referenceAt } from './access.ts'
-import { send } from './download.ts'
 
 /** How long a read waits for a file that is not here. */
 export const WAIT_MS = 5000
@@ -73,7 +72,11 @@ export function fileRoutes(app: FastifyInstance, state: State, files: () => File
     )
     if (reference === undefined) throw skerryError('FILE_UNKNOWN', path)
     const size = await files().fetch(path, reference.$file, waitMs)
-    if (size !== undefined) return send(reply, volume, path, { ...reference, size })
+    if (size !== undefined) {
+      // Loaded on demand, since the table of media types is large.
+      const { send } = await import('./download.ts')
+      return send(reply, volume, path, { ...reference, size })
+    }
     void reply.headers({
       'retry-after': 1,
       [OFFSET_HEADER]: files().arrived(path, reference.$file),
