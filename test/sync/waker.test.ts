@@ -73,7 +73,8 @@ test('a delete by glob wakes the link that shares it', async () => {
 test('a commit that does not list all its changes wakes every stream, at the number before it', () => {
   const waker = new Waker()
   const woken: string[] = []
-  const add = (key: string) => waker.add({ peer: key, wake: () => woken.push(`${key} ${waker.seq}`) }, [key])
+  const add = (key: string) =>
+    waker.add({ peer: key, wake: () => woken.push(`${key} ${waker.seq}`) }, [key])
   for (const key of ['a/*', 'b/*']) add(key)
   add('a/1')()
   const change = (seq: number) => ({ seq, entry: { path: 'a/1' } }) as Change
