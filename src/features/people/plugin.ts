@@ -11,6 +11,11 @@ export const people: Plugin = {
     if (!options.peopleFromLeader) return options
     if (options.leader === undefined)
       throw skerryError('OPTION_INVALID', 'peopleFromLeader', true, "name the 'leader' too")
+    if (options.secretFile !== undefined && options.peerTokenFile !== undefined) {
+      const why =
+        "a node with 'secretFile' never shows its token, so its place is unknown; give one of the two"
+      throw skerryError('OPTION_INVALID', 'peerTokenFile', options.peerTokenFile, why)
+    }
     return { ...options, authenticates: true }
   },
   async open(context) {

@@ -179,6 +179,13 @@ test('a backup holds neither hashes nor keys, so a restore brings nobody back', 
   expect(await statusWith(restored, token)).toBe(401)
 })
 
+test('peopleFromLeader with a token is refused if a secret would hide that token', async () => {
+  const options = { memory: true, peopleFromLeader: true, leader: '127.0.0.1:1' }
+  await expect(createServer({ ...options, secretFile: 's', peerTokenFile: 't' })).rejects.toThrow(
+    /never shows its token/,
+  )
+})
+
 test('peopleFromLeader without a leader is refused', async () => {
   await expect(createServer({ memory: true, peopleFromLeader: true })).rejects.toThrow(
     "name the 'leader'",
