@@ -58,6 +58,22 @@ test('a loss that shows in one key brings back the entries of the others too', a
   await holds(leader, { 'orders/first': '1', 'orders/second': '2', 'things/shop': '0' })
 })
 
+test('a delete after a cut in which nothing changed needs no decision', async () => {
+  const leader = await GoPeer.start({ keys: ['orders/*'], forgetsVersions: true })
+  for (const path of ['orders/a', 'orders/b']) await leader.set(path, '1')
+  const options = { keys: ['orders/*'], leader: leader.url, nodeCheckIntervalMs: 3_600_000 }
+  const node = await runningNode(options)
+  const pulled = () => becomes(() => node.pivot.pull(undefined).catch(() => false))
+  await pulled().then(pulled)
+  await leader.stop()
+  await leader.listen()
+  await pulled()
+  await leader.delete('orders/a')
+  await pulled()
+  await shows(node, { 'orders/a': undefined })
+  expect(node.pivot.status.withheld).toBe(0)
+})
+
 test('a version vector that fell shows a loss, also to a node that has restarted', async () => {
   const { peer, pivot, start, pass } = await scene(LEADER)
   let vv = '{"leader":4,"10.0.0.2:8800":3}'

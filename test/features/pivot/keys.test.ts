@@ -57,6 +57,25 @@ describe('keys that go one way under a Go leader', () => {
     await shows(node, { 'sales/a': '1', 'sales/theirs': undefined })
     expect(leader.data('sales/a')).toBeUndefined()
   })
+
+  test('a leader that was wiped gets the entries of a pushed key back, once', async () => {
+    const leader = await GoPeer.start({ keys: ['sales/*'] })
+    const keys = [{ path: 'sales/*', direction: 'push' as const }]
+    const node = await runningNode({ ...OFTEN, keys, leader: leader.url })
+    const followed = () => node.pivot.status.leaders[0]!.keys[0]!
+    for (const path of ['sales/a', 'sales/b']) await node.state.set(path, 1)
+    await holds(leader, { 'sales/a': '1', 'sales/b': '1' })
+    await node.state.delete('sales/b')
+    await holds(leader, { 'sales/b': undefined })
+    await node.pivot.synchronize()
+    await leader.stop()
+    leader.forget()
+    await leader.listen()
+    await holds(leader, { 'sales/a': '1', 'sales/b': undefined })
+    await becomes(() => followed().rewound, false)
+    await node.pivot.synchronize()
+    expect(followed()).toMatchObject({ rewound: false, rewinds: 1, undeliverable: { count: 0 } })
+  })
 })
 
 describe('keys with several globs under a Go leader', () => {
@@ -90,6 +109,15 @@ describe('keys with several globs under a Go leader', () => {
     await write('carts/cy/1', '1')
     expect([pivot.status.leaders[0]!.unshared, peer.sent('POST')]).toEqual([['carts/*/*'], []])
   })
+})
+
+test('a leader answers the read of one cart with that cart, though it shares all carts', async () => {
+  const leader = await runningNode({ keys: ['carts/*/*', 'carts/7/*'] })
+  for (const path of ['carts/7/a', 'carts/9/b']) await leader.state.set(path, 1)
+  const read = (key: string) => fetch(`${leader.url}/_pivot/pivot/${key}`)
+  expect(await (await read('carts/7/*')).json()).toMatchObject([{ path: 'carts/7/a' }])
+  expect(await (await read('carts/*/*')).json()).toHaveLength(2)
+  expect((await read('carts/9/*')).ok).toBe(false)
 })
 
 describe('what a node says of its Go leader', () => {

@@ -60,6 +60,8 @@ export class Puller {
   #fullPullsDone = 0
   #refused = 0
   #rewinds = 0
+  /** True while the outbox sends a pushed key again. */
+  #isRefilling = false
   #lastList: ListFingerprint | undefined
   readonly #resends: Resends
 
@@ -121,7 +123,10 @@ export class Puller {
     const { cursor } = outbox
     const fullPullsAsked = this.#fullPullsAsked
     const { lastEntry, place, changes } = await remote.activity(key)
-    if (key.direction === 'push') return undefined
+    if (key.direction === 'push') {
+      await this.#resendIfLost({ lastEntry, changes, cursor, incarnation: undefined })
+      return undefined
+    }
     const trustsLastEntry = place !== undefined || reason === 'read'
     const isUnchanged = trustsLastEntry && this.#record?.lastEntry === lastEntry
     if (isUnchanged && reason !== 'behind' && !this.isRewound) return undefined
@@ -137,14 +142,32 @@ export class Puller {
       this.#refused = response.refused
       const hash = env.hash(response.text)
       const isSame = this.#lastList?.hash === hash && this.#lastList.seq === key.store.seq
+      const isSameProcess = start.incarnation === this.#record?.incarnation
       this.#lastList = undefined
-      if (!isSame || isFull) await this.#mergeFullList(response.entries, start)
+      if (!isSame || !isSameProcess || isFull) await this.#mergeFullList(response.entries, start)
       if (this.#resends.isEmpty) this.#lastList = { hash, seq: key.store.seq }
       this.#fullPullsDone = fullPullsAsked
     }
     if (key.direction === 'pull') await outbox.settle(response.entries)
     this.#position = place
     return isDelta(response) ? undefined : response.entries
+  }
+
+  /** Sends all entries of a pushed key again if the leader's record of it went back. Its list is never fetched. */
+  async #resendIfLost(start: PullStart): Promise<void> {
+    const { key, outbox } = this.#options
+    const record = this.#record
+    if (this.#isRefilling && !outbox.isEmpty) return
+    const counted = start.changes === undefined ? 0n : start.changes - (record?.changes ?? 0n)
+    const hasGoneBack =
+      this.isRewound || start.lastEntry < (record?.lastEntry ?? 0n) || counted < 0n
+    this.#isRefilling = hasGoneBack && !this.#isRefilling
+    if (this.#isRefilling) {
+      await this.#recordVerdict('rewound', start)
+      for (const { path } of (await key.store.list(key.path)).entries) outbox.pushAgain(path)
+    } else if (hasGoneBack || counted > 0n || start.lastEntry !== record?.lastEntry) {
+      await this.#recordVerdict('fine', start)
+    }
   }
 
   /** Returns an id of the leader's running process. The id changes when the leader restarts. */

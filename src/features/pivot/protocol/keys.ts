@@ -59,7 +59,8 @@ export function polledKey(keys: readonly PivotKey[], base: string): PivotKey | u
 /** Finds the replicated path or glob that covers `target`, the path in a read request. */
 export function readKey(keys: readonly PivotKey[], target: string): PivotKey | undefined {
   const depth = depthOf(target)
-  return keys.find(({ path, base, isGlob: glob }) =>
-    glob ? depth === depthOf(path) && target.startsWith(`${base}/`) : path === target,
-  )
+  const covers = ({ path, base, isGlob: isList, isNested }: PivotKey) =>
+    isList && !isNested && depth === depthOf(path) && target.startsWith(`${base}/`)
+  // A key with several globs is read only by its own name: the reader of `carts/7/*` would take all carts for its own.
+  return keys.find(({ path }) => path === target) ?? keys.find(covers)
 }
