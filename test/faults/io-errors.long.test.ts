@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { open, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, type TestContext } from 'vitest'
@@ -42,6 +42,28 @@ test('a write whose sync failed is not acknowledged, and does not come to life a
   const again = await createServer({ data, port: 0 })
   onTestFinished(() => again.close())
   expect((await again.state.get('lamp'))?.data).toBe(1)
+})
+
+test('writes after a failed sync outlive a crash, even if the disk never got the pages of the failed one', async (context) => {
+  const [data, faults] = [scratchDir(), scratchDir()]
+  const { command, url, ask } = await faultyNode(context, faults, ['--data', data])
+  await ask('lamp', { method: 'POST', body: '1' })
+  const log = `${databaseIn(data)}-wal`
+  await writeFile(join(faults, 'sync'), '')
+  // Spare the first pages after the synced ones, where the node tries the disk again and again.
+  const lostFrom = (await stat(log)).size + 2 * PAGE_BYTES
+  await ask('desk', { method: 'POST', body: JSON.stringify(distinctText(1).repeat(100)) })
+  const file = await open(log, 'r+')
+  await file.write(Buffer.alloc(2 * PAGE_BYTES), 0, undefined, lostFrom).finally(() => file.close())
+  await rm(join(faults, 'sync'))
+  await expect.poll(async () => (await fetch(`${url}/readyz`)).status).toBe(200)
+  await ask('lamp', { method: 'POST', body: '2' })
+  command.kill('SIGKILL')
+  await command.ending()
+  const again = await createServer({ data, port: 0 })
+  onTestFinished(() => again.close())
+  expect(await again.state.list('*')).toMatchObject([{ path: 'lamp', data: 2 }])
+  expect(again.status().lostWrites).toBeUndefined()
 })
 
 test.for([

@@ -1,11 +1,15 @@
+import { once } from 'node:events'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { SQLITE_WRITER } from '#programs'
 import { pack } from '../../src/core/codec.ts'
 import { BUILDING } from '../../src/store/sqlite/building.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
+import { MARK } from '../../src/store/sqlite/files.ts'
+import { startThread } from '../../src/store/sqlite/thread.ts'
 import { DATABASE, DATABASE_FORMAT, SETTINGS } from '../../src/store/sqlite/schema.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -23,13 +27,17 @@ const open = async (at = dir) => LocalStore.open(await openEngine(at), new Virtu
 
 test('every write is synced to the disk', async () => {
   await (await open()).close()
-  const database = openDatabase(join(dir, DATABASE))
-  database.exec(SETTINGS)
-  const read = (name: string) => database.prepare(`PRAGMA ${name}`).get()
-  // FULL: the log is synced with each transaction.
-  expect(read('synchronous')).toEqual({ synchronous: 2 })
-  expect(read('journal_mode')).toEqual({ journal_mode: 'wal' })
-  database.close()
+  const spy = `require('node:fs').fdatasyncSync = (file) =>
+    require('node:worker_threads').parentPort.postMessage(require('node:fs').fstatSync(file).size);`
+  const [file, mark] = [join(dir, DATABASE), join(dir, MARK)]
+  const thread = startThread(spy + SQLITE_WRITER, { file, mark, settings: SETTINGS })
+  const heard: unknown[] = []
+  thread.on('message', (message) => heard.push(message))
+  thread.postMessage(['commit', [['UPDATE progress SET swept = swept + 1', []]]])
+  thread.postMessage(['close'])
+  await once(thread, 'exit')
+  // The log has all its bytes when it is synced, and the answer follows.
+  expect(heard).toEqual([expect.any(Number), { result: heard[0] }, {}])
 })
 
 describe('a data directory', () => {

@@ -4,16 +4,19 @@ import { parentPort, workerData } from 'node:worker_threads'
 import type { Answer, Writer, WriterData } from '../calls.ts'
 import type { Statement } from '../driver.ts'
 import { DatabaseSync } from './database.ts'
+import { Log } from './log.ts'
 
 const port = parentPort!
 const { file, settings, mark: markPath } = workerData as WriterData
 const markFile = openSync(markPath, 'r+')
 const database = new DatabaseSync(file)
 // The first read creates the log.
-database.exec(`${settings}PRAGMA schema_version`)
+database.exec(`${settings}PRAGMA synchronous = NORMAL; PRAGMA schema_version`)
 const paths = [file, `${file}-wal`]
 const inodes = paths.map((path) => statSync(path).ino)
 const statements = new Map<string, Statement>()
+const log = new Log(file, Number(prepared('PRAGMA page_size').get()![0]))
+let isDurable = true
 let hasBegun = false
 /** The first error of the open transaction. */
 let failure: Error | undefined
@@ -32,6 +35,7 @@ const writer: Writer = {
   add(commands) {
     if (failure) return
     try {
+      log.dropFailedCommit()
       if (!hasBegun) prepared('BEGIN IMMEDIATE').run()
       hasBegun = true
       // A failed read between two messages may have rolled back the first statements.
@@ -46,23 +50,37 @@ const writer: Writer = {
     try {
       if (failure) throw failure
       prepared('COMMIT').run()
+      if (isDurable) log.sync()
     } finally {
       writer.rollback()
     }
-    const [main, log] = paths.map((path) => statSync(path, { throwIfNoEntry: false }))
+    const [main, wal] = paths.map((path) => statSync(path, { throwIfNoEntry: false }))
     if (main?.ino !== inodes[0]) return 'database'
-    if (log === undefined || log.ino !== inodes[1]) return 'log'
+    if (wal === undefined || wal.ino !== inodes[1]) return 'log'
     if (mark !== undefined) writeSync(markFile, mark, 0)
-    return log.size
+    return wal.size
   },
   rollback() {
     failure = undefined
     hasBegun = false
     if (database.isTransaction) database.exec('ROLLBACK')
+    log.dropFailedCommit()
   },
   get: (sql, ...values) => prepared(sql).get(...values),
-  exec: (sql) => database.exec(sql),
+  exec(sql) {
+    log.dropFailedCommit()
+    // Leave this sync to SQLite, since only SQLite knows whether the statement has committed anything.
+    try {
+      database.exec(`PRAGMA synchronous = FULL; ${sql}`)
+    } finally {
+      database.exec('PRAGMA synchronous = NORMAL')
+    }
+  },
+  skipSyncs() {
+    isDurable = false
+  },
   checkpoint(mode) {
+    log.dropFailedCommit()
     const timeoutMs = Number(writer.get('PRAGMA busy_timeout')![0])
     try {
       database.exec(`PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(${mode})`)
@@ -71,6 +89,7 @@ const writer: Writer = {
     }
   },
   close() {
+    log.close()
     database.close()
     closeSync(markFile)
   },
