@@ -17,7 +17,7 @@ const tombstone: Entry = {
 const deleted: StoredVersion = { entry: tombstone, seq: 3, from: 'p' }
 
 /** A group that has begun with collecting the delete. */
-async function collecting(): Promise<Group> {
+function collecting(): Group {
   const group = new Group(
     {
       ...{ nodeId: 'node', epoch: 'epoch', hash: env.hash },
@@ -31,38 +31,33 @@ async function collecting(): Promise<Group> {
     },
     5,
   )
-  expect(await group.attempt((g) => g.collect(tombstone.path, deleted.seq))).toBe(true)
+  expect(group.collect(tombstone.path, deleted.seq)).toBe(true)
   return group
 }
 
-test('a write in the step that collects a delete at its path is stamped above that', async () => {
-  const group = await collecting()
-  const written = await group.attempt((g) => g.write({ path: tombstone.path, decide: () => '1' }))
+test('a write in the step that collects a delete at its path is stamped above that', () => {
+  const group = collecting()
+  const written = group.write({ path: tombstone.path, decide: () => '1' })
   expect(stampOf(written.entry!)).toBeGreaterThan(ahead)
 })
 
 test('what may be from before a delete is withheld also in the step that collects it', async () => {
-  const group = await collecting()
+  const group = collecting()
   const { path } = tombstone
   const older = { path, created: ahead - 1n, updated: 0n, origin: 'q', data: '1' }
   const doubted = new Set([path])
-  const { changed, aside } = await group.attempt((g) => g.merge([older], { peer: 'q', doubted }))
+  const { changed, aside } = await group.merge([older], { peer: 'q', doubted })
   expect({ changed, aside, withheld: group.withheldMore }).toEqual({
     ...{ changed: 0, aside: [path], withheld: 1 },
   })
 })
 
-test('a request that throws leaves what is collected as it was', async () => {
-  const group = await collecting()
+test('a request that is rolled back leaves what is collected as it was', () => {
+  const group = collecting()
   const { path } = tombstone
-  const failing = (request: (group: Group) => unknown) => () =>
-    group.attempt((tried) => {
-      request(tried)
-      throw new Error('refused')
-    })
-  await expect(failing((tried) => tried.write({ path, decide: () => '1' }))).rejects.toThrow(
-    'refused',
-  )
+  group.savepoint()
+  group.write({ path, decide: () => '1' })
+  group.rollBack()
   expect([...group.collected.keys()]).toEqual([path])
   expect(group.records.size + group.changes.length + group.characters).toBe(0)
 })

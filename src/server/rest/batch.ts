@@ -6,7 +6,6 @@ import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
 import { lastSegment } from '../../core/path.ts'
 import { parseExact } from '../../core/query/parse.ts'
 import { invalidRange } from '../../core/query/words.ts'
-import { turnEnd } from '../../runtime/event-loop.ts'
 import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
 import type { State } from '../../state/state.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
@@ -33,7 +32,6 @@ export function batchRoute(app: FastifyInstance, state: State): void {
     const body = bodyText(request.body as Buffer | undefined)
     const requests = withHeaders(allowedBatch(body, request.principal), request.headers)
     const options = commitAskedBy(request)
-    await turnEnd()
     const done = await state.performAll(requests, options).catch((error: unknown) => {
       throw redactedBatchError(request.principal, requests, error)
     })

@@ -172,8 +172,7 @@ function performed(
   asked: WriteRequest,
 ): Promise<Performed<WriteResult>> {
   const { principal } = request
-  const options = commitAskedBy(request)
-  const done = turnEnd().then(() => state.perform(asked, options))
+  const done = state.perform(asked, commitAskedBy(request))
   if (principal === EVERYONE) return done
   return done.catch((error: unknown) => {
     throw redactedError(principal, asked, error)

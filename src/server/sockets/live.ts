@@ -229,6 +229,9 @@ class LiveSocket {
     try {
       if (request.op === 'list' || request.op === 'compare') await turn()
       if (this.#isClosed && held.length > 0) return
+      // All writes wait alike here, and none waits again before it is in its line. So they keep their order.
+      const counting = WRITES.has(request.op) ? this.#context.counted(this.#remote) : undefined
+      if (counting !== undefined) await counting
       const result = await this.#resultOf(request, room)
       if (result !== undefined) this.#send(request.id, `{"result":${result}}`)
     } catch (error) {
@@ -255,30 +258,20 @@ class LiveSocket {
   }
 
   /** Executes a request from a WebSocket client. Returns the result as JSON text, or undefined if there is none. */
-  async #resultOf(
+  #resultOf(
     request: LiveRequest,
     room: (characters: number) => Promise<void>,
-  ): Promise<string | undefined> {
+  ): string | undefined | Promise<string> {
     const { op } = request
     if (op === 'ping') return this.#ping(request)
     if (op === 'watch' || op === 'keep') return this.#watch(request)
     if (op === 'unwatch') return this.#unwatch(request.id)
-    const { state, store, counted, capacity } = this.#context
-    const counting = WRITES.has(op) ? counted(this.#remote) : undefined
-    if (counting !== undefined) await counting
-    // All writes wait alike here, and none waits again before it is in its line. So they keep their order.
-    if (WRITES.has(op)) await turnEnd()
+    const { state, store, capacity } = this.#context
     const { principal } = this.#peer
     const ofFeature = this.#context.operation(op)
     if (ofFeature !== undefined) return ofFeature(request, principal)
-    return perform(request, {
-      state,
-      store,
-      principal,
-      capacity,
-      room,
-      connection: this.#connection,
-    })
+    const connection = this.#connection
+    return perform(request, { state, store, principal, capacity, room, connection })
   }
 
   /** Answers a client's ping, with the node's time if asked. A ping may also report the client's rejected writes. */

@@ -1,5 +1,5 @@
 import type { Connection } from '../../core/commitment.ts'
-import { type Entry, entryJson } from '../../core/entry.ts'
+import { entryJson } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { assertJson, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
@@ -153,62 +153,63 @@ export interface Performer {
 }
 
 /** Performs a read or write, and resolves to the result as JSON text. */
-export async function perform(request: LiveRequest, performer: Performer): Promise<string> {
+export function perform(request: LiveRequest, performer: Performer): Promise<string> {
   const { op, path } = request
-  const { state, principal } = performer
   // Conditions belong to the writes of a batch, where earlier releases don't ignore them.
   if (request.names) assertHonoured(request.names, op === 'deliver' ? [] : ['commit'])
   if (op === 'deliver') return deliver(request, performer)
   if (op === 'batch') return batch(request, performer)
   if (op === 'list') return list(path, performer)
-  assertMay(principal, verbOf(op), path)
+  assertMay(performer.principal, verbOf(op), path)
   switch (op) {
-    case 'get': {
-      const { capacity, connection, room } = performer
-      const queue = readQueue(connection.caller, state, path)
-      const entry = await capacity.entry(queue, () => state.read(path), room)
-      if (request.version !== undefined) return checkedJson(performer, path, entry, request.data)
-      return entry === undefined ? 'null' : entryJson(entry)
-    }
-    case 'compare': {
-      const json = JSON.stringify((await state.compare(path, questionsIn(request.data))) ?? null)
-      await performer.room(json.length)
-      return json
-    }
-    case 'delete': {
-      if (isGlob(path))
-        assertAllKnown(
-          (request.names ?? []).map((name) => [name, '0']),
-          MEMBERS,
-        )
-      const asked = { op, path, by: writerIn(performer) }
-      const done = await state.perform(asked, commitOf(request, performer))
-      return `${((await reached(done)) as { deleted: number }).deleted}`
-    }
+    case 'get':
+      return get(request, performer)
+    case 'compare':
+      return compare(request, performer)
+    case 'set':
     case 'push':
     case 'patch':
     case 'add':
-    case 'set':
+    case 'delete':
       return write(op, request, performer)
     default:
       return invalid('its op is unknown')
   }
 }
 
+async function get({ path, version, data }: LiveRequest, performer: Performer): Promise<string> {
+  const { state, capacity, connection, room } = performer
+  const queue = readQueue(connection.caller, state, path)
+  const entry = await capacity.entry(queue, () => state.read(path), room)
+  if (version !== undefined) return checkedJson(performer, path, entry, data)
+  return entry === undefined ? 'null' : entryJson(entry)
+}
+
+async function compare({ path, data }: LiveRequest, { state, room }: Performer): Promise<string> {
+  const json = JSON.stringify((await state.compare(path, questionsIn(data))) ?? null)
+  await room(json.length)
+  return json
+}
+
 async function write(
-  op: 'set' | 'push' | 'patch' | 'add',
+  op: ClientWrite['kind'] | 'push',
   request: LiveRequest,
   performer: Performer,
 ): Promise<string> {
-  const { path, data } = request
-  const { state, principal } = performer
+  const { path, data, names = [] } = request
+  if (op === 'delete' && isGlob(path))
+    assertAllKnown(
+      names.map((name) => [name, '0']),
+      MEMBERS,
+    )
   const by = writerIn(performer)
   const asked = op === 'push' ? { op, path, data, by } : requestOf({ kind: op, path, data, by })
-  const commit = commitOf(request, performer)
-  const done = await state.perform(asked, commit).catch((error: unknown) => {
-    throw redactedError(principal, asked, error)
-  })
-  return written(done.commitment === undefined ? done.result : await reached(done))
+  try {
+    const done = await performer.state.perform(asked, commitOf(request, performer))
+    return written(done.commitment === undefined ? done.result : await reached(done))
+  } catch (error) {
+    throw redactedError(performer.principal, asked, error)
+  }
 }
 
 /** Lists the entries of `target` as one JSON message. Yields to other tasks, and keeps to the memory budget. */
@@ -241,7 +242,7 @@ async function list(target: string, performer: Performer): Promise<string> {
 
 /** Adds the connection to a write's commit options. */
 function commitOf({ commit }: LiveRequest, { connection }: Performer): CommitOptions {
-  return { ...commit, from: connection }
+  return { from: connection, ...commit }
 }
 
 function verbOf(op: string): Verb {
@@ -250,7 +251,8 @@ function verbOf(op: string): Verb {
 }
 
 function written(result: WriteResult): string {
-  const { path } = (result as { entry: Entry }).entry
+  if ('deleted' in result) return `${result.deleted}`
+  const { path } = result.entry
   return `{"path":${pathJson(path)},"index":${pathJson(lastSegment(path))}}`
 }
 

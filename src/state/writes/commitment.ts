@@ -10,13 +10,15 @@ import {
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Written } from '../../store/store.ts'
-import { assertHonoured, namesIn, unhonoured } from './narrowing.ts'
+import { assertHonoured, othersIn, unhonoured } from './narrowing.ts'
 import type { Condition } from './version.ts'
 import type { WriteResult } from './writing.ts'
 
 const DEFAULT_COMMIT_TIMEOUT_MS = 5_000
 
 const MAX_COMMIT_TIMEOUT_MS = 60_000
+
+const HONOURED = ['commit', 'commitTimeoutMs', 'idempotencyKey', 'from']
 
 /** The commit level that a write waits for, and the timeout. */
 export interface CommitOptions {
@@ -71,7 +73,7 @@ export class CommitError extends SkerryError {
  */
 export function commitAsked(options: CommitOptions): CommitAsked | undefined {
   const { commit, commitTimeoutMs, from } = options
-  assertHonoured(namesIn(options), ['commit', 'commitTimeoutMs', 'from'])
+  assertHonoured(othersIn(options, HONOURED), HONOURED)
   if (options.idempotencyKey !== undefined && typeof options.idempotencyKey !== 'string')
     throw skerryError('REQUEST_INVALID', 'an idempotency key is a text')
   // A list has a time under this name.

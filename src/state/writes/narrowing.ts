@@ -49,9 +49,12 @@ export function unhonoured(name: string, honoured: readonly string[]): Error {
   return skerryError('CONDITION_INVALID', `this write takes no '${name}' here${instead}`)
 }
 
-/** Lists the names of the options that have a value. */
-export function namesIn(options: object): string[] {
-  return Object.keys(options).filter((name) => Reflect.get(options, name) !== undefined)
+/** Lists the names of the options that have a value, and are not among the `known` ones. */
+export function othersIn(options: object, known: readonly string[]): string[] {
+  const others: string[] = []
+  for (const name of Object.keys(options))
+    if (!known.includes(name) && Reflect.get(options, name) !== undefined) others.push(name)
+  return others
 }
 
 /** True if the names differ only by case, or by one inserted, missing or wrong character. */

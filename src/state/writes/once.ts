@@ -8,12 +8,8 @@ import { isGlobDelete, type Plan, type WriteRequest } from './writing.ts'
 // additions also carry it in their path and their ledger row, so they count once at other nodes too.
 
 /** Gives a request's key to its push or addition. `item` is its place in a batch. */
-export function withKey(
-  request: WriteRequest,
-  key: string | undefined,
-  item?: number,
-): WriteRequest {
-  if (key === undefined || !(request.op === 'push' || isAddition(request))) return request
+export function withKey(request: WriteRequest, key: string, item?: number): WriteRequest {
+  if (request.op !== 'push' && !isAddition(request)) return request
   return {
     idempotencyKey: item === undefined ? key : `${key}\n${item}`,
     ...request,

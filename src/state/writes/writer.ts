@@ -141,7 +141,9 @@ export class Writer {
 
   #plan(request: WriteRequest, options: CommitOptions): Plan | Promise<Plan> {
     const { planner, env } = this.#parts
-    const plan = planner.plan(withKey(request, options.idempotencyKey), options.from?.caller)
+    const { idempotencyKey: key, from } = options
+    if (key === undefined) return planner.plan(request, from?.caller)
+    const plan = planner.plan(withKey(request, key), from?.caller)
     const once = (planned: Plan) => plannedOnce(planned, [request], options, env.hash)
     return plan instanceof Promise ? plan.then(once) : once(plan)
   }

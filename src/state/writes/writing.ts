@@ -18,7 +18,7 @@ import { authorName, type EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Delivery, Write, Writer, Written } from '../../store/store.ts'
 import { BatchLimits, DELETE } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
-import { assertHonoured, namesIn, unhonoured } from './narrowing.ts'
+import { assertHonoured, othersIn, unhonoured } from './narrowing.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes.ts'
 import { queryOf } from '../reads/range.ts'
@@ -139,41 +139,16 @@ export class Planner {
   plan(request: WriteRequest, caller?: string, batch?: BatchLimits): Plan | Promise<Plan> {
     if (request.op === 'delete') return this.#delete(request, caller, batch)
     if (!Object.hasOwn(HONOURED, request.op)) throw skerryError('BATCH_INVALID', "'op' is unknown")
-    assertHonoured(namesIn(request), HONOURED[request.op])
+    assertNamesHonoured(request)
     this.#assertWrites(request)
     scanData(request.data)
-    const {
-      path,
-      decide,
-      edit,
-      idempotencyKey,
-      isKeyShared,
-      isKeyedPath,
-      refusesRetry,
-      isFiltered,
-    } =
+    const write =
       request.op === 'patch'
-        ? this.#patch(request, batch)
+        ? this.#patch(request, caller, batch)
         : request.op === 'set'
-          ? this.#set(request)
-          : this.#push(request)
-    return {
-      writes: [
-        {
-          path,
-          decide,
-          edit,
-          idempotencyKey,
-          isKeyShared,
-          isKeyedPath,
-          refusesRetry,
-          isFiltered,
-          by: request.by,
-          caller,
-        },
-      ],
-      result: writtenEntry,
-    }
+          ? this.#set(request, caller)
+          : this.#push(request, caller)
+    return { writes: [write], result: writtenEntry }
   }
 
   /**
@@ -203,36 +178,36 @@ export class Planner {
     }
   }
 
-  #set(request: WriteRequest & { op: 'set' }): Write {
+  #set(request: WriteRequest & { op: 'set' }, caller: string | undefined): Write {
     const { path, data, by } = request
-    const decide: Decide = (...seen) => {
-      this.#assertCondition(request, ...seen)
-      const admitted = this.#admitted(path, data, by, seen[0])
+    const decide: Decide = (held, isDamaged) => {
+      this.#assertCondition(request, held, isDamaged)
+      const admitted = this.#admitted(path, data, by, held)
       const isSkipped =
-        request.skipsUnchanged && isSame(seen[0]?.data ?? undefined, admitted, admitted)
+        request.skipsUnchanged && isSame(held?.data ?? undefined, admitted, admitted)
       return isSkipped ? undefined : admitted
     }
-    return { path, decide }
+    return { path, decide, by, caller }
   }
 
-  #push({ path: glob, data, by, idempotencyKey: key }: WriteRequest & { op: 'push' }): Write {
+  #push(request: WriteRequest & { op: 'push' }, caller: string | undefined): Write {
+    const { path: glob, data, by, idempotencyKey: key } = request
     if (key !== undefined) {
       const index = this.#options.env.hash(JSON.stringify([authorName(by), key]) + data)
       const path = glob.slice(0, -1) + index.slice(0, INDEX_LENGTH)
-      return {
-        path,
-        isKeyedPath: true,
-        decide: (held) => (held ? undefined : this.#admitted(path, data, by)),
-      }
+      const decide: Decide = (held) => (held ? undefined : this.#admitted(path, data, by))
+      return { path, decide, by, caller, isKeyedPath: true }
     }
     let path = glob
     return {
       path: (stamp) => (path = this.#pushed(glob, stamp)),
       decide: () => this.#admitted(path, data, by),
+      by,
+      caller,
     }
   }
 
-  #patch(request: WriteRequest & { op: 'patch' }, batch?: BatchLimits): Write {
+  #patch(request: WriteRequest & { op: 'patch' }, caller?: string, batch?: BatchLimits): Write {
     const { path } = request
     const count = batch?.counter(path)
     const mustMerge = this.#options.merge?.some((key) => matches(key, path)) === true
@@ -252,8 +227,10 @@ export class Planner {
     const isFiltered = idempotencyKey !== undefined && this.#options.rules.judgesWrites(path)
     return {
       path,
-      edit: edit.of,
       decide,
+      by: request.by,
+      caller,
+      edit: edit.of,
       idempotencyKey,
       isFiltered,
       isKeyShared: request.isKeyShared,
@@ -283,8 +260,8 @@ export class Planner {
     if (request.where !== undefined) return this.#matching(request, caller, batch)
     if (isGlob(path)) return this.#expand(request, caller, batch)
     this.#options.rules.delete(path, by)
-    const checked: Decide = (...seen) => {
-      this.#assertCondition(request, ...seen)
+    const checked: Decide = (held, isDamaged) => {
+      this.#assertCondition(request, held, isDamaged)
       return null
     }
     const decide = isUnconditional(request) ? DELETE : checked
@@ -354,23 +331,24 @@ export class Planner {
     const { path } = request
     assertDeletable(path)
     this.#options.rules.assertOpen(path, 'delete')
-    if (!isGlob(path)) return assertHonoured(namesIn(request), HONOURED.delete)
+    if (!isGlob(path)) return assertNamesHonoured(request)
     if (!isUnconditional(request)) {
       throw skerryError('CONDITION_INVALID', 'a glob names many; delete one by one')
     }
     // Refuse any other name, since `{ done: true }` in the place of options would delete all.
-    const other = namesIn(request).find((name) => !['op', 'path', 'by', 'where'].includes(name))
+    const [other] = othersIn(request, ['op', 'path', 'by', 'where'])
     if (other !== undefined) throw unhonoured(other, ['where'])
   }
 
   /** Throws if a conditional write's precondition fails, or can't be checked because the entry is damaged. */
   #assertCondition(
     request: Condition & { readonly path: string },
-    ...[held, isDamaged]: Parameters<Decide>
+    held: Entry | undefined,
+    isDamaged = false,
   ): void {
-    const { path } = request
-    if (isDamaged && !isUnconditional(request)) throw skerryError('ENTRY_DAMAGED', path)
-    this.#options.versions.assert(path, held, request)
+    if (isUnconditional(request)) return
+    if (isDamaged) throw skerryError('ENTRY_DAMAGED', request.path)
+    this.#options.versions.assert(request.path, held, request)
   }
 
   /** Runs the write filters, checks the size limit and unique constraints, and returns the data to store. */
@@ -413,6 +391,11 @@ export class Planner {
 
 export function isGlobDelete({ op, path }: WriteRequest): boolean {
   return op === 'delete' && isGlob(path)
+}
+
+function assertNamesHonoured(request: WriteRequest): void {
+  const honoured = HONOURED[request.op]
+  assertHonoured(othersIn(request, honoured), honoured)
 }
 
 function writtenEntry([written]: readonly Written[]): WriteResult {

@@ -80,7 +80,7 @@ export class CommitQueue {
     if (this.#waiting.size >= MAX_QUEUED) return Promise.reject(skerryError('STORE_BUSY'))
     return new Promise<T>((resolve, reject) => {
       this.#waiting.push({ run, caller, isDone, resolve, reject })
-      this.#draining ??= this.#drain()
+      this.#draining ??= this.#drain(caller !== '')
     })
   }
 
@@ -111,9 +111,9 @@ export class CommitQueue {
     await this.#draining
   }
 
-  async #drain(): Promise<void> {
-    // Requests made in the same turn as the first one share its group.
-    await Promise.resolve()
+  async #drain(isRemote: boolean): Promise<void> {
+    // Requests of the same tick share a group. Remote ones come a tick apart, so wait until all sockets are read.
+    await (isRemote ? this.#env.nextSlice?.(true) : undefined)
     while (this.#waiting.size > 0) {
       const turn = this.#target.inTurn?.(() => this.#runGroup())
       const wasFull = await (turn?.catch((error: unknown) => this.#rejectAll(error)) ??
@@ -124,32 +124,34 @@ export class CommitQueue {
     this.#draining = undefined
   }
 
-  /** Stages and commits the next group. Resolves to true if that had no room for all requests. */
+  /** Runs requests until the group is full, rejects each that throws, and commits. Resolves to true if some are left. */
   async #runGroup(): Promise<boolean> {
     const group = this.#target.begin()
-    const { staged, rest } = await this.#stage(group, this.#waiting.take(MAX_GROUP))
-    this.#putBack(rest)
-    await this.#commit(group, staged)
-    return rest.length > 0
-  }
-
-  /** Runs requests until the group is full, and rejects each that throws. Touches no disk but to read. */
-  async #stage(group: Group, offered: readonly Request[]) {
+    const offered = this.#waiting.take(MAX_GROUP)
     const staged: Request[] = []
     const endMs = this.#env.monotonicMs() + GATHER_MS
     let count = 0
     for (const request of offered) {
       count++
+      group.savepoint()
       try {
-        request.result = await group.attempt(request.run, this.#target.admit)
+        const result = request.run(group)
+        request.result = result instanceof Promise ? await result : result
+        this.#target.admit(group)
         staged.push(request)
         if (request.isDone?.() === false) break
       } catch (error) {
+        group.rollBack()
         request.reject(error)
       }
       if (group.isFull || this.#env.monotonicMs() >= endMs) break
     }
-    return { staged, rest: offered.slice(count) }
+    const wasFull = count < offered.length
+    if (wasFull) this.#waiting.putBack(offered.slice(count))
+    // The disk may have failed while those were out of the queue.
+    if (this.#refusal !== undefined) this.#rejectAll(this.#refusal)
+    await this.#commit(group, staged)
+    return wasFull
   }
 
   /** Makes a group durable, and answers its requests. */
@@ -173,11 +175,5 @@ export class CommitQueue {
 
   #rejectAll(error: unknown): undefined {
     for (const { reject } of this.#waiting.take()) reject(error)
-  }
-
-  #putBack(requests: readonly Request[]): void {
-    this.#waiting.putBack(requests)
-    // The disk may have failed while they were out of the queue.
-    if (this.#refusal !== undefined) this.refuse(this.#refusal)
   }
 }

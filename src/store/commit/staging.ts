@@ -40,8 +40,11 @@ export class Staging {
   /** The work of listeners that the answers wait for. */
   readonly delays: Promise<void>[] = []
   readonly #callbacks: (() => void)[] = []
-  readonly #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
+  #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
   readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks]
+  /** The lengths of those lists, and the other values, at the savepoint. */
+  readonly #lengths = [0, 0, 0, 0]
+  #saved: Pick<Staging, 'seq' | 'epoch' | 'characters' | 'rangeDeletes'> | undefined
 
   constructor(seq: number, epoch: string, rangeDeletes: readonly RangeDelete[]) {
     this.seq = seq
@@ -63,28 +66,20 @@ export class Staging {
     return this.loaded >= FULL_LOADED
   }
 
-  /** Stages a request's changes, then calls `check`. Rolls the changes back if the request or `check` throws. */
-  async attempt<T>(
-    request: (group: this) => T | Promise<T>,
-    check?: (group: this) => void,
-  ): Promise<T> {
+  /** Begins a request. {@link Staging.rollBack} undoes all that is staged from here on. */
+  savepoint(): void {
     const { seq, epoch, characters, rangeDeletes } = this
-    const lengths = this.#lists.map((list) => list.length)
+    this.#saved = { seq, epoch, characters, rangeDeletes }
+    for (let at = 0; at < this.#lists.length; at++) this.#lengths[at] = this.#lists[at]!.length
+    this.#undoLog = []
     this.by = undefined
     this.loadedBefore = this.loaded
-    try {
-      const started = request(this)
-      const result = started instanceof Promise ? await started : started
-      check?.(this)
-      return result
-    } catch (error) {
-      for (const [map, key, before] of this.#undoLog.reverse()) put(map, key, before)
-      this.#lists.forEach((list, at) => (list.length = lengths[at]!))
-      Object.assign(this, { seq, epoch, characters, rangeDeletes })
-      throw error
-    } finally {
-      this.#undoLog.length = 0
-    }
+  }
+
+  rollBack(): void {
+    for (const [map, key, before] of this.#undoLog.splice(0).reverse()) put(map, key, before)
+    this.#lists.forEach((list, at) => (list.length = this.#lengths[at]!))
+    Object.assign(this, this.#saved)
   }
 
   keep(op: EngineOp): void {
