@@ -214,7 +214,7 @@ export class LocalStore implements port.Store {
 
   write(writes: readonly port.Write[]): Promise<port.Written[]> {
     if (this.#expansions.areLarge(writes)) return this.#expansions.write(writes)
-    return this.#submit((group) => group.writeAll(writes), { caller: writes[0]?.caller })
+    return this.#queue.submit((group) => group.writeAll(writes), { caller: writes[0]?.caller })
   }
 
   deleteAll(glob: string, allow: AllowDelete, by?: port.Writer): Promise<number> {
@@ -459,12 +459,13 @@ export class LocalStore implements port.Store {
       held: (path: string) => this.pages.get(path),
       note: (key: string) => this.#engine.get(key),
       isDamaged: (path: string) => this.disk.damage.has(path),
-      ...this.#knowledge,
+      nodeId: this.#knowledge.nodeId,
+      acknowledged: this.#knowledge.acknowledged,
       rangeDeletes: this.#ranges.pending,
       horizon: (path: string) => this.#horizons.at(path),
       withheld: (path: string) => this.#withheld.at(path),
       withheldCount: this.#withheld.count,
-      ...(this.#archive.active && { archive: this.#archive }),
+      archive: this.#archive.active ? this.#archive : undefined,
     }
     this.#writeTimes.note(this.#seq + 1)
     return new Group(context, this.#seq)

@@ -23,13 +23,10 @@ export class FairQueue<Item extends { readonly caller: string }> {
     // Cut each line once, since `shift` copies all of a long one. Callers that the last round misses go first next.
     const served = open.splice(0, most - taken.length)
     for (const line of served) taken.push(line[round]!)
-    const rest = [
-      ...open.map((line) => line.slice(round)),
-      ...served.map((line) => line.slice(round + 1)),
-    ]
-    this.#lines = new Map(
-      rest.filter(({ length }) => length > 0).map((line) => [line[0]!.caller, line]),
-    )
+    this.#lines = new Map()
+    for (const line of open) this.#lines.set(line[0]!.caller, line.slice(round))
+    for (const line of served)
+      if (line.length > round + 1) this.#lines.set(line[0]!.caller, line.slice(round + 1))
     this.size -= taken.length
     return taken
   }
@@ -44,7 +41,6 @@ export class FairQueue<Item extends { readonly caller: string }> {
 
   /** Puts taken items back at the front, in the given order. */
   putBack(items: readonly Item[]): void {
-    if (items.length === 0) return
     const later = this.#lines
     this.#lines = new Map()
     for (const item of items) this.push(item)

@@ -14,7 +14,7 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly tombstoneTtlMs?: number | undefined
   /** Returns an upper bound on the timestamps of any garbage-collected tombstones for `path`. */
   horizon(path: string): bigint
-  readonly archive?: Archive
+  readonly archive?: Archive | undefined
   readonly annotator?: Annotator | undefined
   /** Returns the record that is durably stored for a path; undefined if there is none. */
   held(path: string): StoredVersion | undefined

@@ -28,7 +28,7 @@ const RECORD_OVERHEAD = 300
 /** A group commit: the writes that share one fsync. Each request sees the changes of earlier requests. */
 export class Group extends Staging {
   readonly #context: GroupContext
-  readonly #keys: IdempotencyKeys
+  #idempotencyKeys: IdempotencyKeys | undefined
   readonly #durable = new Map<string, StoredVersion | undefined>()
   /** The highest timestamp that the hybrid logical clock had reached when this commit began. */
   readonly mark: bigint
@@ -42,9 +42,12 @@ export class Group extends Staging {
   constructor(context: GroupContext, seq: number) {
     super(seq, context.epoch, context.rangeDeletes ?? [])
     this.#context = context
-    this.#keys = new IdempotencyKeys(this, context)
     this.slice = context.slice
     this.mark = context.clock.mark
+  }
+
+  get #keys(): IdempotencyKeys {
+    return (this.#idempotencyKeys ??= new IdempotencyKeys(this, this.#context))
   }
 
   /** Returns the record that a changed path had before this commit. */
@@ -135,18 +138,14 @@ export class Group extends Staging {
     if (this.#isOverloaded) throw skerryError('WRITE_TOO_HEAVY', this.#context.maxLoadedCharacters!)
   }
 
-  #mint({ path }: Write): ReturnType<typeof mint> | undefined {
-    if (typeof path === 'string') return undefined
-    return mint(path, this.#context.clock, (minted) => this.held(minted) !== undefined)
-  }
-
   /** Applies a local write. Its timestamp is later than any timestamp that this node has seen. */
   write(write: Write): Written {
     this.by = write.by
     if (write.inferred) return this.#deleteByRule(write)
     const { path, decide } = write
     const { clock } = this.#context
-    const minted = this.#mint(write)
+    const minted =
+      typeof path === 'string' ? undefined : mint(path, clock, (at) => this.held(at) !== undefined)
     const at = minted?.path ?? (path as string)
     const held = this.held(at)
     const seen = visible(held)
@@ -160,7 +159,8 @@ export class Group extends Staging {
     const next = least < now ? least : now
     const by = write.restated ? seen?.by : authorName(write.by)
     const made = { path: at, data, next, by }
-    const entry = editedEntry(held, write, made, this.#context) ?? this.#version(held, made)
+    const edited = (write.edit ?? write.restated) && editedEntry(held, write, made, this.#context)
+    const entry = edited ?? this.#version(held, made)
     if (write.restated && data === held?.entry.data) this.#recordRestamped(entry, held)
     else this.#put(entry, '', held)
     if (!write.restated && !write.relayed) this.#annotate(entry, seen)

@@ -5,7 +5,7 @@ import type { StoredVersion, Replaced } from '../stored-version.ts'
 export interface Knowledge {
   readonly nodeId: string
   /** True if any peer has acknowledged receiving the change to `path` that has the local sequence number `seq`. */
-  acknowledged(path: string, seq: number): boolean
+  readonly acknowledged: (path: string, seq: number) => boolean
 }
 
 /**

@@ -9,9 +9,10 @@ export interface Writer {
   /**
    * Runs the transaction's last statements, commits, and syncs the log. The transaction must change a page.
    * @param mark the new write count, saved to its own file afterwards. That file may lag behind, but is never ahead.
-   * @returns the size of the write-ahead log; or `database` or `log` if that file was moved or deleted
+   * @returns the size of the write-ahead log
+   * @throws also if the database or its log was moved or deleted
    */
-  commit(commands: readonly Command[], mark?: string): number | 'database' | 'log'
+  commit(commands: readonly Command[], mark?: string): number
   rollback(): void
   get(sql: string, ...values: Row): Row | undefined
   exec(sql: string): void

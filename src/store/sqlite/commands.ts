@@ -2,6 +2,7 @@ import { depthOf } from '../../core/path.ts'
 import { RANGE_DELETE_KEY } from '../layout.ts'
 import { unpackRangeDelete } from '../range-delete.ts'
 import { isHeldStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
+import type { StoredVersion } from '../stored-version.ts'
 import type { Connection, Row, Value } from './driver.ts'
 import { changedChunks, chunkKeys } from './ledgers.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
@@ -55,10 +56,12 @@ export class Commands {
       }
       const { path, held, old } = step
       if (old !== undefined) this.#outdated++
-      const chunks = changedChunks(path, step, connection)
-      for (const { key, value } of chunks?.puts ?? []) records.set(key, value)
-      const count = 'isDamaged' in step ? (chunks?.puts.length ?? 0) : chunks?.count
-      if (count !== undefined) rest.push([DELETE_RECORDS, chunkKeys(path, count)])
+      if (hasMembers(held) || hasMembers(old) || 'isDamaged' in step) {
+        const chunks = changedChunks(path, step, connection)
+        for (const { key, value } of chunks?.puts ?? []) records.set(key, value)
+        const count = 'isDamaged' in step ? (chunks?.puts.length ?? 0) : chunks?.count
+        if (count !== undefined) rest.push([DELETE_RECORDS, chunkKeys(path, count)])
+      }
       if (held === undefined) {
         rest.push([`DELETE ${AT_PATH}`, [depthOf(path), path]])
         this.removed++
@@ -79,7 +82,7 @@ export class Commands {
       if (RANGE_DELETE_KEY.test(key)) rest.push(...rangeDeleteCommands(key, value))
     }
     if (this.#lastId > before) rest.push([LIST_NEW, [before]])
-    return [...CREATE(created), ...OVERWRITE(overwritten), ...PUT(put), ...rest]
+    return CREATE(created).concat(OVERWRITE(overwritten), PUT(put), rest)
   }
 
   /** Copies a long value for the writer thread. A message would copy it twice, with all that shares its memory. */
@@ -107,6 +110,10 @@ export class Commands {
   }
 }
 
+function hasMembers(held: StoredVersion | undefined): boolean {
+  return (held?.visibleEntry ?? held?.entry)?.members !== undefined
+}
+
 function rangeDeleteCommands(key: string, value: Uint8Array | undefined): Command[] {
   if (value === undefined) return [['DELETE FROM range_deletes WHERE key = ?', [key]]]
   const { pattern, seq, client } = unpackRangeDelete(value)
@@ -121,11 +128,16 @@ function rangeDeleteCommands(key: string, value: Uint8Array | undefined): Comman
 /** Builds a function that turns rows into SQL upserts. If a row's `key` exists, its `columns` are updated. */
 function upserts(table: string, parameters: string, key: string, columns: string) {
   const update = `ON CONFLICT (${key}) DO UPDATE SET ${columns.replace(/\w+/g, '$& = excluded.$&')}`
-  return function* (rows: readonly Row[]): Generator<Command, void> {
+  /** The statement for each number of rows. */
+  const texts: string[] = []
+  return (rows: readonly Row[]): Command[] => {
+    const commands: Command[] = []
     for (let at = 0; at < rows.length; at += STATEMENT_ROWS) {
       const some = rows.slice(at, at + STATEMENT_ROWS)
-      const tuples = `(${parameters})${`, (${parameters})`.repeat(some.length - 1)}`
-      yield [`INSERT INTO ${table} VALUES ${tuples} ${update}`, ([] as Value[]).concat(...some)]
+      const sql = (texts[some.length] ??=
+        `INSERT INTO ${table} VALUES ${some.map(() => `(${parameters})`).join(', ')} ${update}`)
+      commands.push([sql, ([] as Value[]).concat(...some)])
     }
+    return commands
   }
 }

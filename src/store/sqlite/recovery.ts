@@ -74,29 +74,30 @@ export class RecoveringEngine {
     return this.#inTurn(() => this.#keepRoom())
   }
 
-  async write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
-    if (this.trouble?.kind === 'failed') throw skerryError('STORE_FAILED', this.trouble.why)
-    await this.#inTurn(async () => {
+  write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
+    if (this.trouble?.kind === 'failed')
+      return Promise.reject(skerryError('STORE_FAILED', this.trouble.why))
+    return this.#inTurn(async () => {
       try {
         await this.#write(steps, shown)
       } finally {
         // Grow the disk reserve here only by small amounts. A maintenance task adds large ones later.
-        if (this.trouble !== undefined || this.#missingBytes <= SPARE_BYTES) await this.#keepRoom()
-        this.#scheduleChore()
+        const missing = this.#missingBytes
+        if (this.trouble || (missing > 0 && missing <= SPARE_BYTES)) await this.#keepRoom()
+        if (this.#missingBytes > 0 || this.session.needsCheckpoint) this.#scheduleChore()
       }
     })
   }
 
-  /** Schedules the growth of the reserve and a checkpoint, if they are due, ahead of the next write. */
+  /** Schedules the growth of the reserve and a checkpoint, ahead of the next write. */
   #scheduleChore(): void {
     // After a failed checkpoint the log grows, until a write reports the fault.
     const inTurn = (task: () => Promise<void>) => this.#inTurn(task).catch(() => undefined)
     const later: Later = (start, task) => void start.then(() => inTurn(task))
-    const chore = async (): Promise<void> => {
+    void inTurn(async () => {
       if (this.#missingBytes > 0) await this.#keepRoom()
       if (this.session.needsCheckpoint) await this.session.checkpoint(later)
-    }
-    if (this.#missingBytes > 0 || this.session.needsCheckpoint) void inTurn(chore)
+    })
   }
 
   /** The space that the reserve lacks for the write-ahead log; 0 while the disk is in trouble. */

@@ -76,10 +76,11 @@ export function deferredRow(entry: Entry): Row {
 function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | null {
   const state =
     visibleEntry === undefined ? NEWEST : visibleEntry === null ? NOTHING_SEEN : OLDER_SEEN
-  const overrules = (visibleEntry ?? entry).overrules === true
+  const shown = visibleEntry ?? entry
+  const overrules = shown.overrules === true
   const author = authorTuple(entry)
   // A version with members is never deferred.
-  const [members, chunks] = withoutChunks(visibleEntry ?? entry)
+  const [members, chunks] = shown.members ? withoutChunks(shown) : [null, null]
   if (state === NEWEST && !overrules && (replaced ?? author ?? members) === null) return null
   const tuple: Packable[] = [
     state,

@@ -7,7 +7,7 @@ import { isHeldStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
 import { connect, createDatabase } from './driver.ts'
-import { isDamage, MUST_REOPEN, sqliteError } from './failure.ts'
+import { isDamage } from './failure.ts'
 import { makePrivateFile, MARK, markText, readMark } from './files.ts'
 import { HashIndex } from './hashes.ts'
 import { finishSalvage, salvage } from './salvage.ts'
@@ -128,7 +128,7 @@ export class Session {
       if (to < steps.length || buffers.length > 0) this.writer.add(commands.splice(0), buffers)
     }
     try {
-      await this.#commit(commands, markText(this.writes + 1))
+      this.logBytes = await this.writer.call('commit', commands, markText(this.writes + 1))
     } catch (error) {
       this.#isSuperseded = messageOf(error).endsWith('progress.writes')
       throw this.#isSuperseded ? new Error(SUPERSEDED) : error
@@ -145,7 +145,7 @@ export class Session {
   async probe(): Promise<number> {
     if (this.#isSuperseded) throw new Error(SUPERSEDED)
     await this.writer.call('rollback')
-    await this.#commit([[PROBE, []]])
+    this.logBytes = await this.writer.call('commit', [[PROBE, []]])
     this.snapshots.prepare()
     const [writes, id] = (await this.writer.call('get', PROGRESS))!
     this.writes = Number(writes)
@@ -186,14 +186,6 @@ export class Session {
     this.isClosed = true
     this.snapshots.close()
     await this.writer.close()
-  }
-
-  async #commit(commands: readonly Command[], mark?: string): Promise<void> {
-    const result = await this.writer.call('commit', commands, mark)
-    if (result === 'log') throw sqliteError('the log of the database was removed', MUST_REOPEN)
-    if (result === 'database')
-      throw new Error('the data directory was moved or removed: put it back')
-    this.logBytes = result
   }
 }
 

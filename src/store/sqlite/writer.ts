@@ -31,17 +31,20 @@ export class WriterThread {
     this.#worker.postMessage(['add', commands], buffers)
   }
 
-  async call<Method extends Exclude<keyof Writer, 'add'>>(
+  call<Method extends Exclude<keyof Writer, 'add'>>(
     method: Method,
     ...values: Parameters<Writer[Method]>
   ): Promise<ReturnType<Writer[Method]>> {
-    if (this.#exitReason !== undefined) throw sqliteError(this.#exitReason, MUST_REOPEN)
-    this.#worker.postMessage([method, ...values])
-    // The thread keeps the process alive only during a call.
-    this.#worker.ref()
-    const answer = await new Promise<Answer>((resolve) => this.#calls.push(resolve))
-    if ('message' in answer) throw sqliteError(answer.message, answer.errcode)
-    return answer.result as ReturnType<Writer[Method]>
+    return new Promise((resolve, reject) => {
+      if (this.#exitReason !== undefined) throw sqliteError(this.#exitReason, MUST_REOPEN)
+      this.#worker.postMessage([method, ...values])
+      // The thread keeps the process alive only during a call.
+      this.#worker.ref()
+      this.#calls.push((answer) => {
+        if ('message' in answer) reject(sqliteError(answer.message, answer.errcode))
+        else resolve(answer.result as ReturnType<Writer[Method]>)
+      })
+    })
   }
 
   async close(): Promise<void> {

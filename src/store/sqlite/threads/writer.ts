@@ -3,6 +3,7 @@ import { closeSync, openSync, statSync, writeSync } from 'node:fs'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Answer, Writer, WriterData } from '../calls.ts'
 import type { Statement } from '../driver.ts'
+import { MUST_REOPEN, sqliteError } from '../failure.ts'
 import { DatabaseSync } from './database.ts'
 import { Log } from './log.ts'
 
@@ -55,8 +56,8 @@ const writer: Writer = {
       writer.rollback()
     }
     const [main, wal] = paths.map((path) => statSync(path, { throwIfNoEntry: false }))
-    if (main?.ino !== inodes[0]) return 'database'
-    if (wal === undefined || wal.ino !== inodes[1]) return 'log'
+    if (main?.ino !== inodes[0]) throw new Error('the data directory was moved or removed: put it back')
+    if (wal === undefined || wal.ino !== inodes[1]) throw sqliteError('the log of the database was removed', MUST_REOPEN)
     if (mark !== undefined) writeSync(markFile, mark, 0)
     return wal.size
   },
