@@ -56,8 +56,10 @@ const writer: Writer = {
       writer.rollback()
     }
     const [main, wal] = paths.map((path) => statSync(path, { throwIfNoEntry: false }))
-    if (main?.ino !== inodes[0]) throw new Error('the data directory was moved or removed: put it back')
-    if (wal === undefined || wal.ino !== inodes[1]) throw sqliteError('the log of the database was removed', MUST_REOPEN)
+    if (main?.ino !== inodes[0])
+      throw new Error('the data directory was moved or removed: put it back')
+    if (wal === undefined || wal.ino !== inodes[1])
+      throw sqliteError('the log of the database was removed', MUST_REOPEN)
     if (mark !== undefined) writeSync(markFile, mark, 0)
     return wal.size
   },
