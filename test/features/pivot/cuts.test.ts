@@ -64,7 +64,7 @@ test('a delete after a cut in which nothing changed needs no decision', async ()
   const options = { keys: ['orders/*'], leader: leader.url, nodeCheckIntervalMs: 3_600_000 }
   const node = await runningNode(options)
   const pulled = () => becomes(() => node.pivot.pull(undefined).catch(() => false))
-  await pulled().then(pulled)
+  await becomes(() => node.pivot.status.leaders[0]?.healthy)
   await leader.stop()
   await leader.listen()
   await pulled()
