@@ -4,7 +4,7 @@ import { HttpProber } from '../../src/cluster/health/http-prober.ts'
 import { resolveClusterOptions } from '../../src/cluster/options.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { isRegistry, registryClient } from '../../src/cluster/server/registries.ts'
-import type { ClusterOptions, Registry } from '../../src/cluster.ts'
+import type { ClusterOptions, RedisOptions, Registry } from '../../src/cluster.ts'
 import { randomId } from '../../src/core/env.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { VirtualEnv } from '../../src/testing.ts'
@@ -13,6 +13,8 @@ import { VirtualEnv } from '../../src/testing.ts'
 export const LONG_LEASE_MS = 3_600_000
 
 const TICK_MS = 5
+
+type Options = Omit<ClusterOptions, 'registry'> & { registry?: string | RedisOptions | Registry }
 
 /**
  * Simulated time for a test of leases over real sockets. It passes by itself, one tick in each turn of the event loop
@@ -33,7 +35,7 @@ export class PacedEnv extends VirtualEnv {
   }
 
   /** Makes a cluster as `createCluster` does, but in this time. */
-  cluster({ registry: given, probe, ...rest }: ClusterOptions): Cluster {
+  cluster({ registry: given, probe, ...rest }: Options): Cluster {
     const options = resolveClusterOptions(rest, randomId(this))
     const chosen = given ?? new EmbeddedRegistry(this)
     const registry = this.#awaited(isRegistry(chosen) ? chosen : registryClient(chosen, options))
