@@ -134,7 +134,7 @@ function withheld({ peers, links, withheld: total }: SyncStatus): Finding[] {
   const toDecide = {
     ...{ ...about, action: 'Decide…', command: 'skerry withheld' },
     advice:
-      'A node was away for longer than deletes are kept, and still has what others deleted. Drop a version only if it was deleted on purpose, and release the rest.',
+      'A node was restored, or away for longer than deletes are kept, and still has what others deleted. Drop a version only if it was deleted on purpose, and release the rest.',
   }
   const versions = (count: number): string =>
     `${counted(count, 'version')} that may undo deletes: ${count === 1 ? 'it is' : 'they are'} withheld.`

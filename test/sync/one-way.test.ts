@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
+import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Direction } from '../../src/sync/protocol/sharing.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { hello, HandPeer } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
@@ -66,6 +68,29 @@ test('nothing goes the other way, by stream or by repair', async () => {
   await meetAgain(loop, office, shop)
   expect(await contents(shop)).toEqual({ 'sales/1': '2' })
   expect(await contents(office)).toEqual({ 'sales/1': '0', 'sales/2': '0' })
+})
+
+test.each([
+  ['a backup', true],
+  ['a snapshot of its disk', false],
+])('a shop that starts from %s gets back what it has pushed since, once', async (_, isRestore) => {
+  const { loop, office, shop } = await chain()
+  await put(shop, 'sales/1', 1)
+  await loop.settled()
+  const backup = shop.engine.copy()
+  await put(shop, 'sales/2', 2)
+  await loop.settled()
+  await shop.sync.stop()
+  if (isRestore) await (await LocalStore.open(backup, new VirtualEnv(99))).renewEpoch()
+  const options = { leader: 'office', keys, directions, engine: backup.copy() }
+  const again = await loopNode(loop, 'shop', options)
+  await meetAgain(loop, office, again)
+  expect(await contents(again)).toEqual({ 'sales/1': '1', 'sales/2': '2' })
+  await put(office, 'sales/2', 0)
+  await put(again, 'sales/3', 3)
+  await meetAgain(loop, office, again)
+  expect(await contents(again)).toEqual({ 'sales/1': '1', 'sales/2': '2', 'sales/3': '3' })
+  expect(await contents(office)).toEqual({ 'sales/1': '1', 'sales/2': '0', 'sales/3': '3' })
 })
 
 test('what the receiver deletes stays deleted there, however often it is offered again', async () => {

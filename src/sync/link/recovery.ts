@@ -1,14 +1,18 @@
-import { pack } from '../../core/codec.ts'
+import { pack, unpack } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
 import { readNote } from '../../store/reading.ts'
-import { HIGH_WATERMARK } from '../../store/store.ts'
+import { isOwnEpoch } from '../protocol/epochs.ts'
 import type { Resume } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { Directions, Offer } from '../protocol/sharing.ts'
 
 /**
- * Gets a new machine the keys back that the old one has pushed to its leader: it takes them too, until its first repair
- * is complete. An offer holds for a whole link, so each change of it ends the link.
+ * Gets a node that has lost data the keys back that it pushed to its leader, whether it is a new machine, was restored,
+ * or has a disk that lost writes. It takes them too, until its first repair is complete. An offer holds for a whole
+ * link, so each change of it ends the link.
+ *
+ * A note holds `true` while that runs, and then the epoch that has the keys back. So a leader that is restored later,
+ * and remembers an older epoch of this node, does not start it again.
  */
 export class PushedKeyRecovery {
   readonly #usual: Offer
@@ -36,12 +40,15 @@ export class PushedKeyRecovery {
   }
 
   async #begin({ store, peer }: Peering, { isSuccessor }: Resume): Promise<void> {
-    const isNew = store.checkpoint(peer.nodeId, HIGH_WATERMARK) === undefined
     const name = noteName(peer.nodeId)
-    if (isNew && isSuccessor) await store.saveNotes([{ name, value: pack(true) }])
-    else if ((await readNote(store, name)) === undefined) return
+    const note = await readNote(store, name)
+    const noted = note && (unpack(note) as true | string)
+    if (noted !== true) {
+      if (!isSuccessor || (noted !== undefined && isOwnEpoch(store, noted))) return
+      await store.saveNotes([{ name, value: pack(true) }])
+    }
     this.#isTaking = true
-    throw skerryError('LINK_CLOSED', 'this new machine links again, to get its pushed keys back')
+    throw skerryError('LINK_CLOSED', 'this node links again, to get its pushed keys back')
   }
 
   /**
@@ -50,9 +57,9 @@ export class PushedKeyRecovery {
    */
   async end({ store, peer }: Peering): Promise<void> {
     if (!this.#isTaking) return
-    await store.saveNotes([{ name: noteName(peer.nodeId) }])
+    await store.saveNotes([{ name: noteName(peer.nodeId), value: pack(store.epoch) }])
     this.#isTaking = false
-    throw skerryError('LINK_CLOSED', 'this new machine has its pushed keys back, and links again')
+    throw skerryError('LINK_CLOSED', 'this node has its pushed keys back, and links again')
   }
 }
 
