@@ -119,12 +119,13 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   const bookmark = file === '-' ? undefined : await bookmarkOf(file, remote, flags)
   const requests = new ImportRequests(remote, withQuery('/_skerry/import', { key: flags.key }))
   const progress = new Progress('lines', undefined)
-  let [entries, changed, skipped] = [0, 0, 0]
+  let [entries, changed, skipped, deleted] = [0, 0, 0, 0]
   let firstSkipped: string | undefined
   try {
     for await (const merged of requests.merge(batchesOf(file, bookmark?.lines ?? 0), file)) {
       entries += merged.entries
       changed += merged.changed
+      deleted += merged.deleted ?? 0
       skipped += merged.skipped?.length ?? 0
       firstSkipped ??= merged.skipped?.[0]
       // The bookmark stays before a skipped line, so that a resumed import reports that too.
@@ -139,8 +140,12 @@ async function mergeFrom(file: string, flags: ImportFlags): Promise<void> {
   }
   await bookmark?.remove()
   process.stderr.write(
-    `${count(entries - skipped, 'entry', 'entries')} imported, ${changed} of them new\n`,
+    `${count(entries - skipped - deleted, 'entry', 'entries')} imported, ${changed} of them new\n`,
   )
+  if (deleted > 0) {
+    const stay = count(deleted, 'entry stays', 'entries stay')
+    process.stderr.write(`${stay} deleted, since the delete is newer; --into writes entries anew\n`)
+  }
   if (skipped > 0) throw skerryError('IMPORT_WOULD_ERASE', skipped, firstSkipped!)
 }
 

@@ -49,6 +49,25 @@ test('an export imported into another node gives the same lists, exact times inc
   expect(again.stderr).toBe('2501 entries imported, 0 of them new\n')
 })
 
+test('an import says which entries stay deleted, and --into brings back those of one glob', async () => {
+  const { url, state } = await runningNode()
+  const skerry = (...words: string[]) => run([...words, '--url', url])
+  await countries(url, 3)
+  await state.set('sales/1', 1)
+  const [all, some] = [join(scratchDir(), 'all.ndjson'), join(scratchDir(), 'some.ndjson')]
+  await skerry('export', all)
+  await skerry('export', some, '--key', 'countries/*')
+  await state.delete('countries/*')
+  expect((await skerry('import', all)).stderr).toMatch(
+    /^1 entry imported, 0 of them new\n3 entries stay deleted, .*--into/,
+  )
+  const mixed = await skerry('import', all, '--into', 'countries/*')
+  expect([mixed.code, await listOf(url)]).toEqual([1, '[]'])
+  expect(mixed.stderr).toContain('--into would mix')
+  await skerry('import', some, '--into', 'countries/*')
+  expect(JSON.parse(await listOf(url))).toHaveLength(3)
+})
+
 test('export and import of some keys only; - is stdout', async () => {
   const { url } = await runningNode()
   await countries(url, 3)

@@ -1,8 +1,7 @@
 import { messageOf } from '../../../core/errors.ts'
 import { elementsIn, jsonKind, membersIn } from '../../../core/json.ts'
-import { lastSegment } from '../../../core/path.ts'
 import { assertNoDeletion, assertNoSqlEntries } from './printouts.ts'
-import { lineFault, type Row } from './row.ts'
+import { exportedFrom, lineFault, type Row } from './row.ts'
 
 /** The JSON fields present in every entry printed by `skerry list --json`, `get --json` or `export`. */
 const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
@@ -75,8 +74,8 @@ function lineRows(text: string, file: string): Row[] {
 function rowOf(text: string, line: number): Row {
   const members = jsonKind(text) === 'object' ? membersIn(text) : undefined
   if (members === undefined || !isEntry(members)) return { line, data: text }
-  const key = lastSegment(JSON.parse(members.get('path')!) as string)
-  return { line, data: members.get('data')!, key }
+  const path = JSON.parse(members.get('path')!) as string
+  return { line, data: members.get('data')!, ...exportedFrom(path) }
 }
 
 function isEntry(members: ReadonlyMap<string, string>): boolean {

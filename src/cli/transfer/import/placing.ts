@@ -67,6 +67,7 @@ class PathAssigner {
   }
 
   all(rows: readonly Row[], into = this.#options.into): PathRecord[] {
+    if (this.#options.id === undefined) this.#assertOneGlob(rows)
     return rows.map((row) => {
       const id = this.#idOf(row)
       const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
@@ -92,6 +93,16 @@ class PathAssigner {
     const why = fault ?? (isReserved(path) ? 'the node keeps that name for itself' : undefined)
     if (why === undefined) return path
     throw lineFault(this.#file, line, `${why}, so the id '${id}' can't stand in a path`)
+  }
+
+  /** Refuses an export of several globs, whose sales would become prices. */
+  #assertOneGlob(rows: readonly Row[]): void {
+    const first = rows.find(({ siblings }) => siblings !== undefined)?.siblings
+    const other = rows.find(({ siblings = first }) => siblings !== first)
+    if (other === undefined) return
+    const advice = 'export each glob by --key, or import an .ndjson of all without --into'
+    const why = `--into would mix ${first} and ${other.siblings}; ${advice}`
+    throw lineFault(this.#file, other.line, why)
   }
 
   /** Refuses a duplicate path, since one of the two records would be lost. */

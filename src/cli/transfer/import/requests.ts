@@ -10,6 +10,8 @@ interface Merged {
   readonly changed: number
   /** The paths whose line would have erased patches or additions. */
   readonly skipped?: readonly string[]
+  /** How many of the entries stay deleted. */
+  readonly deleted?: number
 }
 
 interface Sent {
@@ -114,6 +116,7 @@ export class ImportRequests {
     return {
       entries: first.entries + second.entries,
       changed: first.changed + second.changed,
+      deleted: (first.deleted ?? 0) + (second.deleted ?? 0),
       skipped: [...(first.skipped ?? []), ...(second.skipped ?? [])],
     }
   }

@@ -1,4 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
+import { lastSegment } from '../../../core/path.ts'
 
 export interface Row {
   /** The record's first line, counted from 1. */
@@ -7,6 +8,8 @@ export interface Row {
   readonly data: string
   /** The id that the file gives the record: its name in a JSON object, or the last segment of an exported path. */
   readonly key?: string
+  /** For an exported entry: the glob of it and its siblings, such as `prices/*`. */
+  readonly siblings?: string
   /** For a row of a table: the columns whose cell is empty. */
   readonly empty?: readonly string[] | undefined
 }
@@ -28,6 +31,11 @@ export interface SheetCell {
   readonly isMerged?: boolean
   /** True for a formula whose result is not in the file. */
   readonly isUncalculated?: boolean
+}
+
+/** Gives the members of a row that say where an exported entry was. */
+export function exportedFrom(path: string): { key: string; siblings: string } {
+  return { key: lastSegment(path), siblings: `${path.slice(0, path.lastIndexOf('/') + 1)}*` }
 }
 
 /** Makes the error for an invalid line. */

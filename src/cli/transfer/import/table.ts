@@ -1,11 +1,10 @@
 import { joinMembers } from '../../../core/json.ts'
-import { lastSegment } from '../../../core/path.ts'
 import { DATA_HEADING, headingIn, PATH_HEADING } from '../../../core/table/headings.ts'
 import { type Column, chosenColumns, type Fields } from './columns.ts'
 import { isExport, layoutOf, type LayoutOptions } from './layout.ts'
 import { type Decimals, NumberFormat } from './numbers.ts'
 import { assertNoSqlEntries, isJson } from './printouts.ts'
-import { type TableLine, lineFault, type Row } from './row.ts'
+import { exportedFrom, type TableLine, lineFault, type Row } from './row.ts'
 import { looksBoolean, looksNumeric, summaryOf } from './summary.ts'
 
 export interface TableOptions extends Fields, LayoutOptions, Decimals {}
@@ -95,20 +94,11 @@ function exportedRows(
   file: string,
 ): Row[] {
   const [pathAt, dataAt] = [header.cells.indexOf(PATH_HEADING), header.cells.indexOf(DATA_HEADING)]
-  const parents = new Set<string>()
   return rows.map(({ line, data: members, empty }, at) => {
     const { [pathAt]: path, [dataAt]: whole } = records[at]!.cells
     if (whole && members !== '{}') throw lineFault(file, line, `it has ${DATA_HEADING} and members`)
     const data = whole ? jsonIn(whole, DATA_HEADING, line, file) : members
-    if (!path) return { line, data, empty }
-    parents.add(path.slice(0, path.lastIndexOf('/') + 1))
-    if (parents.size === 1) return { line, data, empty, key: lastSegment(path) }
-    const globs = Array.from(parents, (parent) => `${parent}*`).join(' and ')
-    throw lineFault(
-      file,
-      line,
-      `export each glob by --key, or all to .ndjson: --into would mix ${globs}`,
-    )
+    return { line, data, empty, ...(path && exportedFrom(path)) }
   })
 }
 

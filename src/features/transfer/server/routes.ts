@@ -6,6 +6,7 @@ import { messageOf, skerryError } from '../../../core/errors.ts'
 import { assertJson, parseInt64, splitMembers } from '../../../core/json.ts'
 import { scanEntry } from '../../../core/json-scan.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
+import { TimeSlice } from '../../../core/time-slice.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
 import type { Imports } from '../parts.ts'
 import { assertLedHere } from '../../../state/rules/read-only.ts'
@@ -79,13 +80,27 @@ export function transferRoutes(
       const harmless = erasing.size > 0 ? entries.filter((each) => !erasing.has(each)) : entries
       const changed = await imports.merge(harmless, writerIn(request))
       const skipped = Array.from(erasing, ({ path }) => path)
-      return { entries: entries.length, changed, ...(skipped.length > 0 && { skipped }) }
+      const deleted = changed < harmless.length ? await countDeleted(harmless, store) : 0
+      return {
+        ...{ entries: entries.length, changed },
+        ...(skipped.length > 0 && { skipped }),
+        ...(deleted > 0 && { deleted }),
+      }
     }
     const place = request.headers[PLACE_HEADER]
     if (typeof place !== 'string') return merge()
     void reply.header(PLACE_HEADER, place)
     return order.run(place, reply.raw, merge)
   })
+}
+
+/** Counts the merged entries that have lost to a later delete. Whoever imports them may have meant to undo it. */
+async function countDeleted(merged: readonly Entry[], store: Store): Promise<number> {
+  let count = 0
+  await new TimeSlice(machineEnv).each(merged, async ({ path }) => {
+    if (((await store.newest(path))?.data ?? null) === null) count++
+  })
+  return count
 }
 
 /** Parses the entries of an import request, and checks that the caller may write all of them. */
