@@ -50,6 +50,8 @@ export interface SyncExtension {
   /** Handles a peer's non-replication message. That peer's later messages wait until the promise settles. */
   receive(link: Link, message: FeatureMessage): Promise<void>
   ended?(link: Link): void
+  /** Called once a node is forgotten. */
+  forgot?(): Promise<void>
 }
 
 /**
@@ -97,6 +99,7 @@ export class Sync {
     const context = { store, env, known: this.#known, unlinked, admitted: this.#admitted, emit }
     this.context = context
     this.fleet = new Fleet(context, options.about, options.diagnoseRegion)
+    this.fleet.onForgotten = () => Promise.all(this.#extensions.map(async (one) => one.forgot?.()))
     this.inquiries = new Inquiries(context, {
       report: (link) => this.fleet.countStranded(link).then(() => this.fleet.gossip.flush(link)),
       reportOf: (nodeId) => readReport(this.fleet.gossip.textOf(nodeId) ?? ''),

@@ -47,7 +47,7 @@ export class Rollouts implements SyncExtension {
     this.#context = context
     this.#fleet = fleet
     this.#receipts = new Receipts(context.store)
-    this.#trials = new Trials(context.store, context.env, this.#receipts)
+    this.#trials = new Trials(context, this.#receipts)
     this.#probes = new Probes(context.env)
   }
 
@@ -121,6 +121,11 @@ export class Rollouts implements SyncExtension {
     if (!this.#trials.isAnyRunning) return undefined
     const isTried = (path: string) => this.#trials.of(path)?.state === 'running'
     if (deleted.length === 0 && !changes.some(({ entry }) => isTried(entry.path))) return undefined
+    return this.#enqueue(() => Promise.resolve())
+  }
+
+  /** Takes back the trials on a node that won't come back. */
+  forgot(): Promise<void> {
     return this.#enqueue(() => Promise.resolve())
   }
 

@@ -2,6 +2,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import type { Store } from '../../store/store.ts'
+import type { SyncContext } from '../../sync/link/context.ts'
 import { DurableMap, json } from '../../sync/protocol/records.ts'
 import { stateOf, versionIdOf } from './receipt.ts'
 import type { Receipts } from './receipts.ts'
@@ -22,10 +23,12 @@ interface Plan {
 export class Trials {
   readonly #store: Store
   readonly #env: Env
+  readonly #known: SyncContext['known']
   readonly #receipts: Receipts
   readonly #plans: DurableMap<Plan>
 
-  constructor(store: Store, env: Env, receipts: Receipts) {
+  constructor({ store, env, known }: SyncContext, receipts: Receipts) {
+    this.#known = known
     this.#store = store
     this.#env = env
     this.#receipts = receipts
@@ -90,6 +93,7 @@ export class Trials {
     const slice = new TimeSlice(env)
     for (const node of trial.nodes) {
       if (slice.isOver) await slice.next()
+      if (this.#known.get(node)?.forgotten) return this.takeBack(path, `${node} is forgotten`)
       const entry = await this.#store.read(trialPath(path, node))
       if (entry === undefined || !isTried(entry))
         return this.takeBack(path, `its entry for ${node} is gone or changed`)

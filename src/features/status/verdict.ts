@@ -116,7 +116,11 @@ function nodeItems(context: Context): Item[] {
   const { nodes } = context.overview
   const cutOff = cutOffItem(context)
   return [
-    ...nodes.flatMap((node) => [diskItem(node, context), clockItem(node), damageItem(node)]),
+    ...nodes.flatMap((node) => [
+      diskItem(node, context),
+      clockItem(node, context),
+      damageItem(node),
+    ]),
     ...(cutOff ? [cutOff] : nodes.map((node) => awayItem(node, context))),
     ...nodes.map(replacedItem),
     notKnownItem(context),
@@ -168,13 +172,21 @@ function damageItem({ id, disk }: FleetNode): Item | undefined {
   }
 }
 
-function clockItem({ id, state, clockOffsetMs = 0 }: FleetNode): Item | undefined {
+function clockItem(
+  { id, state, clockOffsetMs = 0 }: FleetNode,
+  { overview }: Context,
+): Item | undefined {
   if (state !== 'linked' || Math.abs(clockOffsetMs) < CLOCK_OFF_MS) return undefined
+  // Of two clocks that differ, either may be the wrong one.
+  const others = overview.nodes.filter((node) => node.state === 'linked' && node.id !== id)
+  const doubt =
+    others.length === 1
+      ? `, and at ${others[0]!.id}, whose clock is the only one to compare with`
+      : ''
   return {
     ...{ kind: 'clock', urgency: 'later', node: id, action: 'How to set it' },
     says: `has a clock that is ${clockWords(clockOffsetMs)}.`,
-    advice:
-      'Turn on time synchronisation there. As long as it is linked, its writes get the time of the others.',
+    advice: `Turn on time synchronisation there${doubt}. As long as it is linked, its writes get the time of the others.`,
   }
 }
 

@@ -66,6 +66,16 @@ test('a trial waits for a node that is away, which is shown with the time when i
   })
 })
 
+test('a trial on a node that is forgotten is taken back', async () => {
+  const { office, a, rollout, begin, paths } = await fleet()
+  await begin('a,b')
+  await a.close()
+  await becomes(async () => (await rollout()).nodes[0]?.linked, false)
+  expect((await run(['forget', 'a', '--url', office.url])).code).toBe(0)
+  expect(await paths()).toEqual(['s/till'])
+  expect((await rollout()).trial).toMatchObject({ state: 'taken back', reason: 'a is forgotten' })
+})
+
 test('the data of a trial must pass the filters of its setting', async () => {
   const filters = { 's/till': { schema: { type: 'object' } } }
   const { begin, paths } = await fleet({ filters })

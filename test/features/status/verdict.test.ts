@@ -530,3 +530,9 @@ test('spans and lists in words', () => {
     ...['a', 'a and b', 'a, b, c and d', 'a, b, c and 2 more'],
   ])
 })
+
+test('of only two clocks that differ, the advice names both', () => {
+  const two = status([report('office', [peer('oban', { clockOffsetMs: 3_600_000 })])])
+  expect(judge(two).items[0]!.advice).toContain('there, and at office,')
+  expect(judge(office({ clockOffsetMs: 3_600_000 })).items[0]!.advice).toContain('there. As')
+})
