@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { text } from 'node:stream/consumers'
-import { expect, onTestFinished, test } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { Deferred } from '../../src/core/deferred.ts'
 import { createServer } from '../../src/index.ts'
 import { pipeline, type Plain } from '../budget/node.ts'
@@ -44,24 +43,38 @@ test('pipelined requests run in their order, and most wait in their connection',
   expect(most).toBeLessThan(150)
 })
 
-/** Pipelines a request that waits to be released, and the first bytes of another, and waits until Node finds that overdue. */
+const REQUEST_TIMEOUT_MS = 600_000
+
+/**
+ * Pipelines a request that waits to be released, a whole one, and the first bytes of a third. Then has Node find the
+ * third overdue. The further time that it gets is simulated.
+ */
 async function overdueBehindAnother() {
-  const server = await createServer({ memory: true, port: 0, requestTimeoutMs: 2000 })
-  onTestFinished(() => server.close())
+  const node = await createServer({ memory: true, port: 0, requestTimeoutMs: REQUEST_TIMEOUT_MS })
+  onTestFinished(() => node.close())
   const release = new Deferred<string>()
-  server.app.get('/held', () => release.promise)
-  await server.listen()
-  const socket = connect(Number(new URL(server.url).port), '127.0.0.1')
-  const answers = text(socket)
+  node.app.get('/held', () => release.promise)
+  const server = Object.assign(node.app.server, { connectionsCheckingInterval: 1 })
+  await node.listen()
+  const socket = connect(Number(new URL(node.url).port), '127.0.0.1')
+  let answers = ''
+  socket.on('data', (chunk: Buffer) => (answers += chunk.toString()))
+  const received = () => answers.match(/(?<=HTTP\/1\.1 )\d+/g) ?? []
+  const statuses = once(socket, 'close').then(received)
   const head = (path: string) => `GET /${path} HTTP/1.1\r\nhost: localhost\r\n`
   socket.write(`${head('held')}\r\n${head('healthz')}\r\n${head('healthz')}`)
-  await once(server.app.server, 'clientError')
-  const statuses = answers.then((all) => all.match(/(?<=HTTP\/1\.1 )\d+/g))
-  return { socket, release, statuses, server: server.app.server }
+  await once(server, 'request')
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  server.headersTimeout = 1
+  await once(server, 'clientError').finally(() => (server.headersTimeout = 0))
+  return { socket, release, received, statuses, server }
 }
+
+afterEach(() => void vi.useRealTimers())
 
 test('a pipelined request does not time out while earlier ones wait', async () => {
   const { socket, release, statuses, server } = await overdueBehindAnother()
+  vi.advanceTimersByTime(3 * REQUEST_TIMEOUT_MS)
   socket.write('connection: close\r\n\r\n')
   await Promise.race([once(server, 'request'), statuses])
   release.resolve('done')
@@ -69,7 +82,9 @@ test('a pipelined request does not time out while earlier ones wait', async () =
 })
 
 test('a pipelined request that never ends times out once the earlier ones are answered', async () => {
-  const { release, statuses } = await overdueBehindAnother()
+  const { socket, release, statuses, received } = await overdueBehindAnother()
   release.resolve('done')
+  while (received().length < 2) await once(socket, 'data')
+  vi.advanceTimersByTime(REQUEST_TIMEOUT_MS)
   expect(await statuses).toEqual(['200', '200', '408'])
 })
