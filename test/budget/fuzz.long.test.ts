@@ -2,10 +2,11 @@ import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { OPERATIONS } from '../../src/server/sockets/operations.ts'
+import { person, signedIn, tokenFileWith } from '../features/people/fleet.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { CappedNode, IS_BY_HAND, pipeline, startRedis, WITH_EVENTS } from './node.ts'
-import { type Ask, MAX_MANY, PATHS, Requests } from './requests.ts'
+import { type Ask, MAX_MANY, PATHS, PERSON, Requests } from './requests.ts'
 import { LARGEST } from './shapes.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
@@ -14,7 +15,7 @@ const WAYS = Object.keys(new Requests(0).ways)
 const SEED = Number(env['SKERRY_SEED'] ?? 20_778_000)
 const REQUESTS = Number(env['BUDGET_REQUESTS'] ?? WAYS.length)
 
-/** A run by hand fills `many/*` to the limit. In CI, `bulk.test.ts` does that. */
+/** A run by hand fills `many/*` to the limit. In CI, `bulk.long.test.ts` does that. */
 const CROWD = IS_BY_HAND ? MAX_MANY : 1000
 
 /** On Redis, a batch changes at most 20,000 paths. It may have 1,000 writes beside its glob. */
@@ -60,8 +61,6 @@ const CONSTANT = [
   ...[
     'POST /_skerry/forget',
     'POST /_skerry/leader',
-    'POST /_skerry/sign-in',
-    'GET /_skerry/audit',
     'GET /_skerry/withheld',
     'GET /_skerry/worker.js',
   ],
@@ -137,10 +136,26 @@ function described(ask: Ask): string {
   return `${text.slice(0, 90).replaceAll('\n', ' ')} (${text.length})`
 }
 
-test.for(['a disk', 'Redis'])(
-  `on %s, ${REQUESTS} valid requests of seed ${SEED} end neither of two nodes`,
+test('a node with people refuses a flood of wrong sign-ins, and stays up', async () => {
+  const { path } = await tokenFileWith({ people: [await person(PERSON)] })
+  const node = await CappedNode.start({ tokenFile: path })
+  await signedIn(node, PERSON)
+  const requests = new Requests(SEED, IS_AT_LIMITS)
+  const guesses = Array.from({ length: AT_ONCE }, () => requests.signIns().herd).flat()
+  const statuses = await Promise.all(guesses.map((guess) => node.status(...guess)))
+  expect(statuses).toContain(401)
+  expect(statuses.filter((status) => status !== 401 && status !== 429)).toEqual([])
+  await node.assertAlive()
+})
+
+test.for([
+  ['a disk', REQUESTS],
+  // The ways in are the same on both stores, so one round is enough to try those of Redis.
+  ['Redis', IS_BY_HAND ? REQUESTS : REQUESTS_OF_ROUND],
+] as const)(
+  `on %s, a node and its peer stay up and in step through %i valid requests of seed ${SEED}`,
   { timeout: 300_000 + REQUESTS * 10_000 },
-  async (store, { skip }) => {
+  async ([store, count], { skip }) => {
     const redis = store === 'Redis' ? await startRedis(skip) : undefined
     const place = redis
       ? { redis: redis.url, history: {} }
@@ -165,7 +180,7 @@ test.for(['a disk', 'Redis'])(
       return statusOf(node, ask)
     }
     const statuses = new Map<number, number>()
-    for (let sent = 0; sent < REQUESTS;) {
+    for (let sent = 0; sent < count;) {
       await node.send('DELETE', 'many/*')
       // Renew the watches, since the node ends those that outgrow its memory.
       WATCHED.forEach(watch)
@@ -173,7 +188,7 @@ test.for(['a disk', 'Redis'])(
       const id = (requests.peer = `peer${sent}`)
       const linking = { id, peers: [node.url], keys: KEYS }
       const peer = await CappedNode.start({ ...linking, entries: PEER_ENTRIES })
-      for (const end = Math.min(sent + REQUESTS_OF_ROUND, REQUESTS); sent < end; sent += AT_ONCE) {
+      for (const end = Math.min(sent + REQUESTS_OF_ROUND, count); sent < end; sent += AT_ONCE) {
         const way = ALIKE_AT_ONCE > 0 ? requests.nextWay() : undefined
         if (way) await enlarge(node)
         const asks = Array.from({ length: AT_ONCE }, () => (way ?? requests.nextWay())())
@@ -196,9 +211,11 @@ test.for(['a disk', 'Redis'])(
       await inStep(peer, node)
       const [here, there] = await Promise.all([node, peer].map((one) => one.send('GET', 'small/7')))
       expect(here).toEqual({ ...there, status: 200 })
+      // Only a peer that is in step reads all its entries for an audit.
+      expect(await node.status('GET', `_skerry/audit?node=${id}`)).toBe(200)
       await peer.kill()
     }
     expect(tail?.destroyed, 'the tail was cut off').not.toBe(true)
-    expect(statuses.get(200)).toBeGreaterThan(REQUESTS / 2)
+    expect(statuses.get(200)).toBeGreaterThan(count / 2)
   },
 )

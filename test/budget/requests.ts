@@ -20,6 +20,9 @@ export const MAX_MANY = 100_000
 /** One path for each treatment of large entries; `capped.ts` and the fuzzer configure them. */
 export const PATHS = ['box/a', 'box/b', 'box/c', 'listed/a', 'filtered/a', 'ranked/a', 'unique/a']
 
+/** The name for which {@link Requests.signIns} guesses passwords. */
+export const PERSON = 'ada'
+
 const GLOBS = ['box/*', 'filtered/*', 'ranked/*', 'unique/*', 'many/*', 'many/*']
 
 const QUERIES = [
@@ -60,7 +63,7 @@ const PAGES = [
 
 /** The ways whose requests may be small, though their work grows with the stored entries. */
 const HERDED =
-  /^(GET|DELETE|PATCH|get|list|watch|add|deliver, many)(?!.*(pipelined|burst|herd))|history|applied|outdated/
+  /^(GET|DELETE|PATCH|get|list|watch|add|deliver, many)(?!.*(pipelined|burst|herd|audit))|history|applied|outdated/
 
 const FORMS = ['application/json', 'application/merge-patch+json', 'application/add+json']
 
@@ -106,6 +109,8 @@ export class Requests {
     'GET /, search': () => ['GET', `?api=${this.#pick(PAGES.slice(0, 8))}`],
     'GET /metrics': () => ['GET', 'metrics'],
     'GET /_skerry/status': () => ['GET', '_skerry/status'],
+    'GET /_skerry/audit': () => ['GET', `_skerry/audit?node=${this.peer}`],
+    'POST /_skerry/sign-in': () => this.signIns(),
     'GET /_skerry/changes': () => ['GET', '_skerry/changes?key=box/*'],
     'GET /_skerry/feed/{path}': () => ['GET', `_skerry/feed/${this.#pick([...GLOBS, '**'])}`],
     'GET /_skerry/export': () => ['GET', `_skerry/export?key=${this.#pick([...GLOBS, '**'])}`],
@@ -259,6 +264,16 @@ export class Requests {
     const head = (typeof ask === 'string' ? ask : Array.isArray(ask) ? ask[1] : '').slice(0, 50)
     const path = PATHS.find((each) => head.includes(each))
     return path === undefined ? undefined : ['POST', path, this.#data()]
+  }
+
+  /** Sign-ins at once, of {@link PERSON} and of unknown names, with bodies up to the limit of the route. */
+  signIns(): { readonly herd: Plain[] } {
+    const guess = (at: number): Plain => {
+      const name = this.#pick([PERSON, `${at}${'€'.repeat(this.#upTo(1300))}`])
+      const password = this.#pick(['"', 'é', 'x']).repeat(this.#upTo(2000))
+      return ['POST', '_skerry/sign-in', JSON.stringify({ name, password })]
+    }
+    return { herd: Array.from({ length: 1 + this.#upTo(99) }, (_, at) => guess(at)) }
   }
 
   /** The number of entries for `many/*`. */
