@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, IS_BY_HAND, PATIENCE } from './node.ts'
+import { CappedNode, IS_BY_HAND, PATIENCE, scaled } from './node.ts'
 import { MAX_MANY } from './requests.ts'
 
 const offline = () => `{"kind":"delete","path":"many/*","stamp":${Date.now() + 1000}000000}`
@@ -57,35 +57,36 @@ test.each(Object.entries(DELETES))(
   },
 )
 
-test('deletes with history never end the node', PATIENCE, async () => {
+test('a batch of large deletes by glob with history stays within the heap', PATIENCE, async () => {
   const history = { '*/*': 1 }
-  const node = await CappedNode.start({ memory: false, data: await directory(), history })
-  await node.fill('many', MAX_MANY / 2)
-  await node.fill('more', MAX_MANY / 2)
+  const node = await CappedNode.scaled({ memory: false, data: await directory(), history })
+  const deleted = scaled(MAX_MANY / 2)
+  await node.fill('many', deleted)
+  await node.fill('more', deleted)
   const both = '[{"op":"delete","path":"many/*"},{"op":"delete","path":"more/*"}]'
   const { text } = await node.send('POST', '_skerry/batch', both)
-  expect(JSON.parse(text)).toMatchObject([{ deleted: MAX_MANY / 2 }, { deleted: MAX_MANY / 2 }])
+  expect(JSON.parse(text)).toMatchObject([{ deleted }, { deleted }])
   await node.assertAlive()
 })
 
-test('long lists of several callers never end the node', PATIENCE, async () => {
+test('long lists for several callers at once stay within the heap', PATIENCE, async () => {
   const [data, rights] = [await directory(), [{ verbs: ['read'], paths: ['many/*'] }]]
   const tokens = [...'abcd'].map((name) => ({ name, token: name.repeat(32), rights }))
   const tokenFile = `${await directory()}/tokens.json`
   await writeFile(tokenFile, JSON.stringify({ tokens }))
-  const node = await CappedNode.start({ memory: false, data, tokenFile })
-  await node.fill('many', 60_000)
+  const node = await CappedNode.scaled({ memory: false, data, tokenFile })
+  await node.fill('many', scaled(60_000))
   const lengths = [...tokens, ...tokens, ...tokens, ...tokens].map(async ({ token }) => {
     const headers = { authorization: `Bearer ${token}`, 'accept-encoding': 'identity' }
     return ((await (await fetch(`${node.url}/many/*`, { headers })).json()) as unknown[]).length
   })
-  expect(new Set(await Promise.all(lengths))).toEqual(new Set([60_000]))
+  expect(new Set(await Promise.all(lengths))).toEqual(new Set([scaled(60_000)]))
   await node.assertAlive()
 })
 
 test('a batch that would read more than the heap holds is refused', PATIENCE, async () => {
-  const node = await CappedNode.start({ memory: false, data: await directory() })
-  const film = JSON.stringify('x'.repeat(9_900_000))
+  const node = await CappedNode.scaled({ memory: false, data: await directory() })
+  const film = JSON.stringify('x'.repeat(scaled(9_900_000)))
   for (let at = 0; at < 30; at++) await node.send('POST', `films/${at}`, film)
   const batch = (...paths: string[]) =>
     node.send(

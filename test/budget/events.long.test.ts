@@ -1,11 +1,11 @@
 import type { IncomingMessage } from 'node:http'
 import { expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { type CappedOptions, CappedNode, PATIENCE, WITH_EVENTS } from './node.ts'
+import { type CappedOptions, CappedNode, PATIENCE, scaled, WITH_EVENTS } from './node.ts'
 import { wide } from './shapes.ts'
 
 /** A long event. Its wide character doubles its memory, so that 20 of them exceed the heap. */
-const LONG = `{"name":7,"text":"${wide(7_000_000)}"}`
+const LONG = `{"name":7,"text":"${wide(scaled(7_000_000))}"}`
 
 async function peersOf(node: CappedNode): Promise<number> {
   return (JSON.parse((await node.send('GET', '_skerry/events/status')).text) as { peers: number })
@@ -17,7 +17,7 @@ async function member(replicationFactor: number, first?: CappedNode, more: Cappe
   const cluster = { name: 'c', leaseMs: 120_000, ...(first && { registry: first.url }) }
   const { events } = WITH_EVENTS
   const options = { memory: false, data: await directory(), cluster, events, replicationFactor }
-  const node = await CappedNode.start({ ...options, ...more })
+  const node = await CappedNode.scaled({ ...options, ...more })
   for (const one of first ? [first, node] : []) {
     await expect.poll(() => peersOf(one), PATIENCE).toBeGreaterThan(0)
   }
@@ -100,7 +100,7 @@ test('long events are sent to many nodes, and scanned, within the heap', PATIENC
 test('long replicas that are posted at once wait for their memory', PATIENCE, async () => {
   const node = await member(1)
   const key = await node.storeEvent('1')
-  const body = JSON.stringify([[key, JSON.stringify(wide(11_000_000))]])
+  const body = JSON.stringify([[key, JSON.stringify(wide(scaled(11_000_000)))]])
   const posts = Array.from({ length: 12 }, () => node.send('POST', '_skerry/events/replicas', body))
   const answers = (await Promise.all(posts)).map(({ text }) => text)
   expect(new Set(answers)).toEqual(new Set(['["SKERRY_EVENTS_CONFLICT"]']))

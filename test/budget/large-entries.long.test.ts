@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, type CappedOptions, PATIENCE, startRedis } from './node.ts'
+import { CappedNode, type CappedOptions, PATIENCE, scaled, startRedis } from './node.ts'
 import { wide } from './shapes.ts'
 
-const entryOf = (characters: number) => `{"n":0,"text":"${wide(characters)}"}`
+const entryOf = (characters: number) => `{"n":0,"text":"${wide(scaled(characters))}"}`
 
 const times = <T>(count: number, make: (at: number) => T) =>
   Array.from({ length: count }, (_, at) => make(at))
@@ -25,14 +25,14 @@ async function deliver(node: CappedNode, writes: [kind: string, path: string, da
 describe.for(['a disk', 'Redis'])('on %s', (store) => {
   async function start(skip: (why?: string) => void, options: CappedOptions = {}) {
     if (store === 'a disk') {
-      return CappedNode.start({ memory: false, data: await directory(), ...options })
+      return CappedNode.scaled({ memory: false, data: await directory(), ...options })
     }
     const redis = await startRedis(skip)
-    return CappedNode.start({ memory: false, redis: redis.url, ...options })
+    return CappedNode.scaled({ memory: false, redis: redis.url, ...options })
   }
 
   test(
-    'each small offline patch of an entry of 5 MB is stored, though all exceed the limit of one step',
+    'offline patches are all stored, though their entries together exceed the limit of one step',
     PATIENCE,
     async ({ skip }) => {
       const node = await start(skip)
@@ -87,7 +87,7 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
 
 test('the changes of deleted large entries stay within the heap', PATIENCE, async () => {
   const options = { memory: false, data: await directory(), history: { 'box/*': 1 } }
-  const node = await CappedNode.start(options)
+  const node = await CappedNode.scaled(options)
   for (let at = 0; at < 16; at++) {
     await node.send('POST', `box/${at}`, entryOf(9_000_000))
     await node.send('DELETE', `box/${at}`)

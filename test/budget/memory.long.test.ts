@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, PATIENCE, startRedis } from './node.ts'
-import { LARGEST } from './shapes.ts'
+import { CappedNode, PATIENCE, scaled, startRedis } from './node.ts'
+import { wide } from './shapes.ts'
 
 /** So many long texts exceed the heap, so a node that keeps them all ends. */
 const TIMES = Array.from({ length: 32 }, (_, at) => at)
 /** So many exceed the share of watches and filtered lists. */
 const FEW = TIMES.slice(0, 4)
-const LONG = 'x'.repeat(9_000_000)
+const LONG = 'x'.repeat(scaled(9_000_000))
+const LARGEST = `{"text":"${wide(scaled(9_900_000))}"}`
 const BLANK = ' '.repeat(LONG.length)
 
 /** V8 copies only substrings below 13 characters. A longer one keeps the whole text in memory. */
@@ -40,12 +41,13 @@ async function watch(node: CappedNode, targets: string[]) {
   return count
 }
 
-/** Calls `write` five times, and fails if the last three leave their long texts, of 27 MB, in the heap. */
-async function assertNotKept(node: CappedNode, write: (at: number) => Promise<unknown>) {
-  for (const at of [0, 1]) await write(at)
+/** Calls `write` seven times, and fails if the last three leave their long texts in the heap. */
+async function assertNotKept(node: CappedNode, write: (at: number) => Promise<unknown>, way = '') {
+  // The feed keeps the newest changes up to 16 Mi characters, so fill that first.
+  for (const at of FEW) await write(at)
   const before = await node.heapMb()
-  for (const at of [2, 3, 4]) await write(at)
-  expect((await node.heapMb()) - before).toBeLessThan(18)
+  for (const at of [4, 5, 6]) await write(at)
+  expect((await node.heapMb()) - before, way).toBeLessThan((2 * LONG.length) / 1e6)
 }
 
 /** The ways in which a short entry arrives as a part of a long text. */
@@ -82,7 +84,7 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
   'bursts of short messages on many sockets': (node) => {
     const set = (id: number) =>
       `{"id":${id},"op":"set","path":"a","data":"€${LONG.slice(-60_000)}"}`
-    const burst = [...Array<string>(100).fill(set(2)), set(1)]
+    const burst = [...Array<string>(scaled(100)).fill(set(2)), set(1)]
     return Promise.all(TIMES.map(async () => expect(await node.tell(...burst)).toMatch(RESULT)))
   },
   'watched entries that grow, and new watches of their lists': async (node) => {
@@ -142,7 +144,7 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
       await post(node, `brief/${at}`, ENTRY)
       expect((await node.send('GET', `brief/${at}`)).text).toContain(`{"kept":${SHORT}}`)
     })
-    expect((await node.send('GET', 'brief/*')).text.split(SHORT)).toHaveLength(6)
+    expect((await node.send('GET', 'brief/*')).text.split(SHORT)).toHaveLength(8)
     expect(list.refused).toBe(0)
   },
 }
@@ -157,18 +159,17 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
   async function start(skip: (why?: string) => void) {
     const place =
       store === 'Redis' ? { redis: (await startRedis(skip)).url } : { data: await directory() }
-    return CappedNode.start({ memory: false, keys: ['box/*'], ...place })
+    return CappedNode.scaled({ memory: false, keys: ['box/*'], ...place })
   }
 
-  test.for(casesOf(PARTS))(
-    'short entries keep nothing else of %s in memory',
-    PATIENCE,
-    async (way, { skip }) => {
-      const node = await start(skip)
-      await assertNotKept(node, (at) => PARTS[way]!(node, pathOf(at)))
-      expect((await node.send('GET', 'box/*')).text.split(SHORT)).toHaveLength(6)
-    },
-  )
+  test('a short entry does not keep the long text that it came in', PATIENCE, async ({ skip }) => {
+    const node = await start(skip)
+    let written = 0
+    for (const way of casesOf(PARTS)) {
+      await assertNotKept(node, () => PARTS[way]!(node, pathOf(written++)), way)
+      expect((await node.send('GET', 'box/*')).text.split(SHORT), way).toHaveLength(written + 1)
+    }
+  })
 
   test.for(casesOf(LOADS))('%s stay within the heap', PATIENCE, async (load, { skip }) => {
     const node = await start(skip)

@@ -30,6 +30,20 @@ export function members(count: number, prefix = 'm'): string {
 /** A run by hand uses full sizes. */
 export const IS_BY_HAND = process.env['BUDGET_REQUESTS'] !== undefined
 
+const FULL_HEAP = ['--max-old-space-size=256']
+
+/** Half of the full heap, in both generations. */
+const SMALL_HEAP = ['--max-old-space-size=140', '--max-semi-space-size=4']
+
+/**
+ * Converts a size for the full heap into that for {@link CappedNode.scaled}. A node's budgets are shares of its heap,
+ * so half of the data fills half of the heap in the same way, in half the time. Less would not do: texts below 4 MiB
+ * take other ways through the store.
+ */
+export function scaled(size: number): number {
+  return IS_BY_HAND ? size : Math.round(size / 2)
+}
+
 /** A request by HTTP. */
 export type Plain = [method: string, path: string, body?: string, type?: string]
 
@@ -64,7 +78,7 @@ export async function startRedis(skip: (why?: string) => void): Promise<RedisSer
   return redis
 }
 
-/** A node in a process of its own, with a heap of 256 MB. */
+/** A node in a process of its own, with a limited heap. */
 export class CappedNode {
   readonly url: string
   readonly #child: ChildProcess
@@ -75,11 +89,21 @@ export class CappedNode {
     this.url = url
   }
 
-  static async start(options: CappedOptions = {}): Promise<CappedNode> {
+  /** Starts a node with a heap of 256 MB, for requests at the stated limits. */
+  static start(options: CappedOptions = {}): Promise<CappedNode> {
+    return CappedNode.#start(options, FULL_HEAP)
+  }
+
+  /** Starts a node for loads that only have to exceed its heap. Their sizes go through {@link scaled}. */
+  static scaled(options: CappedOptions = {}): Promise<CappedNode> {
+    return CappedNode.#start(options, IS_BY_HAND ? FULL_HEAP : SMALL_HEAP)
+  }
+
+  static async #start(options: CappedOptions, heap: readonly string[]): Promise<CappedNode> {
     const program = await bundledProgram('test/budget/processes/capped.ts')
     const child = fork(program, [JSON.stringify(options)], {
       // Collect on one thread: long texts cause many collections, and the other cores are busy.
-      execArgv: ['--max-old-space-size=256', '--expose-gc', '--single-threaded-gc'],
+      execArgv: [...heap, '--expose-gc', '--single-threaded-gc'],
       stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))

@@ -1,10 +1,10 @@
 import { get } from 'node:http'
 import { expect, test } from 'vitest'
-import { CappedNode, members, PATIENCE, type Plain, startRedis } from './node.ts'
+import { CappedNode, members, PATIENCE, type Plain, scaled, startRedis } from './node.ts'
 import { wide } from './shapes.ts'
 
 /** A long entry. Its wide character doubles its memory, so that 20 of them exceed the heap. */
-const LONG = `{"n":1,"text":"${wide(8_000_000)}"}`
+const LONG = `{"n":1,"text":"${wide(scaled(8_400_000))}"}`
 
 const posted = (path: string, created: number, data: string): Plain => [
   'POST',
@@ -14,7 +14,7 @@ const posted = (path: string, created: number, data: string): Plain => [
 
 async function nodeOnRedis(skip: (why?: string) => void, keys: string[]): Promise<CappedNode> {
   const redis = await startRedis(skip)
-  return CappedNode.start({ memory: false, keys, redis: redis.url })
+  return CappedNode.scaled({ memory: false, keys, redis: redis.url })
 }
 
 test('short pivot writes over long entries stay within the heap', PATIENCE, async ({ skip }) => {

@@ -1,18 +1,17 @@
 import { expect, test } from 'vitest'
-import { CappedNode, type CappedOptions, PATIENCE, startRedis } from './node.ts'
+import { CappedNode, PATIENCE, scaled, startRedis } from './node.ts'
 import { wide } from './shapes.ts'
 
-async function onRedis(skip: (why?: string) => void, options: CappedOptions = {}) {
-  const redis = await startRedis(skip)
-  return CappedNode.start({ memory: false, redis: redis.url, ...options })
+async function onRedis(skip: (why?: string) => void) {
+  return { memory: false, redis: (await startRedis(skip)).url }
 }
 
 test(
   'on Redis, a glob larger than the heap is counted, and its delete is refused',
   PATIENCE,
   async ({ skip }) => {
-    const node = await onRedis(skip)
-    const data = `"${wide(9_900_000)}"`
+    const node = await CappedNode.scaled(await onRedis(skip))
+    const data = `"${wide(scaled(9_900_000))}"`
     for (let at = 0; at < 16; at++) await node.send('POST', `box/${at}`, data)
     expect(await node.send('DELETE', 'box/*')).toMatchObject({
       status: 413,
@@ -28,7 +27,8 @@ test(
   'on Redis, indexes and watchers follow a batch of 20,000 changes',
   PATIENCE,
   async ({ skip }) => {
-    const node = await onRedis(skip, {
+    const node = await CappedNode.start({
+      ...(await onRedis(skip)),
       index: { 'many/*': ['name7'] },
       unique: { 'many/*': ['name8'] },
     })

@@ -25,7 +25,7 @@ test(
     expect(JSON.parse((await node.send('GET', 'large')).text)).toMatchObject({
       data: { n0: 0, n1: 1 },
     })
-    // As many alone, at once, only take longer.
+    // Patches that come at once, but not in a batch, only take longer.
     const alone = await Promise.all(
       Array.from({ length: 10 }, (_, n) => node.send('PATCH', 'large', `{"n":${n}}`)),
     )
@@ -107,7 +107,7 @@ test.each([
   'watches of %s are refused before they exhaust the heap',
   PATIENCE,
   async (_, sockets, pathOf) => {
-    const node = await CappedNode.start()
+    const node = await CappedNode.scaled()
     let [answered, refused] = [0, 0]
     for (let opened = 0; opened < sockets && refused === 0;) {
       const socket = await node.socket()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { WebSocket } from 'ws'
-import { CappedNode, PATIENCE } from './node.ts'
+import { CappedNode, PATIENCE, scaled } from './node.ts'
 
 /** A client that sends requests and counts answers; it reads nothing while it is paused. */
 class Asking {
@@ -28,15 +28,17 @@ class Asking {
 
 const LISTS = Array.from({ length: 100 }, () => ({ op: 'list', path: 'photos/*' }))
 
+const PHOTO_LENGTH = scaled(1_000_000)
+
 async function album(): Promise<CappedNode> {
-  const node = await CappedNode.start()
-  const photo = JSON.stringify('x'.repeat(1_000_000))
+  const node = await CappedNode.scaled()
+  const photo = JSON.stringify('x'.repeat(PHOTO_LENGTH))
   for (let at = 0; at < 8; at++) await node.send('POST', `photos/${at}`, photo)
   return node
 }
 
 test(
-  'a client that asks for 1,000 lists of 8 MB and reads none waits in its own socket',
+  'a client that asks for 1,000 long lists and reads none holds up no other client',
   PATIENCE,
   async () => {
     const node = await album()
@@ -48,7 +50,7 @@ test(
     for (let at = 0; at < 5; at++) {
       other.send([{ op: 'ping' }, { op: 'set', path: 'other', data: at }])
       await expect.poll(() => other.answers).toBe(2 * at + 2)
-      expect((await node.send('GET', 'photos/*')).text.length).toBeGreaterThan(8_000_000)
+      expect((await node.send('GET', 'photos/*')).text.length).toBeGreaterThan(8 * PHOTO_LENGTH)
     }
     await node.assertAlive()
   },

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { get } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
 import { directory } from '../server/directory.ts'
-import { CappedNode, members, PATIENCE, WITH_EVENTS } from './node.ts'
+import { CappedNode, members, PATIENCE, scaled, WITH_EVENTS } from './node.ts'
 import { wide } from './shapes.ts'
 
 test('millions of parts outside the data are refused on each way in', PATIENCE, async () => {
@@ -68,8 +68,8 @@ test(
   PATIENCE,
   async () => {
     const cluster = { ...WITH_EVENTS, eventSubject: 'name' }
-    const node = await CappedNode.start({ memory: false, data: await directory(), ...cluster })
-    const event = `{"name":7,"text":"${wide(7_000_000)}"}`
+    const node = await CappedNode.scaled({ memory: false, data: await directory(), ...cluster })
+    const event = `{"name":7,"text":"${wide(scaled(7_000_000))}"}`
     const keys: string[] = []
     while (keys.length < 20) keys.push(await node.storeEvent(event))
     for (const query of ['', '?subject=7']) {
@@ -131,13 +131,13 @@ test('a watched entry whose members all change is sent whole', PATIENCE, async (
 
 test('large answers that nobody reads do not fill the heap, on any way out', PATIENCE, async () => {
   const data = await directory()
-  const node = await CappedNode.start({
+  const node = await CappedNode.scaled({
     memory: false,
     data,
     keys: ['films/*'],
     history: { 'films/*': 1 },
   })
-  const film = JSON.stringify('x'.repeat(9_900_000))
+  const film = JSON.stringify('x'.repeat(scaled(9_900_000)))
   const paths = Array.from({ length: 40 }, (_, at) => `films/${at % 5}`)
   for (const path of new Set(paths)) await node.send('POST', path, film)
   const unread = async (targetOf: (path: string) => string) => {
@@ -189,7 +189,7 @@ test(
   },
 )
 
-test('a thousand counters of a long entry meet a whole write of a peer', PATIENCE, async () => {
+test('a merge of 1,000 counters with a peer’s long whole write stays within the heap', PATIENCE, async () => {
   const node = await CappedNode.start()
   const long = (last: number) => `{"list":[${'{},'.repeat(400_000)}${last}]}`
   await node.send('POST', 'a', long(1))
@@ -201,9 +201,9 @@ test('a thousand counters of a long entry meet a whole write of a peer', PATIENC
   await node.assertAlive()
 })
 
-test('callers that leave while they wait for a long entry fill no heap', PATIENCE, async () => {
-  const node = await CappedNode.start({ memory: false, data: await directory() })
-  await node.send('POST', 'film', JSON.stringify('x'.repeat(9_900_000)))
+test('reads of a long entry whose callers leave early stay within the heap', PATIENCE, async () => {
+  const node = await CappedNode.scaled({ memory: false, data: await directory() })
+  await node.send('POST', 'film', JSON.stringify('x'.repeat(scaled(9_900_000))))
   for (let round = 0; round < 2; round++) {
     const asked = Array.from({ length: 60 }, () => get(`${node.url}/film`, { agent: false }))
     for (const request of asked)

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/server/health/health.ts'
 import { directory } from '../server/directory.ts'
-import { CappedNode, PATIENCE, startRedis } from './node.ts'
+import { CappedNode, PATIENCE, scaled, startRedis } from './node.ts'
 import { wide } from './shapes.ts'
 
 /** Long data. Its wide character doubles its memory, so that 20 such versions exceed the heap. */
-const LONG = `"${wide(8_000_000)}"`
+const LONG = `"${wide(scaled(8_400_000))}"`
 
 const PATHS = Array.from({ length: 20 }, (_, at) => `old/${at}`)
 const keys = ['old/*']
@@ -17,14 +17,14 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
     async ({ skip }) => {
       const place =
         store === 'Redis' ? { redis: (await startRedis(skip)).url } : { data: await directory() }
-      const node = await CappedNode.start({ ...place, memory: false, keys, horizon: 1000 })
+      const node = await CappedNode.scaled({ ...place, memory: false, keys, horizon: 1000 })
       const json = async <T>(...request: Parameters<CappedNode['send']>) =>
         JSON.parse((await node.send(...request)).text) as T
       for (const path of PATHS) {
         await node.status('POST', `_pivot/pivot/${path}`, `{"created":1,"data":${LONG}}`)
       }
       // A new link makes the node count the withheld versions of each peer.
-      const peer = await CappedNode.start({ peers: [node.url], keys })
+      const peer = await CappedNode.scaled({ peers: [node.url], keys })
       const links = async () => (await json<NodeStatus>('GET', '_skerry/status')).sync.links
       await expect.poll(links).toMatchObject([{ open: true, unrepaired: [] }])
       await peer.kill()
