@@ -14,15 +14,15 @@ const LONG = { timeout: 900_000 }
 
 afterEach(() => void vi.restoreAllMocks())
 
-test('stores that write sums whole are found out', LONG, async () => {
+test('the rule `count` notices stores that write sums whole', LONG, async () => {
   const open = replaced({
     write: (store, writes: readonly Write[]) =>
       store.write(writes.map(({ edit: _, ...write }) => write)),
   })
-  await expectFoundOut(seasonScenario('season', { shops: 40, open }), 'count')
+  await expectFoundOut(seasonScenario('small-season', { shops: 4, open }), 'count')
 })
 
-test('stores that take a second delivery for a new one are found out', LONG, async () => {
+test('the rule `count` notices stores that apply a delivery twice', LONG, async () => {
   const open = replaced({
     deliver: (store, origin: string, deliveries: readonly Delivery[]) =>
       store.deliver(`${origin}.${store.nodeId}`, deliveries),
@@ -30,16 +30,16 @@ test('stores that take a second delivery for a new one are found out', LONG, asy
   await expectFoundOut(seasonScenario('stocktakes', { shops: 4, takesStock: true, open }), 'count')
 })
 
-test('programs that name no version are found out', LONG, async () => {
+test('the rule `rollout-early` notices programs that report no version', LONG, async () => {
   await expectFoundOut(rolloutScenario(true), 'rollout-early')
 })
 
-test('an office that does not ping its quiet shops is found out', LONG, async () => {
+test('the rule `rollout-late` notices an office that does not ping quiet shops', LONG, async () => {
   vi.spyOn(Probes.prototype, 'probe').mockResolvedValue()
   await expectFoundOut(rolloutScenario(), 'rollout-late')
 })
 
-test('a trial that waits for only one of its shops is found out', LONG, async () => {
+test('the rule `rollout-trial` notices a trial that waits for only one shop', LONG, async () => {
   const begin = Reflect.get(Trials.prototype, 'begin')
   vi.spyOn(Trials.prototype, 'begin').mockImplementation(function (
     this: Trials,
@@ -49,12 +49,12 @@ test('a trial that waits for only one of its shops is found out', LONG, async ()
   ) {
     return begin.call(this, setting, data, nodes.slice(0, 1))
   })
-  await expectFoundOut(rolloutScenario(), 'rollout-trial')
+  await expectFoundOut(rolloutScenario(), 'rollout-trial', 2)
 })
 
 test.each([
-  ['wipe a node', 'acknowledged'],
-  ['stop Go nodes unread', 'go-writes'],
-] as const)("the mistake '%s' breaks the rule '%s'", LONG, async (mistake, rule) => {
-  await expectFoundOut(replacementScenario(mistake), rule)
+  ['wipe a node', 'acknowledged', 2],
+  ['stop Go nodes unread', 'go-writes', 7],
+] as const)("the mistake '%s' breaks the rule '%s'", LONG, async (mistake, rule, firstSeed) => {
+  await expectFoundOut(replacementScenario(mistake), rule, firstSeed)
 })

@@ -11,14 +11,16 @@ import { expectFoundOut } from './seeds.ts'
 
 const star = topologyScene('star')
 
-/** Where the search begins for what few seeds show. Once the sources shift that, it takes longer and finds it still. */
+/** The rules whose faults no other rule may notice. */
+const SOLE_RULES = ['hearsay', 'outage', 'scans']
+
+/** Seeds that are known to show rare faults. If a change of the sources hides one, the search goes on from there. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'origin decides before time': 9,
   'tombstones are ignored': 9,
-  'checkpoints run ahead': 7,
-  'tombstones are collected too early': 42,
   'no horizon is kept': 3,
   'a delete by glob ends with the process': 6,
+  'I1 I8: a link that was lost is not dialed again': 2,
   'I1: digests stay as they were at first': 9,
   'I2: tombstones are collected too early': 13,
   'I2: what the disk refused is acknowledged': 6,
@@ -42,8 +44,10 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'I26: checksums are not looked at': 10,
 }
 
-describe('a store that is broken on purpose is found out', () => {
+describe('the checkers notice a broken store', () => {
   for (const [name, open] of Object.entries(canaries)) {
+    // The tests below play this store, and name the rule too.
+    if (Object.values(sabotages).some(({ plan }) => plan.open === open)) continue
     test(name, { timeout: 900_000 }, () =>
       expectFoundOut(played(star, { open }), '', FIRST_SEEDS[name]),
     )
@@ -57,15 +61,16 @@ describe('a store that is broken on purpose is found out', () => {
   })
 })
 
-describe('another part that is broken on purpose is found out by its rule', () => {
+describe('the named rule notices a broken part', () => {
   for (const [name, { scene, plan, rule }] of Object.entries(sabotages)) {
+    if (SOLE_RULES.includes(rule)) continue
     test(`${name}: ${rule}`, { timeout: 300_000 }, () =>
       expectFoundOut(played(scene, plan), rule, FIRST_SEEDS[name]),
     )
   }
 
   for (const [name, { scene, plan, rule }] of Object.entries(sabotages)) {
-    if (!['hearsay', 'outage', 'scans'].includes(rule)) continue
+    if (!SOLE_RULES.includes(rule)) continue
     test(`${name}: no rule but ${rule} notices`, { timeout: 300_000 }, async () => {
       const fail = Reflect.get(World.prototype, 'fail')
       let isNoticed = false
@@ -83,7 +88,7 @@ describe('another part that is broken on purpose is found out by its rule', () =
     })
   }
 
-  test('for each rule of the first eleven invariants', () => {
+  test('each of the invariants I1 to I11 has a broken part for every rule that it names', () => {
     const found = new Map<string, Set<string>>()
     for (const [name, { rule }] of Object.entries(sabotages)) {
       for (const [number] of name.split(':')[0]!.matchAll(/I\d+/g)) {
