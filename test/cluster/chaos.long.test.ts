@@ -1,20 +1,20 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { afterEach, expect, test } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import { chaosOptions } from './processes/node.ts'
 import type { Work } from './processes/node.ts'
+import { bundledProgram } from '../programs.ts'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
 
 /** `CHAOS_SECONDS=120 npm run test:long -- test/cluster/chaos` is the whole of it; CI has a share. */
 const seconds = Number(process.env['CHAOS_SECONDS'] ?? 15)
-/** Six processes that compile their sources take a minute to start on a busy machine. */
+/** Six processes may take a minute to start on a busy machine. */
 const PATIENCE_MS = 180_000
 const EVENTS_PER_SECOND = 1.5
 const keys = Array.from({ length: 120 }, (_, index) => `feed-${index}`)
 
-const script = fileURLToPath(new URL('./processes/node.ts', import.meta.url))
+const script = await bundledProgram('test/cluster/processes/node.ts')
 const cleanUp: (() => Promise<unknown>)[] = []
 afterEach(async () => {
   for (const step of cleanUp.splice(0).reverse()) await step()
@@ -71,7 +71,7 @@ class Supervised {
 
   start(): void {
     const child = fork(script, [this.#role, this.#name, this.#url], {
-      execArgv: ['--import', 'tsx'],
+      execArgv: [],
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })
     child.on('message', (message: Work | 'ready') => {
