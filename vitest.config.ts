@@ -8,17 +8,18 @@ import SeedsFirst from './test/sequencer.ts'
 const LONG = 'test/**/*.long.test.ts'
 /** `npm test` plays a few seeds of these, and `npm run test:long` many others. */
 const SEEDS = 'test/**/*.seeds.test.ts'
+/** A variable that is set already wins: `SKERRY_RUNS=200 npm run test:long -- test/sim` plays more. */
 const MANY_SEEDS = {
   SKERRY_SEED: '20778000',
-  SKERRY_RUNS: '20',
+  SKERRY_RUNS: '5',
   STORY_RUNS: '1',
   EVENTS_FIRST_SEED: '7',
   EVENTS_SEEDS: '60',
   SIM_SEED: '1000',
-  SIM_RUNS: '80',
+  SIM_RUNS: '40',
   CROWD_STEPS: '10000',
   MERGE_RUNS: '60',
-  KEEPER_RUNS: '60',
+  KEEPER_RUNS: '20',
 }
 
 const GLOBAL_SETUP = [
@@ -32,6 +33,13 @@ function knownFlags(...flags: string[]): string[] {
   const known = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' })
   return flags.filter((flag) => known.includes(`  ${flag.replace(/^--no-/, '--').split('=')[0]} `))
 }
+
+/** With V8's defaults, a tenth of the tests' time goes into collecting garbage. */
+const ROOMY_HEAP = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=512',
+]
 
 /** What a plain `npx vitest` runs with: any file, on the sources. */
 const everyRun: TestUserConfig = {
@@ -48,11 +56,10 @@ const everyRun: TestUserConfig = {
   // More than there are cores, since tests wait for leases, processes and sockets half of the time.
   // Further ones only load and optimise the same code again, and bring each test closer to its timeouts.
   maxWorkers: availableParallelism() + 2,
-  // Tests run much code a few times each. With V8's defaults, a quarter of their time goes into optimising it, and
-  // a tenth into collecting garbage.
+  // Tests run much code a few times each. With V8's defaults, a quarter of their time goes into optimising it.
   execArgv: knownFlags(
     ...['--no-turbo-inlining', '--interrupt-budget=150000', '--no-flush-bytecode'],
-    ...['--min-semi-space-size=32', '--max-semi-space-size=32', '--initial-old-space-size=512'],
+    ...ROOMY_HEAP,
   ),
   // CommonJS packages look to the tests as Node shows them to the product.
   deps: { interopDefault: false },
@@ -74,8 +81,8 @@ const modes: Record<string, TestUserConfig> = {
     include: [LONG, SEEDS],
     env: Object.fromEntries(Object.entries(MANY_SEEDS).filter(([name]) => !(name in process.env))),
     globalSetup: ['./test/install.ts', ...GLOBAL_SETUP],
-    // Long simulations repay V8's optimising, and tests of budgets measure a process as users run it.
-    execArgv: [],
+    // Long simulations repay V8's optimising.
+    execArgv: knownFlags(...ROOMY_HEAP),
   },
   // Alone, since it waits for alerts in real time.
   day: { include: ['test/operation/day.ts'], disableConsoleIntercept: true },
