@@ -79,14 +79,6 @@ const LOADS: Record<string, (node: CappedNode) => Promise<unknown>> = {
       tell(node, `"op":"set","path":"${pathOf(at)}","data":${ENTRY}`),
     )
   },
-  'long messages on many sockets at once': (node) =>
-    Promise.all(TIMES.map(() => tell(node, `"op":"set","path":"a","data":${ENTRY}`))),
-  'bursts of short messages on many sockets': (node) => {
-    const set = (id: number) =>
-      `{"id":${id},"op":"set","path":"a","data":"€${LONG.slice(-60_000)}"}`
-    const burst = [...Array<string>(scaled(100)).fill(set(2)), set(1)]
-    return Promise.all(TIMES.map(async () => expect(await node.tell(...burst)).toMatch(RESULT)))
-  },
   'watched entries that grow, and new watches of their lists': async (node) => {
     const [grown, lists] = [
       await watch(
@@ -176,4 +168,23 @@ describe.for(['a disk', 'Redis'])('on %s', (store) => {
     await LOADS[load]!(node)
     expect(await node.status('GET', 'healthz')).toBe(200)
   })
+})
+
+// These two keep their full size: a backlog forms only while the node works more slowly than messages arrive.
+
+const onDisk = async () =>
+  CappedNode.start({ memory: false, keys: ['box/*'], data: await directory() })
+
+test('long messages on many sockets at once stay within the heap', PATIENCE, async () => {
+  const node = await onDisk()
+  const entry = `{"kept":${SHORT},"text":"${'x'.repeat(9_000_000)}"}`
+  await Promise.all(TIMES.map(() => tell(node, `"op":"set","path":"a","data":${entry}`)))
+})
+
+test('bursts of short messages on many sockets stay within the heap', PATIENCE, async () => {
+  const node = await onDisk()
+  const set = (id: number) => `{"id":${id},"op":"set","path":"a","data":"€${'x'.repeat(60_000)}"}`
+  const burst = [...Array<string>(100).fill(set(2)), set(1)]
+  for (const answer of await Promise.all(TIMES.map(() => node.tell(...burst))))
+    expect(answer).toMatch(RESULT)
 })

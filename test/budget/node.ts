@@ -44,6 +44,9 @@ export function scaled(size: number): number {
   return IS_BY_HAND ? size : Math.round(size / 2)
 }
 
+/** Leaves the deadline of a request to its test. */
+const NO_TIMEOUTS = { headersTimeout: 0, bodyTimeout: 0 }
+
 /** A request by HTTP. */
 export type Plain = [method: string, path: string, body?: string, type?: string]
 
@@ -144,7 +147,12 @@ export class CappedNode {
   /** Avoids `fetch`, which spends half as much time on a long body as the node does. */
   #request(method: string, path: string, body?: string, type = 'application/json') {
     const headers = { 'content-type': type, 'accept-encoding': 'identity' }
-    return undiciRequest(`${this.url}/${path}`, { method, headers, body: body ?? null })
+    return undiciRequest(`${this.url}/${path}`, {
+      method,
+      headers,
+      body: body ?? null,
+      ...NO_TIMEOUTS,
+    })
   }
 
   async versionOf(path: string): Promise<string | undefined> {

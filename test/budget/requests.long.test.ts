@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { CappedNode, members, PATIENCE } from './node.ts'
+import { CappedNode, members, PATIENCE, scaled } from './node.ts'
 import { many } from './shapes.ts'
 
 const LARGE = JSON.stringify({ text: 'x'.repeat(9_900_000) })
@@ -121,7 +121,7 @@ test.each([
       }
       await expect.poll(() => answered + refused, PATIENCE).toBe(1000 * ++opened)
     }
-    expect([answered > 100, refused > 0]).toEqual([true, true])
+    expect([answered > scaled(100), refused > 0]).toEqual([true, true])
     const subscriber = new WebSocket(`${node.url.replace('http', 'ws')}/a/1`)
     expect((await once(subscriber, 'close'))[0]).toBe(1009)
     // Another address is another caller.

@@ -189,17 +189,21 @@ test(
   },
 )
 
-test('a merge of 1,000 counters with a peer’s long whole write stays within the heap', PATIENCE, async () => {
-  const node = await CappedNode.start()
-  const long = (last: number) => `{"list":[${'{},'.repeat(400_000)}${last}]}`
-  await node.send('POST', 'a', long(1))
-  expect((await node.send('PATCH', 'a', members(1000), 'application/add+json')).status).toBe(200)
-  const stamp = BigInt(Date.now() + 1000) * 1_000_000n
-  const line = `{"path":"a","created":${stamp},"updated":0,"origin":"peer","data":${long(2)}}\n`
-  expect((await node.send('POST', '_skerry/import', line)).status).toBe(200)
-  expect((await node.send('GET', 'a')).text).toContain('{},2]')
-  await node.assertAlive()
-})
+test(
+  'a merge of 1,000 counters with a peer’s long whole write stays within the heap',
+  PATIENCE,
+  async () => {
+    const node = await CappedNode.start()
+    const long = (last: number) => `{"list":[${'{},'.repeat(400_000)}${last}]}`
+    await node.send('POST', 'a', long(1))
+    expect((await node.send('PATCH', 'a', members(1000), 'application/add+json')).status).toBe(200)
+    const stamp = BigInt(Date.now() + 1000) * 1_000_000n
+    const line = `{"path":"a","created":${stamp},"updated":0,"origin":"peer","data":${long(2)}}\n`
+    expect((await node.send('POST', '_skerry/import', line)).status).toBe(200)
+    expect((await node.send('GET', 'a')).text).toContain('{},2]')
+    await node.assertAlive()
+  },
+)
 
 test('reads of a long entry whose callers leave early stay within the heap', PATIENCE, async () => {
   const node = await CappedNode.scaled({ memory: false, data: await directory() })
