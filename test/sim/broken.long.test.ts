@@ -25,7 +25,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'I2: tombstones are collected too early': 13,
   'I2: what the disk refused is acknowledged': 6,
   'I2: a store begins anew after its newest writes were lost': 15,
-  'I1: nobody notices that the newest writes were lost': 5,
+  'I1: nobody notices that the newest writes were lost': 7,
   'I3 I12: what a fenced node has is merged like anything else': 5,
   'I3 I10: what was there before is shown while a version waits': 3,
   'I5: checkpoints run ahead': 7,

@@ -29,4 +29,5 @@ test('the rule `feed` finds a node that takes cursors from before a loss of its 
       feedOn((store) => override(store, trustsAnyCursor)),
     ),
     'feed',
+    2,
   ))
