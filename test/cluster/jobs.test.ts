@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import type { Cluster, ClusterOptions, Job, Registry, Worker } from '../../src/cluster.ts'
+import type { Cluster, Job, Registry, Worker } from '../../src/cluster.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { Redis } from 'ioredis'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
-import { PacedEnv } from './leases.ts'
+import { PacedEnv, type PacedOptions } from './leases.ts'
 
 const cleanUp: (() => Promise<unknown>)[] = []
 let time: PacedEnv
@@ -12,7 +12,7 @@ afterEach(async () => {
   for (const step of cleanUp.splice(0).reverse()) await step()
 })
 
-async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+async function startCluster(options: PacedOptions = {}): Promise<Cluster> {
   const cluster = time.cluster({ slots: 64, leaseMs: 400, ...options })
   cleanUp.push(() => cluster.destroy())
   await cluster.start()

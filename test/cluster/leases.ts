@@ -14,7 +14,9 @@ export const LONG_LEASE_MS = 3_600_000
 
 const TICK_MS = 5
 
-type Options = Omit<ClusterOptions, 'registry'> & { registry?: string | RedisOptions | Registry }
+export type PacedOptions = Omit<ClusterOptions, 'registry'> & {
+  registry?: string | RedisOptions | Registry
+}
 
 /**
  * Simulated time for a test of leases over real sockets. It passes by itself, one tick in each turn of the event loop
@@ -35,7 +37,7 @@ export class PacedEnv extends VirtualEnv {
   }
 
   /** Makes a cluster as `createCluster` does, but in this time. */
-  cluster({ registry: given, probe, ...rest }: Options): Cluster {
+  cluster({ registry: given, probe, ...rest }: PacedOptions): Cluster {
     const options = resolveClusterOptions(rest, randomId(this))
     const chosen = given ?? new EmbeddedRegistry(this)
     const registry = this.#awaited(isRegistry(chosen) ? chosen : registryClient(chosen, options))

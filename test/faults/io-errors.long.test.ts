@@ -54,7 +54,8 @@ test('writes after a failed sync outlive a crash, even if the disk never got the
   const lostFrom = (await stat(log)).size + 2 * PAGE_BYTES
   await ask('desk', { method: 'POST', body: JSON.stringify(distinctText(1).repeat(100)) })
   const file = await open(log, 'r+')
-  await file.write(Buffer.alloc(2 * PAGE_BYTES), 0, undefined, lostFrom).finally(() => file.close())
+  await file.write(Buffer.alloc(2 * PAGE_BYTES), 0, undefined, lostFrom)
+  await file.close()
   await rm(join(faults, 'sync'))
   await expect.poll(async () => (await fetch(`${url}/readyz`)).status).toBe(200)
   await ask('lamp', { method: 'POST', body: '2' })

@@ -411,7 +411,10 @@ test.for(['running', 'stopped', 'replaced'])(
       return office.status().fleet[0]!.findings!.filter(({ kind }) => kind === 'lost-writes')
     }
     expect(await restart()).toMatchObject([
-      { says: expect.stringContaining(kept), advice: expect.stringContaining('--leave-postgres') },
+      {
+        says: expect.stringContaining(kept) as string,
+        advice: expect.stringContaining('--leave-postgres') as string,
+      },
     ])
     const rescuer = await started({ data: kept, leavePostgres: true })
     expect(await dataOf(rescuer, 'p/*')).toEqual(all)
