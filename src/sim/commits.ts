@@ -1,7 +1,7 @@
 import { type CommitAsked, type Commitment, neededFor } from '../core/commitment.ts'
 import { compareVersions, type Entry } from '../core/entry.ts'
 import { EVERYTHING } from '../core/path.ts'
-import type { MergeSource, Write, Written } from '../store/store.ts'
+import type { Merged, MergeSource, Write, Written } from '../store/store.ts'
 import type { SyncOptions } from '../sync/options.ts'
 import { Cluster, type ClusterPlan } from './cluster.ts'
 import { sha256 } from './env.ts'
@@ -211,9 +211,9 @@ export function commitScenario(base: Partial<ClusterPlan> = {}): Scenario {
 /** Injects a defect into replication: changes are acknowledged before they are stored. */
 export function ackBeforeMerge(options: SyncOptions): SyncOptions {
   const store = override(options.store, {
-    merge: (held, entries: readonly Entry[], source: MergeSource) => {
+    merge: (held, entries: readonly Entry[], source: MergeSource): Promise<Merged> => {
       held.merge(entries, source).catch(() => undefined)
-      return Promise.resolve({ changed: 0, aside: [], contests: [] })
+      return Promise.resolve({ changed: 0, aside: [], contests: [], beaten: [] })
     },
   })
   return { ...options, store }
