@@ -106,6 +106,7 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
     `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
     ...(lacking > 0 ? [gaps] : []),
     `Start the node with its usual options and --data ${shellWord(data)}. Its peers, if it has any, then send what is newer.`,
+    "Nodes that pull keys from it go back to this backup. To keep today's data, first run skerry export --key at one of them, and import that here.",
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
 }

@@ -9,7 +9,6 @@ import { smallDisk } from '../../faults/small-disk.ts'
 import { runningNode } from '../../server/running.ts'
 import { scratchDir, serve, SkerryCommand } from '../../cli/command.ts'
 import { run } from '../../cli/in-process.ts'
-import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 
 /** A node in this process, for tests that neither kill it nor need another process to hold its directory. */
 const onDisk = (data: string, options: ServerOptions = {}) =>
@@ -168,11 +167,8 @@ test(
     const [data, backup, restored, dataOfPeer] = ['data', 'backup', 'restored', 'peer'].map(
       (name) => join(directory, name),
     ) as [string, string, string, string]
-    const flags = [
-      '--replication-factor=2',
-      '--heartbeat-interval-ms=250',
-      `--lease-ms=${LONG_LEASE_MS}`,
-    ]
+    // A restored registry waits out one lease. No step below needs a lease to hold.
+    const flags = ['--replication-factor=2', '--heartbeat-interval-ms=250', '--lease-ms=2000']
     const node = await serve('--data', data, '--id=x', '--cluster=c', ...flags)
     const peer = (url: string) =>
       serve('--data', dataOfPeer, '--id=y', '--cluster=c', `--registry=${url}`, ...flags)
@@ -256,6 +252,7 @@ test('on a terminal, backup and restore answer in words and show their progress'
   expect(taken.stderr).toMatch(/\d+ records copied so far/)
   const made = await onTerminal('restore', backup, '--data', restored)
   expect(made.stdout).toMatch(/^Restored \d+ records of node 'shop' to .*\nStart the node/)
+  expect(made.stdout).toContain('Nodes that pull keys from it go back to this backup.')
   expect(made.stderr).toMatch(/\d+\/[1-9]\d* records restored/)
   const asJson = await onTerminal('restore', backup, '--data', scratchDir(), '--json')
   expect(JSON.parse(asJson.stdout)).toMatchObject({ event: 'restored', node: 'shop' })
