@@ -8,10 +8,10 @@ import SeedsFirst from './test/sequencer.ts'
 const LONG = 'test/**/*.long.test.ts'
 /** `npm test` plays a few seeds of these, and `npm run test:long` many others. */
 const SEEDS = 'test/**/*.seeds.test.ts'
-/** A variable that is set already wins: `SKERRY_RUNS=200 npm run test:long -- test/sim` plays more. */
+/** A variable that is set already wins: `TEST_RUNS=200 npm run test:long -- test/sim` plays more. */
 const MANY_SEEDS = {
-  SKERRY_SEED: '20778000',
-  SKERRY_RUNS: '5',
+  TEST_SEED: '20778000',
+  TEST_RUNS: '5',
   STORY_RUNS: '1',
   EVENTS_FIRST_SEED: '7',
   EVENTS_SEEDS: '60',

@@ -37,7 +37,7 @@ async function startOn(dir: string, options: readonly string[]): Promise<ServedN
   const args = [BUILT, 'serve', '--json', '--port', '0', '--data', dir]
   const child = spawn(process.execPath, [...args, '--log-level', 'error', ...options], {
     stdio: ['ignore', 'pipe', 'inherit'],
-    // A node refuses variables such as SKERRY_SEED, which are none of its options.
+    // Options from the shell would change what is measured.
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^SKERRY_/.test(name))),
   })
   const kill = (): unknown => child.kill('SIGKILL')

@@ -11,8 +11,8 @@ import { LARGEST } from './shapes.ts'
 
 const WAYS = Object.keys(new Requests(0).ways)
 
-/** The same code must be judged alike on each day; SKERRY_SEED tries others, and BUDGET_REQUESTS more of them. */
-const SEED = Number(env['SKERRY_SEED'] ?? 20_778_000)
+/** The same code must be judged alike on each day; TEST_SEED tries others, and BUDGET_REQUESTS more of them. */
+const SEED = Number(env['TEST_SEED'] ?? 20_778_000)
 const REQUESTS = Number(env['BUDGET_REQUESTS'] ?? WAYS.length)
 
 /** A run by hand fills `many/*` to the limit. In CI, `bulk.long.test.ts` does that. */

@@ -3,8 +3,8 @@ import { Random } from '../../src/sim/random.ts'
 import { Client } from './client.ts'
 import { runningNode } from './running.ts'
 
-/** The same code must be judged alike on each day; SKERRY_SEED plays another crowd. */
-const SEED = Number(process.env['SKERRY_SEED'] ?? 20_778)
+/** The same code must be judged alike on each day; TEST_SEED plays another crowd. */
+const SEED = Number(process.env['TEST_SEED'] ?? 20_778)
 const STEPS = 600
 const QUIET_EVERY = 100
 const MAX_CLIENTS = 12
@@ -46,7 +46,7 @@ class Crowd {
       const response = await fetch(`${this.#url}/${pattern}`)
       const truth: unknown = response.status === 404 ? MISSING : await response.json()
       await expect
-        .poll(() => client.watcher.copy, { message: `${pattern}, SKERRY_SEED=${SEED}` })
+        .poll(() => client.watcher.copy, { message: `${pattern}, TEST_SEED=${SEED}` })
         .toEqual(truth)
     }
   }

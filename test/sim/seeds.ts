@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest'
 import { type Scenario, simulate } from '../../src/sim/scenario.ts'
 import { played, type Scene } from '../../src/sim/scene.ts'
 
-/** The same code must be judged alike on each day; `npm run sim` and SKERRY_SEED try fresh seeds. */
-export const FIRST_SEED = Number(process.env['SKERRY_SEED'] ?? 20_778_021)
+/** The same code must be judged alike on each day; `npm run sim` and TEST_SEED try fresh seeds. */
+export const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 20_778_021)
 /** `npm test` plays one seed, to notice soon what is broken. `npm run test:long` plays several others. */
-export const RUNS = Number(process.env['SKERRY_RUNS'] ?? 1)
+export const RUNS = Number(process.env['TEST_RUNS'] ?? 1)
 /** The number of seeds for scenarios that take seconds each. `npm run test:long` keeps it low. */
 export const STORY_RUNS = Number(process.env['STORY_RUNS'] ?? RUNS)
 

@@ -9,8 +9,8 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { ManualEnv } from './manual-env.ts'
 import { Watcher } from '../../src/sim/watcher.ts'
 
-/** The same code must be judged alike on each day; SKERRY_SEED plays another crowd. */
-const SEED = Number(process.env['SKERRY_SEED'] ?? 20_778)
+/** The same code must be judged alike on each day; TEST_SEED plays another crowd. */
+const SEED = Number(process.env['TEST_SEED'] ?? 20_778)
 const STEPS = Number(process.env['CROWD_STEPS'] ?? 2_500)
 const QUIET_EVERY = 100
 const MAX_SUBSCRIBERS = 30
@@ -120,7 +120,7 @@ class Crowd {
       subscription.drained()
       if (watcher.version === undefined) await this.#inTurns(watcher.frames(1))
       expect(watcher.reason).toBeUndefined()
-      expect(watcher.copy, `${pattern}, SKERRY_SEED=${SEED}`).toEqual(await this.#truth(pattern))
+      expect(watcher.copy, `${pattern}, TEST_SEED=${SEED}`).toEqual(await this.#truth(pattern))
     }
   }
 
@@ -243,7 +243,7 @@ test(`${STEPS} steps of seed ${SEED}: every subscriber ends equal to the server`
     if (n % QUIET_EVERY === 0) await crowd.settle()
   }
   await crowd.settle()
-  console.log(`SKERRY_SEED=${SEED}`, crowd.tally)
+  console.log(`TEST_SEED=${SEED}`, crowd.tally)
   // Every kind of thing happened.
   for (const [what, times] of Object.entries(crowd.tally)) expect(times, what).toBeGreaterThan(0)
 })

@@ -149,7 +149,7 @@ test(
     await cluster.destroy()
     await working(members)
 
-    const chance = new VirtualEnv(Number(process.env['SKERRY_SEED'] ?? 1))
+    const chance = new VirtualEnv(Number(process.env['TEST_SEED'] ?? 1))
     const faults = Object.values(faultsOf(database, members))
     const pick = <T>(all: readonly T[]): T => all[Math.floor(chance.random() * all.length)]!
     for (let n = 0; n < FAULTS; n++) {
