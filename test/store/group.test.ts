@@ -55,9 +55,9 @@ test('what may be from before a delete is withheld also in the step that collect
 test('a request that is rolled back leaves what is collected as it was', () => {
   const group = collecting()
   const { path } = tombstone
-  group.savepoint()
+  const rollBack = group.savepoint()
   group.write({ path, decide: () => '1' })
-  group.rollBack()
+  rollBack()
   expect([...group.collected.keys()]).toEqual([path])
   expect(group.records.size + group.changes.length + group.characters).toBe(0)
 })

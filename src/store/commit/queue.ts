@@ -133,7 +133,7 @@ export class CommitQueue {
     let count = 0
     for (const request of offered) {
       count++
-      group.savepoint()
+      const rollBack = group.savepoint()
       try {
         const result = request.run(group)
         request.result = result instanceof Promise ? await result : result
@@ -141,7 +141,7 @@ export class CommitQueue {
         staged.push(request)
         if (request.isDone?.() === false) break
       } catch (error) {
-        group.rollBack()
+        rollBack()
         request.reject(error)
       }
       if (group.isFull || this.#env.monotonicMs() >= endMs) break

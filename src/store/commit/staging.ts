@@ -42,9 +42,6 @@ export class Staging {
   readonly #callbacks: (() => void)[] = []
   #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
   readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks]
-  /** The lengths of those lists, and the other values, at the savepoint. */
-  readonly #lengths = [0, 0, 0, 0]
-  #saved: Pick<Staging, 'seq' | 'epoch' | 'characters' | 'rangeDeletes'> | undefined
 
   constructor(seq: number, epoch: string, rangeDeletes: readonly RangeDelete[]) {
     this.seq = seq
@@ -66,20 +63,18 @@ export class Staging {
     return this.loaded >= FULL_LOADED
   }
 
-  /** Begins a request. {@link Staging.rollBack} undoes all that is staged from here on. */
-  savepoint(): void {
+  /** Begins a request. Returns a function that undoes all that it stages. */
+  savepoint(): () => void {
     const { seq, epoch, characters, rangeDeletes } = this
-    this.#saved = { seq, epoch, characters, rangeDeletes }
-    for (let at = 0; at < this.#lists.length; at++) this.#lengths[at] = this.#lists[at]!.length
+    const lengths = this.#lists.map((list) => list.length)
     this.#undoLog = []
     this.by = undefined
     this.loadedBefore = this.loaded
-  }
-
-  rollBack(): void {
-    for (const [map, key, before] of this.#undoLog.splice(0).reverse()) put(map, key, before)
-    this.#lists.forEach((list, at) => (list.length = this.#lengths[at]!))
-    Object.assign(this, this.#saved)
+    return () => {
+      for (const [map, key, before] of this.#undoLog.reverse()) put(map, key, before)
+      this.#lists.forEach((list, at) => (list.length = lengths[at]!))
+      Object.assign(this, { seq, epoch, characters, rangeDeletes })
+    }
   }
 
   keep(op: EngineOp): void {

@@ -2,7 +2,6 @@ import { depthOf } from '../../core/path.ts'
 import { RANGE_DELETE_KEY } from '../layout.ts'
 import { unpackRangeDelete } from '../range-delete.ts'
 import { isHeldStep, LONG_CHARACTERS, type StoreStep } from '../store-engine.ts'
-import type { StoredVersion } from '../stored-version.ts'
 import type { Connection, Row, Value } from './driver.ts'
 import { changedChunks, chunkKeys } from './ledgers.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
@@ -56,12 +55,10 @@ export class Commands {
       }
       const { path, held, old } = step
       if (old !== undefined) this.#outdated++
-      if (hasMembers(held) || hasMembers(old) || 'isDamaged' in step) {
-        const chunks = changedChunks(path, step, connection)
-        for (const { key, value } of chunks?.puts ?? []) records.set(key, value)
-        const count = 'isDamaged' in step ? (chunks?.puts.length ?? 0) : chunks?.count
-        if (count !== undefined) rest.push([DELETE_RECORDS, chunkKeys(path, count)])
-      }
+      const chunks = changedChunks(path, step, connection)
+      for (const { key, value } of chunks?.puts ?? []) records.set(key, value)
+      const count = 'isDamaged' in step ? (chunks?.puts.length ?? 0) : chunks?.count
+      if (count !== undefined) rest.push([DELETE_RECORDS, chunkKeys(path, count)])
       if (held === undefined) {
         rest.push([`DELETE ${AT_PATH}`, [depthOf(path), path]])
         this.removed++
@@ -108,10 +105,6 @@ export class Commands {
       ['UPDATE progress SET swept = ?', [to]],
     ]
   }
-}
-
-function hasMembers(held: StoredVersion | undefined): boolean {
-  return (held?.visibleEntry ?? held?.entry)?.members !== undefined
 }
 
 function rangeDeleteCommands(key: string, value: Uint8Array | undefined): Command[] {

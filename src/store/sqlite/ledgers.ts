@@ -25,7 +25,7 @@ export function chunkKeys(path: string, place = 0): [from: string, to: string] {
 
 /** Returns the bytes at the start of an entry's ledger that lie in chunks. */
 function chunked(entry: Entry | undefined): Uint8Array {
-  const pages = entry === undefined ? NO_PAGES : pagesIn(entry)
+  const pages = entry?.members === undefined ? NO_PAGES : pagesIn(entry)
   if (pages.length <= CHUNK_BYTES) return NO_PAGES
   const full = startsOf(pages).at(-1)!
   return pages.subarray(0, full - (full % CHUNK_BYTES))

@@ -80,7 +80,7 @@ function moreOf({ entry, visibleEntry, replaced }: StoredVersion): Uint8Array | 
   const overrules = shown.overrules === true
   const author = authorTuple(entry)
   // A version with members is never deferred.
-  const [members, chunks] = shown.members ? withoutChunks(shown) : [null, null]
+  const [members, chunks] = withoutChunks(shown)
   if (state === NEWEST && !overrules && (replaced ?? author ?? members) === null) return null
   const tuple: Packable[] = [
     state,

@@ -127,13 +127,13 @@ export function mayTryAgain(request: Request): boolean {
 async function run(request: Request, group: Group): Promise<Accepted | 'postponed' | undefined> {
   const from = group.changes.length
   const before = countChanges(group)
-  group.savepoint()
+  const rollBack = group.savepoint()
   try {
     const result = await request.work.run(group)
     assertFits(countChanges(group) - before)
     return { request, result, from, to: group.changes.length }
   } catch (error) {
-    group.rollBack()
+    rollBack()
     if (error instanceof StampsExhausted) return mayTryAgain(request) ? 'postponed' : undefined
     request.reject(error)
     return undefined
