@@ -78,8 +78,8 @@ export const serverErrors = {
   },
   PEER_UNREACHABLE: {
     status: 502,
-    message: (url: string, why: string) =>
-      `no link to '${excerpt(url)}': ${why}; check the address and that the node runs`,
+    message: (url: string, why: string, toCheck: string = 'the address and that the node runs') =>
+      `no link to '${excerpt(url)}': ${why}; check ${toCheck}`,
   },
   HOST_INSECURE: {
     status: 400,

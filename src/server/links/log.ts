@@ -39,8 +39,7 @@ export class LinkLog {
   }
 }
 
-const UNREACHED =
-  'no link to this address: the node keeps trying. If that lasts, check the address and that the node there runs'
+const UNREACHED = 'no link to this address: the node keeps trying'
 const RENEWED =
   "this node's data or clock was set back, so it compares all entries with its peers and fetches what it lacks. There is nothing to do"
 const NOT_FOLLOWING =

@@ -15,6 +15,9 @@ import type { PeerTls } from '../access/tls.ts'
 /** The timeout for the WebSocket handshake with a peer. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 
+/** What to check if the address is not at fault. */
+const CREDENTIALS = 'the token or the cluster secret'
+
 /**
  * Opens links to other nodes as WebSockets.
  * @param headersFor makes this node's credentials
@@ -40,7 +43,7 @@ function headersOf(headersFor: PeerHeaders, address: string): Readonly<Record<st
   try {
     return headersFor({ url: address, method: 'GET', path: `/${LINK_PATH}` })
   } catch (error) {
-    throw skerryErrorFrom(error, 'PEER_UNREACHABLE', address, messageOf(error))
+    throw skerryErrorFrom(error, 'PEER_UNREACHABLE', address, messageOf(error), CREDENTIALS)
   }
 }
 
@@ -60,12 +63,12 @@ function open(
       // Use a zero mask: masking protects proxies from browser scripts, and only costs time between nodes.
       generateMask: (mask) => mask.fill(0),
     })
-    const failed = (error: Error): void =>
-      reject(skerryErrorFrom(error, 'PEER_UNREACHABLE', address, error.message))
+    const failed = (error: Error, toCheck?: string): void =>
+      reject(skerryErrorFrom(error, 'PEER_UNREACHABLE', address, error.message, toCheck))
     socket.once('error', failed)
     socket.once('unexpected-response', (_request, response: IncomingMessage) => {
       void upgradeFault(response).then((why) => {
-        failed(new Error(why))
+        failed(new Error(why), response.statusCode === 401 ? CREDENTIALS : undefined)
         socket.terminate()
       })
     })

@@ -130,7 +130,7 @@ test('nodes link with the token of a peer, as Windows saves it, and not without 
   await expect.poll(async () => (await node.state.text.get('a'))?.data).toBe('1')
   await expect
     .poll(() => JSON.stringify(stranger.status().sync))
-    .toContain('Unexpected server response: 401')
+    .toContain('Unexpected server response: 401; check the token or the cluster secret')
   expect(await stranger.state.text.get('a')).toBeUndefined()
 })
 
