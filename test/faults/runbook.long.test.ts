@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, restingBackup, restoreBackup, writeBackup } from '../../src/index.ts'
 import type { Server, ServerOptions } from '../../src/index.ts'
+import { run } from '../cli/in-process.ts'
 import { directory } from '../server/directory.ts'
 
 // The steps of docs/operate/runbook.md, one test a part. Those for a disk that is full or fails are in disk.test.ts.
@@ -38,7 +39,8 @@ test('each part of the runbook is rehearsed', () => {
   expect([...page.matchAll(/^## (.*)$/gm)].map(([, title]) => title)).toEqual([
     // The table of findings is tried in test/features/status.
     ...['Findings', 'The disk is full', 'The disk fails', 'Data on the disk is damaged'],
-    ...['The node is lost', 'The leader is lost', 'Restoring a backup'],
+    ...['The node is lost', 'The leader is lost', 'A mistaken delete or import'],
+    'Restoring a backup',
   ])
 })
 
@@ -67,6 +69,25 @@ test('The leader is lost: a new one at its address gets what the nodes have', as
   await node.state.set('stock/3', 'written meanwhile')
   await complete(await served({ id: 'north', data: join(root, 'new'), port }), 3)
   await complete(node, 3)
+})
+
+test('A mistaken delete or import: entries that are imported from a spare node return on all nodes', async () => {
+  const { root, leader, node } = await fleet()
+  const [backup, spare, file] = [
+    join(root, 'backup'),
+    join(root, 'spare'),
+    join(root, 'old.ndjson'),
+  ]
+  const succeeds = async (...args: string[]) => expect(await run(args)).toMatchObject({ code: 0 })
+  await succeeds('backup', backup, '--url', leader.url)
+  await leader.state.delete('stock/*')
+  await complete(node, 0)
+  await succeeds('restore', backup, '--data', spare)
+  await succeeds('export', file, '--key', 'stock/*', '--url', (await served({ data: spare })).url)
+  await succeeds('import', file, '--into', 'stock/*', '--url', leader.url)
+  await complete(node)
+  expect((await node.state.get('stock/1'))?.data).toBe('of the leader')
+  expect((await node.state.get('stock/2'))?.data).toBe('of the node')
 })
 
 test('Restoring a backup: the node is brought up to date, and takes nothing from its peers', async () => {
