@@ -105,8 +105,8 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
   answer(flags, { event: 'restored', data, ...manifest }, [
     `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
     ...(lacking > 0 ? [gaps] : []),
+    "If other nodes pull keys from it, they go back to this backup once it starts. To keep today's data, run skerry export --key at one of them now, and import that here afterwards.",
     `Start the node with its usual options and --data ${shellWord(data)}. Its peers, if it has any, then send what is newer.`,
-    "Nodes that pull keys from it go back to this backup. To keep today's data, first run skerry export --key at one of them, and import that here.",
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
 }
