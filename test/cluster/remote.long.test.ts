@@ -7,6 +7,7 @@ import { createCluster } from '../../src/cluster.ts'
 import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
 import { RemoteRegistry } from '../../src/cluster/registry/remote.ts'
 import { perform, readResult } from '../../src/cluster/registry/verbs.ts'
+import type { Env } from '../../src/core/env.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { authenticate, openAccess } from '../../src/server/access/access.ts'
 import { registryRoutes } from '../../src/cluster/server/registry.ts'
@@ -15,6 +16,7 @@ import { Streams } from '../../src/cluster/server/streams.ts'
 import { until } from '../redis-server.ts'
 import { surviving } from '../surviving.ts'
 import { registrySuite } from '../../src/testing.ts'
+import { PacedEnv } from './leases.ts'
 
 const endings: (() => Promise<unknown>)[] = []
 afterEach(async () => {
@@ -24,8 +26,9 @@ afterEach(async () => {
 /** A registry that is served over HTTP, and its address. */
 async function servedRegistry(
   name = 'suite',
+  env: Env = machineEnv,
 ): Promise<{ url: string; restart: () => void; cut: () => void }> {
-  let registry = new EmbeddedRegistry(machineEnv, { shared: true })
+  let registry = new EmbeddedRegistry(env, { shared: true })
   const streams = new Streams(machineEnv)
   const app = fastify({ forceCloseConnections: true })
   const registryFor = (asked: string) => {
@@ -39,7 +42,7 @@ async function servedRegistry(
     await app.close()
   })
   const restart = (): void => {
-    registry = new EmbeddedRegistry(machineEnv, { shared: true })
+    registry = new EmbeddedRegistry(env, { shared: true })
   }
   const cut = (): void => app.server.closeAllConnections()
   return { url: await app.listen({ host: '127.0.0.1', port: 0 }), restart, cut }
@@ -103,11 +106,11 @@ test('without its server every verb fails, and says where the server should be',
   })
 })
 
-test('two processes of one cluster, and a server that forgets everything: they tell it again', async () => {
-  const { url, restart } = await servedRegistry('my-cluster')
-  // The worker must keep its rights through the restart, also on a busy machine.
-  const options = { registry: url, slots: 64, leaseMs: 4_000, heartbeatIntervalMs: 3_600_000 }
-  const clusters = [createCluster(options), createCluster(options)] as const
+test('a registry that forgets everything is refilled by its clients, and a worker keeps its rights', async () => {
+  const time = new PacedEnv()
+  const { url, restart } = await servedRegistry('my-cluster', time)
+  const options = { registry: url, slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 3_600_000 }
+  const clusters = [time.cluster(options), time.cluster(options)] as const
   for (const cluster of clusters) endings.push(() => cluster.destroy())
   const [one, two] = clusters
   await Promise.all([one.start(), two.start()])

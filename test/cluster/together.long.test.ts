@@ -15,6 +15,7 @@ import { scratchDir } from '../cli/command.ts'
 import { flipBits, sortLog } from '../faults/files.ts'
 import { freePort } from '../free-port.ts'
 import { releasedBuild } from '../released/builds.ts'
+import { PacedEnv } from './leases.ts'
 
 const TIMING = { slots: 64, leaseMs: 3_000, heartbeatIntervalMs: 1_000, heartbeatTimeoutMs: 2_000 }
 const PATIENCE = { timeout: 90_000 }
@@ -26,6 +27,7 @@ async function crewOfThree() {
   const registry = ports.map((port) => `http://127.0.0.1:${port}`).join()
   const jobs = new Map<string, string>()
   const doubled: string[] = []
+  const time = new PacedEnv()
   const start = async (index: number, data = directories[index]!): Promise<Server> => {
     const id = `n${index}`
     const options: ServerOptions = {
@@ -34,7 +36,7 @@ async function crewOfThree() {
       data,
       cluster: { ...TIMING, registry },
     }
-    const node = await createServer(options)
+    const node = await createServer(options, time)
     onTestFinished(() => node.close())
     const running = node.cluster.worker(id).run(async (key, { signal }) => {
       if (jobs.has(key)) doubled.push(key)
@@ -83,13 +85,10 @@ test(
     const ports = [await freePort(), await freePort(), await freePort()]
     const cluster = { ...TIMING, registry: ports.map((port) => `http://127.0.0.1:${port}`).join() }
     const [root, released] = [scratchDir(), await releasedBuild('af1b43ed')]
+    const time = new PacedEnv()
     const start = async (n: number, create = createServer): Promise<Server> => {
-      const node = await create({
-        id: `n${n}`,
-        port: ports[n]!,
-        data: join(root, `n${n}`),
-        cluster,
-      })
+      const options = { id: `n${n}`, port: ports[n]!, data: join(root, `n${n}`), cluster }
+      const node = await create(options, time)
       onTestFinished(() => node.close())
       await node.listen().then(() => node.joined())
       return node

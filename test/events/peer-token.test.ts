@@ -4,13 +4,14 @@ import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { generateKey } from '../../src/events.ts'
 import type { ServerOptions } from '../../src/index.ts'
+import { LONG_LEASE_MS } from '../cluster/leases.ts'
 import { directory } from '../server/directory.ts'
 import { PATIENT_EVENTS, runningNode } from '../server/running.ts'
 
 const TOKEN = 'node-0123456789abcdef'
 const PATIENCE = { timeout: 60_000, interval: 20 }
 /** Longer than a test: what joins is not found dead. */
-const CLUSTER = { slots: 16, leaseMs: 400, heartbeatIntervalMs: 60_000 }
+const CLUSTER = { slots: 16, leaseMs: LONG_LEASE_MS, heartbeatIntervalMs: 60_000 }
 
 /** A member that takes every replica, and remembers what it was asked. */
 async function member() {

@@ -4,10 +4,10 @@ import { buffer } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { connect } from '../../src/client.ts'
-import { createCluster } from '../../src/cluster.ts'
 import { createServer, type FileReference, restoreBackup, type Server } from '../../src/index.ts'
 import { postgresStore } from '../../src/postgres.ts'
 import { scratchDir } from '../cli/command.ts'
+import { PacedEnv } from '../cluster/leases.ts'
 import { hashOfBlob, sha } from '../features/files/scene.ts'
 import { leaseMs, timeoutMs, withPostgres } from '../features/postgres/scene.ts'
 import { sql } from '../features/postgres/server.ts'
@@ -194,7 +194,7 @@ describe('a PostgreSQL dump of d35538e8', () => {
   })
 
   test('opens with its registry, whose jobs go on from their checkpoints', async () => {
-    const cluster = createCluster({
+    const cluster = new PacedEnv().cluster({
       ...{ name: 'feeds', slots: 64, leaseMs: 4000, registry: await loaded('registry') },
       probe: { fetch: () => Promise.resolve({ status: 200 }) },
     })

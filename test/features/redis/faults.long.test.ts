@@ -12,6 +12,7 @@ import {
 import { type ScriptName, scripts } from '../../../src/features/redis/store/scripts.ts'
 import type { Position } from '../../../src/store/store.ts'
 import { put, seen, set, version } from '../../../src/testing/store/scene.ts'
+import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { HeldLink } from '../../store/held-link.ts'
 
@@ -22,6 +23,7 @@ const POLL = { timeout: 60_000 }
 /** Longer than a takeover takes on a busy machine. */
 const PATIENT_MS = 60_000
 const HEAD = 'skerry:{faults}:head'
+const NEWS = 'skerry:{faults}:news'
 
 let redis: RedisServer
 let admin: Redis
@@ -45,11 +47,16 @@ async function openServer(
   url = redis.url,
   nodeId?: string,
 ): Promise<RedisStore> {
-  const given = { name: 'faults', leaseMs: 600, timeoutMs: 15_000, ...options }
+  const given = { name: 'faults', leaseMs: LONG_LEASE_MS, timeoutMs: 15_000, ...options }
   const node = nodeId === undefined ? {} : { nodeId }
   const store = await RedisStore.open(resolveRedisOptions(url, given), machineEnv, node)
   cleanUp.push(() => store.close())
   return store
+}
+
+/** Polls `read`, and asks the servers for a heartbeat before each look. With their long lease, none comes by itself. */
+function beating<T>(read: () => T | Promise<T>) {
+  return expect.poll(() => admin.publish(NEWS, 'lease\n').then(read), POLL)
 }
 
 /** What a store told its listeners; fails if its numbers ever went down. */
@@ -87,7 +94,7 @@ async function countEpochs(): Promise<() => number> {
   cleanUp.push(() => listener.disconnect())
   let count = 0
   listener.on('message', (_channel, message) => (count += message === 'epoch\n' ? 1 : 0))
-  await listener.subscribe('skerry:{faults}:news')
+  await listener.subscribe(NEWS)
   return () => count
 }
 
@@ -137,11 +144,11 @@ describe('an older log brought back', () => {
       await redis.start()
 
       expect(await setAtLast(b, 'after', '1')).toBeGreaterThan(51)
-      await expect.poll(() => [a.epoch !== epoch, a.epoch === b.epoch], POLL).toEqual([true, true])
+      await beating(() => [a.epoch !== epoch, a.epoch === b.epoch]).toEqual([true, true])
       const all = { ...range(50), after: '1' } as Record<string, string>
       delete all['x/0']
       for (const store of [a, b]) {
-        await expect.poll(async () => seen(await store.list('**')), POLL).toEqual(all)
+        await beating(async () => seen(await store.list('**'))).toEqual(all)
       }
       for (const { shown, falls } of views) {
         await expect.poll(() => shown, POLL).toEqual({ ...all, 'x/0': null })
@@ -151,7 +158,7 @@ describe('an older log brought back', () => {
   )
 
   test(
-    'under a Redis that says it is the same one: one new epoch for all, by their numbers alone',
+    'without a restart of Redis: the servers notice the lower sequence number, and begin one new epoch',
     { timeout: LIMIT_MS },
     async () => {
       const stores = [await openServer(), await openServer(), await openServer()]
@@ -165,12 +172,10 @@ describe('an older log brought back', () => {
       await bringBack()
       const before = await admin.hget(HEAD, 'seq')
       expect(Number(before)).toBeLessThan(31)
-      await expect
-        .poll(() => stores.filter((store) => store.epoch !== epoch).length, POLL)
-        .toBe(stores.length)
+      await beating(() => stores.filter((store) => store.epoch !== epoch)).toHaveLength(3)
       expect(new Set(stores.map((store) => store.epoch)).size).toBe(1)
       for (const store of stores) {
-        await expect.poll(async () => seen(await store.list('x/*')), POLL).toEqual(range(30))
+        await beating(async () => seen(await store.list('x/*'))).toEqual(range(30))
       }
       await Promise.all(stores.map((store, i) => set(store, `after/${i}`, '1')))
       expect(began()).toBe(1)
@@ -178,21 +183,22 @@ describe('an older log brought back', () => {
   )
 
   test(
-    'and written on by a server that knew nothing of the lost: those who know it bring back all of it',
+    'and written to by a new server: an old server still brings back all that was lost',
     { timeout: LIMIT_MS },
     async () => {
       // Its link stands still, so that the other is first to notice.
       const link = await HeldLink.to(redis.port)
       cleanUp.push(() => link.close())
-      const knowing = await openServer({ leaseMs: 600, timeoutMs: PATIENT_MS }, link.url)
+      const knowing = await openServer({ timeoutMs: PATIENT_MS }, link.url)
       await writeRange(knowing, 0, 10)
       const directory = await logDirectory()
       const copy = `${directory}.older`
       cpSync(directory, copy, { recursive: true })
       await writeRange(knowing, 10, 30)
 
-      const still = link.standStillAt(shaOf('skerryBeat'))
-      await still
+      let isStill = false
+      void link.standStillAt(shaOf('skerryBeat')).then(() => (isStill = true))
+      await beating(() => isStill).toBe(true)
       await redis.kill()
       rmSync(directory, { recursive: true })
       cpSync(copy, directory, { recursive: true })
@@ -204,45 +210,41 @@ describe('an older log brought back', () => {
       const all = range(30)
       for (let i = 0; i < 15; i++) all[`fresh/${i}`] = '1'
       for (const store of [fresh, knowing]) {
-        await expect.poll(async () => seen(await store.list('**')), POLL).toEqual(all)
+        await beating(async () => seen(await store.list('**'))).toEqual(all)
       }
       // Either of them may be the last to learn of the newest epoch.
-      await expect.poll(() => knowing.epoch === fresh.epoch, POLL).toBe(true)
+      await beating(() => knowing.epoch === fresh.epoch).toBe(true)
     },
   )
 })
 
-describe('numbers of a group that other servers overtook', () => {
-  test(
-    'are those that Redis gave, in all that the calls return',
-    { timeout: LIMIT_MS },
-    async () => {
-      const link = await HeldLink.to(redis.port)
-      cleanUp.push(() => link.close())
-      const slow = await openServer({ leaseMs: PATIENT_MS, timeoutMs: PATIENT_MS }, link.url)
-      const other = await openServer()
-      // From the second time on a script goes by its hash, which the link can tell.
-      await set(slow, 'x', '"old"')
+describe('a commit that other servers overtook', () => {
+  test('returns the sequence numbers that Redis gave it', { timeout: LIMIT_MS }, async () => {
+    const link = await HeldLink.to(redis.port)
+    cleanUp.push(() => link.close())
+    const slow = await openServer({ timeoutMs: PATIENT_MS }, link.url)
+    const other = await openServer()
+    // From the second time on a script goes by its hash, which the link can tell.
+    await set(slow, 'x', '"old"')
 
-      const still = link.standStillAt(shaOf('skerryCommit'))
-      const own = slow.write([put('mine', '"here"')])
-      const same = slow.write([{ path: 'mine', decide: () => undefined }])
-      const merge = slow.merge([version('mine', 1, '"older"')], { peer: 'p' })
-      await still
-      await writeRange(other, 0, 3)
-      link.release()
+    const still = link.standStillAt(shaOf('skerryCommit'))
+    const own = slow.write([put('mine', '"here"')])
+    const same = slow.write([{ path: 'mine', decide: () => undefined }])
+    const merge = slow.merge([version('mine', 1, '"older"')], { peer: 'p' })
+    await still
+    await writeRange(other, 0, 3)
+    link.release()
 
-      const [[written], [left], merged] = await Promise.all([own, same, merge])
-      const held = await other.placed('mine')
-      expect(held).toMatchObject({ seq: 5, from: '' })
-      expect([written, left]).toMatchObject([
-        { changed: true, seq: 5 },
-        { changed: false, seq: 5 },
-      ])
-      expect(merged.contests.map(({ seq }) => seq)).toEqual([5])
-      expect(merged.beaten.map(({ by }) => by.seq)).toEqual([5])
-    },
-  )
+    const [[written], [left], merged] = await Promise.all([own, same, merge])
+    const held = await other.placed('mine')
+    expect(held).toMatchObject({ seq: 5, from: '' })
+    expect([written, left]).toMatchObject([
+      { changed: true, seq: 5 },
+      { changed: false, seq: 5 },
+    ])
+    expect(merged.contests.map(({ seq }) => seq)).toEqual([5])
+    expect(merged.beaten.map(({ by }) => by.seq)).toEqual([5])
+  })
 
   test('a message of another epoch is not taken for news', { timeout: LIMIT_MS }, async () => {
     const listener = new Redis(redis.url)
@@ -251,7 +253,7 @@ describe('numbers of a group that other servers overtook', () => {
     listener.on('messageBuffer', (_channel, message: Buffer) => {
       if (message.includes('commit ')) messages.push(message)
     })
-    await listener.subscribe('skerry:{faults}:news')
+    await listener.subscribe(NEWS)
     const [a, b] = [await openServer(), await openServer()]
     const { shown } = follow(b)
     await set(a, 'x', '"deposed"')
@@ -261,7 +263,7 @@ describe('numbers of a group that other servers overtook', () => {
     // As a master that was deposed tells of a commit: the next number, in a history that has ended.
     const payload = messages[0]!.subarray(messages[0]!.indexOf('\n'))
     const head = Buffer.from('commit 2 0 3 0 somebody 1 ended')
-    await admin.publish('skerry:{faults}:news', Buffer.concat([head, payload]))
+    await admin.publish(NEWS, Buffer.concat([head, payload]))
     await set(a, 'y', '2')
     await expect.poll(() => shown).toEqual({ x: '1', y: '2' })
     expect(b.seq).toBe(3)
@@ -316,7 +318,7 @@ describe('a leader that stood still while another took over', () => {
       async () => {
         const link = await HeldLink.to(redis.port)
         cleanUp.push(() => link.close())
-        const calm = { leaseMs: 3_600_000, timeoutMs: PATIENT_MS }
+        const calm = { timeoutMs: PATIENT_MS }
         const slow = await openServer(calm, link.url)
         const other = await openServer(calm)
         await slow.merge([version('early', 1, '1')], { peer: 'p' })
@@ -335,7 +337,7 @@ describe('a leader that stood still while another took over', () => {
         await Promise.race([still, outcome.then((early) => expect.fail(String(early)))])
         // End the lease by hand, since a short one could lapse too early on a busy machine.
         await admin.hset(HEAD, 'holder', '')
-        await admin.publish('skerry:{faults}:news', 'lease\n')
+        await admin.publish(NEWS, 'lease\n')
         await expect.poll(() => led, POLL).toEqual([false, true])
         await other.merge([version('theirs', 1, '1')], { peer: 'p' })
         link.release()
@@ -383,7 +385,7 @@ test(
     const all = { ...range(20), after: '1', doubt: '2' }
     for (const store of stores) {
       await expect.poll(async () => seen(await store.list('**')), POLL).toEqual(all)
-      await expect.poll(() => store.available, POLL).toBe(true)
+      await beating(() => store.available).toBe(true)
       expect(store.epoch).toBe(epoch)
     }
   },

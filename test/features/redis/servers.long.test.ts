@@ -13,10 +13,8 @@ import {
 import { STAMPS } from '../../../src/features/redis/store/scripts.ts'
 import type { Commit, Store } from '../../../src/store/store.ts'
 import { put, seen, set, version } from '../../../src/testing/store/scene.ts'
+import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
-
-/** Keeps the first server in the lead, however long a busy machine stalls it. */
-const LONG_LEASE = { leaseMs: 60_000 }
 
 let redis: RedisServer
 let client: Redis
@@ -39,7 +37,7 @@ afterEach(async () => {
 afterAll(() => redis?.stop())
 
 async function openServer(name: string, options: RedisStoreOptions = {}): Promise<RedisStore> {
-  const given = { name, leaseMs: 600, timeoutMs: 60_000, ...options }
+  const given = { name, leaseMs: LONG_LEASE_MS, timeoutMs: 60_000, ...options }
   const store = await RedisStore.open(resolveRedisOptions(redis.url, given), machineEnv)
   open.push(store)
   return store
@@ -69,9 +67,8 @@ const increment = (path: string) => ({
 })
 
 describe('several servers on one Redis', () => {
-  test('are one node: id and epoch are shared, and one of them leads', async () => {
-    // A lease that no busy machine misses: the leader hands it over when it closes.
-    const [a, b] = (await openServers(2, { leaseMs: 60_000 })) as [RedisStore, RedisStore]
+  test('share id and epoch, and hand the lead over at a close', async () => {
+    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
     expect([b.nodeId, b.epoch]).toEqual([a.nodeId, a.epoch])
     const led: boolean[] = []
     b.lead((leads) => led.push(leads))
@@ -120,7 +117,7 @@ describe('several servers on one Redis', () => {
     await expect.poll(() => stores.map(({ seq }) => seq)).toEqual([360, 360, 360])
   })
 
-  test('minted paths are stamped by their own stamp, whoever mints', async () => {
+  test('a push on any server gets a path of its own, named by its time of creation', async () => {
     const stores = await openServers(2)
     const pushes = stores.flatMap((store) =>
       Array.from({ length: 50 }, async () => {
@@ -166,7 +163,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('a tombstone that the leader collects is gone on every server, and a write there is above it', async () => {
-    const [a, b] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
+    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
     await a.merge([version('x', 10, '1'), version('y', 10, '1')], { peer: 'p' })
     await a.merge([version('x', 20, null)], { peer: 'p' })
     await expect.poll(() => b.seq).toBe(3)
@@ -186,8 +183,8 @@ describe('several servers on one Redis', () => {
     await expect.poll(async () => (await a.digest('**')).root()).toBe((await b.digest('**')).root())
   })
 
-  test('what is withheld ends with a write on a server that does not lead', async () => {
-    const [a, b] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
+  test('a write on a server that does not lead ends the withholding of its path', async () => {
+    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
     await a.merge([version('x', 20, null)], { peer: 'p' })
     await a.collect({ waitFor: [], expired: 0n, keys: ['**'], linked: true })
     const doubted = new Set(['x'])
@@ -200,7 +197,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('only the one that leads may merge; a lease that was taken over fences the other', async () => {
-    const [a, b] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
+    const [a, b] = (await openServers(2)) as [RedisStore, RedisStore]
     await expect(b.merge([version('x', 1, '1')], { peer: 'p' })).rejects.toMatchObject({
       code: 'SKERRY_LEASE_LOST',
     })
@@ -215,7 +212,7 @@ describe('several servers on one Redis', () => {
   })
 
   test('decisions of an overtaken leader that would change nothing are refused as well', async () => {
-    const [a] = (await openServers(2, LONG_LEASE)) as [RedisStore, RedisStore]
+    const [a] = (await openServers(2)) as [RedisStore, RedisStore]
     const held = version('x', 1, '1')
     await a.merge([held], { peer: 'p' })
     expect((await a.merge([held], { peer: 'q' })).changed).toBe(0)
@@ -228,7 +225,6 @@ describe('several servers on one Redis', () => {
   })
 
   test('one call changes 20,000 paths at most; what is more is refused, and nothing of it happens', async () => {
-    // On a busy machine the largest script may take longer than the short bound of these tests.
     const [store] = (await openServers(1)) as [RedisStore]
     const writes = Array.from({ length: 20_001 }, (_, i) => put(`many/${i}`, '1'))
     await expect(store.write(writes)).rejects.toThrow(/^SKERRY_WRITE_FAILED|20000 paths/)
@@ -261,11 +257,11 @@ describe('several servers on one Redis', () => {
     expect((await store.read('a'))?.data).toBe('2')
   })
 
-  test('a Redis that refuses writes refuses them honestly, and serves on when it takes them again', async () => {
+  test('a full Redis refuses writes with SKERRY_REDIS_FULL, and takes them again once it has room', async () => {
     const [store] = (await openServers(1)) as [RedisStore]
     await set(store, 'a', '1')
     await client.config('SET', 'maxmemory', '1')
-    await expect(set(store, 'a', '2')).rejects.toMatchObject({ code: /^SKERRY_/ })
+    await expect(set(store, 'a', '2')).rejects.toMatchObject({ code: 'SKERRY_REDIS_FULL' })
     expect((await store.read('a'))?.data).toBe('1')
     await client.config('SET', 'maxmemory', '0')
     await expect
@@ -279,8 +275,8 @@ describe('several servers on one Redis', () => {
     expect((await store.read('a'))?.data).toBe('3')
   })
 
-  test('whatever they merge and write at once, the greatest version wins', async () => {
-    const [leader, ...others] = await openServers(3, LONG_LEASE)
+  test('the greatest version wins when servers merge and write at once', async () => {
+    const [leader, ...others] = await openServers(3)
     const stamp = fc.integer({ min: 0, max: 3 })
     const data = fc.constantFrom('1', '2', null)
     const arbitrary = fc.record({ path: fc.constantFrom('p', 'q'), ms: stamp, data })

@@ -7,6 +7,7 @@ import {
 } from '../../../src/features/redis/store/options.ts'
 import { put, seen, set } from '../../../src/testing/store/scene.ts'
 import { type RedisKind, startRedisCluster, startSentinel } from './kinds.ts'
+import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { type RedisServer, until, whyNoRedis } from '../../redis-server.ts'
 
 // The store where Redis is several servers: Sentinel with a real failover, and Redis Cluster.
@@ -30,7 +31,7 @@ async function started(kind: Promise<RedisKind>): Promise<RedisKind> {
 }
 
 async function openStore(options: RedisStoreOptions): Promise<RedisStore> {
-  const given = { name: 'kinds', leaseMs: 600, timeoutMs: 2000, ...options }
+  const given = { name: 'kinds', leaseMs: LONG_LEASE_MS, timeoutMs: 15_000, ...options }
   const store = await RedisStore.open(
     resolveRedisOptions('redis://127.0.0.1:6379', given),
     machineEnv,
@@ -96,7 +97,9 @@ test(
     const [holder] = holders as [RedisServer]
     const { epoch } = a
     await holder.kill()
-    await expect(set(a, 'x/0', '"lost?"')).rejects.toMatchObject({ code: /^SKERRY_/ })
+    await expect(set(a, 'x/0', '"lost?"')).rejects.toMatchObject({
+      code: expect.stringMatching(/^SKERRY_(REDIS_UNAVAILABLE|WRITE_UNCERTAIN)$/) as string,
+    })
     await holder.start()
     await setAtLast(b, 'x/1', '"after"')
     await setAtLast(a, 'x/0', '"again"')
