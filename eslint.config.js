@@ -121,6 +121,10 @@ const tests = {
         message: 'It gives up after one second, too soon for a busy machine. Use expect.poll.',
       },
       {
+        selector: 'CallExpression[callee.property.name="toMatchObject"] Property > Literal[regex]',
+        message: 'This matches any value. Use expect.stringMatching.',
+      },
+      {
         selector: 'ImportExpression[source.value="node:timers/promises"]',
         message: 'A test waits for a condition, never for time to pass.',
       },
