@@ -1,4 +1,3 @@
-import { Command } from 'commander'
 import { fstatSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -7,13 +6,13 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { writeBackup } from '../../src/server/backup/backup.ts'
 import { exportLines } from '../../src/events/reading/export.ts'
 import { IndexFiles } from '../../src/features/indexes/server/files.ts'
-import { addExport } from '../../src/cli/transfer/export.ts'
 import { allOf } from '../../src/store/engine.ts'
 import { createDatabase } from '../../src/store/sqlite/driver.ts'
 import { type Chunks, Cursor, Snapshots } from '../../src/store/sqlite/snapshots.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { noise } from '../budget/shapes.ts'
+import { run } from '../cli/in-process.ts'
 
 const MEBI = 1024 * 1024
 
@@ -73,16 +72,7 @@ test.each<[string, (file: string) => Promise<unknown>]>([
     async (dir) =>
       writeBackup(dir, (await fetch(`${(await filledNode()).url}/_skerry/backup`)).body!),
   ],
-  [
-    'an export',
-    async (file) => {
-      const program = new Command()
-      addExport(program)
-      await program.parseAsync(['export', file, '--url', (await filledNode()).url], {
-        from: 'user',
-      })
-    },
-  ],
+  ['an export', async (file) => run(['export', file, '--url', (await filledNode()).url])],
 ])('%s reaches the disk in steps of 4 MiB', async (_, write) => {
   const sizes = await sizesAt('datasync')
   await write(join(await directory(), 'file'))
