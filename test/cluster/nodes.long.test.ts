@@ -5,19 +5,19 @@ import { scratchDir } from '../cli/command.ts'
 import { freePort } from '../free-port.ts'
 import { until } from '../redis-server.ts'
 import { runningNode } from '../server/running.ts'
-import { LONG_LEASE_MS } from './leases.ts'
+import { LONG_LEASE_MS, PacedEnv } from './leases.ts'
 
 /** The lease is longer than a restart takes, so that rights could last. */
 const TIMING = { slots: 64, leaseMs: 12_000, heartbeatIntervalMs: 500 }
 
 /** A node that keeps the registry on its disk, and can be started again at its address. */
-async function registryNode() {
+async function registryNode(time: PacedEnv) {
   const options: ServerOptions = {
     ...{ id: 'keeper', port: await freePort(), data: scratchDir() },
     cluster: { ...TIMING, weight: 0 },
   }
   const start = async (): Promise<Server> => {
-    const node = await createServer(options)
+    const node = await createServer(options, time)
     onTestFinished(() => node.close())
     await node.listen()
     return node
@@ -31,8 +31,9 @@ const member = (id: string, registry: string): ServerOptions => ({
 })
 
 test('a worker made before its node has joined works once the registry is there', async () => {
-  const { start, registry } = await registryNode()
-  const node = await createServer(member('early', registry))
+  const time = new PacedEnv()
+  const { start, registry } = await registryNode(time)
+  const node = await createServer(member('early', registry), time)
   onTestFinished(() => node.close())
   const worker = node.cluster.worker('early')
   const jobs: string[] = []
@@ -70,9 +71,10 @@ test.each(['sesame', 'open:sesame', 'open@sesame'])(
 )
 
 test('a registry node that restarts within a lease takes no right from anybody, and takes newcomers at once', async () => {
-  const { start, registry } = await registryNode()
+  const time = new PacedEnv()
+  const { start, registry } = await registryNode(time)
   const first = await start()
-  const node = await runningNode(member('busy', registry))
+  const node = await runningNode(member('busy', registry), time)
   const cluster = await node.joined()
   await cluster.distribute(['a', 'b'])
   const lost: string[] = []
@@ -86,10 +88,10 @@ test('a registry node that restarts within a lease takes no right from anybody, 
   const second = await start()
   await second.joined()
   expect(second.cluster.status().recovering).toBe(true)
-  const newcomer = await runningNode({
-    ...member('newcomer', registry),
-    cluster: { ...TIMING, registry, weight: 0 },
-  })
+  const newcomer = await runningNode(
+    { ...member('newcomer', registry), cluster: { ...TIMING, registry, weight: 0 } },
+    time,
+  )
   await newcomer.joined()
   expect(newcomer.cluster.members()).toHaveLength(3)
   expect(newcomer.cluster.status().recovering).toBe(true)
