@@ -15,6 +15,7 @@ import { put, seen, set, version } from '../../../src/testing/store/scene.ts'
 import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { RedisServer, whyNoRedis } from '../../redis-server.ts'
 import { HeldLink } from '../../store/held-link.ts'
+import { pollBeating } from './place.ts'
 
 // What a real Redis may do to the servers on it: lose the latest, stand still, answer late.
 
@@ -54,10 +55,7 @@ async function openServer(
   return store
 }
 
-/** Polls `read`, and asks the servers for a heartbeat before each look. With their long lease, none comes by itself. */
-function beating<T>(read: () => T | Promise<T>) {
-  return expect.poll(() => admin.publish(NEWS, 'lease\n').then(read), POLL)
-}
+const beating = <T>(read: () => T | Promise<T>) => pollBeating(admin, 'faults', read)
 
 /** What a store told its listeners; fails if its numbers ever went down. */
 function follow(store: RedisStore) {
@@ -75,7 +73,7 @@ function follow(store: RedisStore) {
 async function setAtLast(store: RedisStore, path: string, data: string): Promise<number> {
   let seq = 0
   const write = () => set(store, path, data).then((written) => (seq = written.seq))
-  await expect.poll(() => write().catch(() => 0), POLL).toBeGreaterThan(0)
+  await beating(() => write().catch(() => 0)).toBeGreaterThan(0)
   return seq
 }
 
@@ -151,7 +149,7 @@ describe('an older log brought back', () => {
         await beating(async () => seen(await store.list('**'))).toEqual(all)
       }
       for (const { shown, falls } of views) {
-        await expect.poll(() => shown, POLL).toEqual({ ...all, 'x/0': null })
+        await beating(() => shown).toEqual({ ...all, 'x/0': null })
         expect(falls).toEqual([])
       }
     },
@@ -337,8 +335,7 @@ describe('a leader that stood still while another took over', () => {
         await Promise.race([still, outcome.then((early) => expect.fail(String(early)))])
         // End the lease by hand, since a short one could lapse too early on a busy machine.
         await admin.hset(HEAD, 'holder', '')
-        await admin.publish(NEWS, 'lease\n')
-        await expect.poll(() => led, POLL).toEqual([false, true])
+        await beating(() => led).toEqual([false, true])
         await other.merge([version('theirs', 1, '1')], { peer: 'p' })
         link.release()
 

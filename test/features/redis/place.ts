@@ -1,4 +1,5 @@
 import { Redis } from 'ioredis'
+import { expect } from 'vitest'
 import { RedisStore } from '../../../src/features/redis/store/store.ts'
 import {
   type RedisStoreOptions,
@@ -23,6 +24,14 @@ export async function redisPlace(
     copy: () => redisPlace(url, options, name),
     remove: () => eachKey(url, name, (client, key) => client.unlink(key)),
   }
+}
+
+/**
+ * Polls `read`, and asks the servers of the store `name` for a heartbeat before each look. With a long lease none comes
+ * by itself, and only a heartbeat retries what failed while Redis was away.
+ */
+export function pollBeating<T>(admin: Redis, name: string, read: () => T | Promise<T>) {
+  return expect.poll(() => admin.publish(`skerry:{${name}}:news`, 'lease\n').then(read))
 }
 
 function copy(client: Redis, key: string, name: string): Promise<unknown> {

@@ -1,3 +1,4 @@
+import type { Redis } from 'ioredis'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { RedisStore } from '../../../src/features/redis/store/store.ts'
@@ -7,13 +8,14 @@ import {
 } from '../../../src/features/redis/store/options.ts'
 import { put, seen, set } from '../../../src/testing/store/scene.ts'
 import { type RedisKind, startRedisCluster, startSentinel } from './kinds.ts'
+import { pollBeating } from './place.ts'
 import { LONG_LEASE_MS } from '../../cluster/leases.ts'
 import { type RedisServer, until, whyNoRedis } from '../../redis-server.ts'
 
 // The store where Redis is several servers: Sentinel with a real failover, and Redis Cluster.
 
 const LIMIT_MS = 120_000
-const POLL = { timeout: 60_000 }
+const NAME = 'kinds'
 
 const cleanUp: (() => unknown)[] = []
 beforeEach((context) => {
@@ -31,7 +33,7 @@ async function started(kind: Promise<RedisKind>): Promise<RedisKind> {
 }
 
 async function openStore(options: RedisStoreOptions): Promise<RedisStore> {
-  const given = { name: 'kinds', leaseMs: LONG_LEASE_MS, timeoutMs: 15_000, ...options }
+  const given = { name: NAME, leaseMs: LONG_LEASE_MS, timeoutMs: 15_000, ...options }
   const store = await RedisStore.open(
     resolveRedisOptions('redis://127.0.0.1:6379', given),
     machineEnv,
@@ -41,8 +43,8 @@ async function openStore(options: RedisStoreOptions): Promise<RedisStore> {
 }
 
 /** Writes until it works, as a client would. */
-async function setAtLast(store: RedisStore, path: string, data: string): Promise<void> {
-  await expect.poll(() => set(store, path, data).then(Boolean, () => false), POLL).toBe(true)
+async function setAtLast(admin: Redis, store: RedisStore, path: string, data: string) {
+  await pollBeating(admin, NAME, () => set(store, path, data).then(Boolean, () => false)).toBe(true)
 }
 
 test(
@@ -63,12 +65,15 @@ test(
     await master.kill()
     replica.signal('SIGCONT')
     await until(async () => (await admin.info('replication')).includes('role:master'), 'failover')
-    await setAtLast(a, 'after', '1')
-    await setAtLast(b, 'after', '2')
-    await expect.poll(() => [a.epoch !== epoch, a.epoch === b.epoch], POLL).toEqual([true, true])
+    await setAtLast(admin, a, 'after', '1')
+    await setAtLast(admin, b, 'after', '2')
+    await pollBeating(admin, NAME, () => [a.epoch !== epoch, a.epoch === b.epoch]).toEqual([
+      true,
+      true,
+    ])
     const all = Object.fromEntries(Array.from({ length: 60 }, (_, i) => [`x/${i}`, `${i}`]))
     for (const store of stores) {
-      await expect.poll(async () => seen(await store.list('x/*')), POLL).toEqual(all)
+      await pollBeating(admin, NAME, async () => seen(await store.list('x/*'))).toEqual(all)
       expect(store.durable).toBe(true)
     }
   },
@@ -90,7 +95,7 @@ test(
     await expect.poll(() => shown.size).toBe(50)
     const holders: RedisServer[] = []
     for (const server of kind.servers) {
-      const keys = await kind.admin(server.port).keys('skerry:{kinds}:*')
+      const keys = await kind.admin(server.port).keys(`skerry:{${NAME}}:*`)
       if (keys.length > 0) holders.push(server)
     }
     expect(holders).toHaveLength(1)
@@ -101,14 +106,18 @@ test(
       code: expect.stringMatching(/^SKERRY_(REDIS_UNAVAILABLE|WRITE_UNCERTAIN)$/) as string,
     })
     await holder.start()
-    await setAtLast(b, 'x/1', '"after"')
-    await setAtLast(a, 'x/0', '"again"')
+    const admin = kind.admin(holder.port)
+    await setAtLast(admin, b, 'x/1', '"after"')
+    await setAtLast(admin, a, 'x/0', '"again"')
     const expected = Object.fromEntries(Array.from({ length: 50 }, (_, i) => [`x/${i}`, `${i}`]))
     const all = { ...expected, 'x/0': '"again"', 'x/1': '"after"' }
     for (const store of stores) {
-      await expect.poll(async () => seen(await store.list('x/*')), POLL).toEqual(all)
+      await pollBeating(admin, NAME, async () => seen(await store.list('x/*'))).toEqual(all)
     }
-    await expect.poll(() => [a.epoch !== epoch, a.epoch === b.epoch], POLL).toEqual([true, true])
+    await pollBeating(admin, NAME, () => [a.epoch !== epoch, a.epoch === b.epoch]).toEqual([
+      true,
+      true,
+    ])
     expect((await other.read('x/0'))?.data).toBe('"other"')
     const long = `"${'x'.repeat(3_000_000)}"`
     await a.write([put('long', long)])
