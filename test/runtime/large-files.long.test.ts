@@ -72,7 +72,13 @@ test.each<[string, (file: string) => Promise<unknown>]>([
     async (dir) =>
       writeBackup(dir, (await fetch(`${(await filledNode()).url}/_skerry/backup`)).body!),
   ],
-  ['an export', async (file) => run(['export', file, '--url', (await filledNode()).url])],
+  [
+    'an export',
+    async (file) => {
+      const ending = await run(['export', file, '--url', (await filledNode()).url])
+      expect(ending).toMatchObject({ code: 0 })
+    },
+  ],
 ])('%s reaches the disk in steps of 4 MiB', async (_, write) => {
   const sizes = await sizesAt('datasync')
   await write(join(await directory(), 'file'))

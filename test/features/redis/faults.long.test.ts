@@ -20,7 +20,6 @@ import { pollBeating } from './place.ts'
 // What a real Redis may do to the servers on it: lose the latest, stand still, answer late.
 
 const LIMIT_MS = 120_000
-const POLL = { timeout: 60_000 }
 /** Longer than a takeover takes on a busy machine. */
 const PATIENT_MS = 60_000
 const HEAD = 'skerry:{faults}:head'
@@ -381,7 +380,7 @@ test(
     await setAtLast(a, 'doubt', '2')
     const all = { ...range(20), after: '1', doubt: '2' }
     for (const store of stores) {
-      await expect.poll(async () => seen(await store.list('**')), POLL).toEqual(all)
+      await beating(async () => seen(await store.list('**'))).toEqual(all)
       await beating(() => store.available).toBe(true)
       expect(store.epoch).toBe(epoch)
     }
