@@ -5,11 +5,11 @@ import { sleep } from '../core/sleep.ts'
 import { slotAssignerFor } from './ring/assigner.ts'
 import { EventStream } from './view/event-stream.ts'
 import { type ClusterEvent, errorEvent } from './view/events.ts'
-import { assertFieldsKnown, newMember, probeUrl, withHealth, workforceOf } from './member.ts'
+import { assertFieldsKnown, newMember, withHealth, workforceOf } from './member.ts'
 import type { Member, MemberInput } from './member.ts'
 import { Monitor } from './health/monitor.ts'
 import type { ResolvedClusterOptions } from './options.ts'
-import type { Prober, ProbeResult } from './health/prober.ts'
+import { checkMember, type Prober, type ProbeResult } from './health/prober.ts'
 import type { Head, Notice, Registry } from './registry/registry.ts'
 import type { SavedRoster } from './view/roster.ts'
 import { Replica } from './view/replica.ts'
@@ -284,7 +284,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   async pingNode(id: string): Promise<ProbeResult> {
     this.#assertStarted()
     const { prober, options } = this.#parts
-    return prober.probe(probeUrl(this.#member(id)), options.heartbeatTimeoutMs)
+    const { members } = this.#replica.roster
+    return checkMember(prober, this.#member(id), members, options.heartbeatTimeoutMs)
   }
 
   /**

@@ -13,6 +13,8 @@ export interface EventMember {
   readonly status: 'alive' | 'suspect' | 'dead'
   /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
+  /** Grows with each join. Of several members at one address, the one with the highest is taken to be there. */
+  readonly incarnation?: number
 }
 
 /**
@@ -40,15 +42,23 @@ export function followMembers(
       known.delete(id)
       coordinator.dropPeer({ id })
     }
+    const occupants = occupantsOf(others, local)
     for (const member of others) {
       const peer = { id: member.id, url: urlOf(member) }
       const location = locationOf(member, local)
       const serialised = JSON.stringify([peer, location])
       if (known.get(member.id) !== serialised) coordinator.addPeer(peer, location)
       known.set(member.id, serialised)
-      coordinator.setAvailable(member.id, member.status !== 'dead' && !member.stopped)
+      coordinator.setAvailable(member.id, occupants.get(peer.url) === member.id)
     }
   }
+}
+
+/** Maps each address to the id of the one member that is up there. Two members at one address have one disk. */
+function occupantsOf(others: readonly EventMember[], own: EventMember): Map<string, string> {
+  const up = others.filter(({ status, stopped }) => status !== 'dead' && !stopped)
+  up.sort((a, b) => (a.incarnation ?? 0) - (b.incarnation ?? 0))
+  return new Map([...up, own].map((member) => [urlOf(member), member.id]))
 }
 
 function locationOf(member: EventMember, own: EventMember): PeerLocation {

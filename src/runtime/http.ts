@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream'
 import type { SecureContextOptions } from 'node:tls'
 import { createGunzip } from 'node:zlib'
 import { skerryError } from '../core/errors.ts'
+import { NODE_HEADER } from '../core/headers.ts'
 
 /** An allowlist for the network addresses of outgoing requests. */
 export interface Reach {
@@ -58,6 +59,8 @@ export interface SignedRequest {
 export interface Reply {
   readonly status: number
   readonly body: string
+  /** The id of the Skerry node that answered, if it named one. */
+  readonly node?: string | undefined
 }
 
 /** Sends one request. Resolves once the headers of its answer are there; the caller must read or destroy that. */
@@ -96,6 +99,12 @@ function giveUp(request: http.ClientRequest, why: string): void {
   request.destroy(new DOMException(why, 'TimeoutError'))
 }
 
+/** Returns the node id that an answer names. Skerry 0.1 and other servers name none. */
+export function nodeOf({ headers }: http.IncomingMessage): string | undefined {
+  const id = headers[NODE_HEADER]
+  return typeof id === 'string' ? id : undefined
+}
+
 /** The body of an answer, unpacked if it is compressed. */
 export function bodyOf(answer: http.IncomingMessage): AsyncIterable<Buffer> {
   if (answer.headers['content-encoding'] !== 'gzip') return answer
@@ -129,7 +138,7 @@ export async function exchange(
     const answer = await send({ ...call, signal, headers: { ...call.headers, ...type } })
     const body = await textWithin(answer, maxBytes)
     if (body === undefined) throw skerryError('BODY_TOO_LARGE', maxBytes)
-    return { status: answer.statusCode ?? 0, body }
+    return { status: answer.statusCode ?? 0, body, node: nodeOf(answer) }
   } catch (error) {
     throw signal.aborted ? skerryError('EVENTS_SILENT', timeoutMs) : error
   }

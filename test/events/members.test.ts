@@ -23,7 +23,7 @@ test('peers, zones and regions come from the members by themselves', async () =>
   })
   const members = [
     member('n1'),
-    member('near'),
+    member('near', { address: '10.0.0.2' }),
     member('zone', { zone: 'z2', address: '::1' }),
     member('far', { region: 'r2', address: 'https://far.example' }),
   ]

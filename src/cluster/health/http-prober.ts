@@ -3,10 +3,11 @@ import { performance } from 'node:perf_hooks'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { ProbeOutcome } from './detector.ts'
-import { type Reach, send, textWithin } from '../../runtime/http.ts'
+import { NODE_HEADER } from '../../core/headers.ts'
+import { nodeOf, type Reach, send, textWithin } from '../../runtime/http.ts'
 import type { Prober, ProbeResult } from './prober.ts'
 
-/** Maximum bytes read from a health check's response body. Only the status code matters. */
+/** Maximum bytes read from a health check's response body. Its content is ignored. */
 const BODY_BYTES_MAX = 65_536
 
 export interface ProbeOptions {
@@ -30,8 +31,14 @@ export type ProbeFetch = (
   request: { readonly headers: Record<string, string>; readonly signal: AbortSignal },
 ) => Promise<{
   readonly status: number
+  readonly headers?: unknown
   readonly body?: { cancel(): Promise<void> } | null
 }>
+
+interface ProbeAnswer {
+  readonly status: number
+  readonly node: string | undefined
+}
 
 export interface NodeProbeOptions {
   /** Returns the node's own TLS certificates, used if the probe options specify none. */
@@ -73,8 +80,9 @@ export class HttpProber implements Prober {
     this.#inFlight.add(abort)
     const timer = setTimeout(() => abort.abort(), timeoutMs)
     try {
-      const status = await this.#request(url, abort.signal)
-      return { outcome: outcomeOf(status), status, tookMs: performance.now() - began }
+      const { status, node } = await this.#request(url, abort.signal)
+      const tookMs = performance.now() - began
+      return { outcome: outcomeOf(status), status, tookMs, ...(node !== undefined && { node }) }
     } catch (error) {
       const tookMs = performance.now() - began
       const reason = abort.signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error)
@@ -89,7 +97,7 @@ export class HttpProber implements Prober {
     for (const abort of this.#inFlight) abort.abort()
   }
 
-  async #request(url: string, signal: AbortSignal): Promise<number> {
+  async #request(url: string, signal: AbortSignal): Promise<ProbeAnswer> {
     const reach = this.#reachFor(url)
     reach?.assertAllowed(new URL(url).hostname)
     if (this.#fetch === undefined) return this.#get(url, signal, reach)
@@ -98,18 +106,24 @@ export class HttpProber implements Prober {
       signal.addEventListener('abort', () => reject(signal.reason as Error))
     })
     const answer = this.#fetch(url, { headers: { ...this.#headers }, signal })
-    const { status, body } = await Promise.race([answer, aborted])
+    const { status, headers, body } = await Promise.race([answer, aborted])
     body?.cancel().catch(() => undefined)
-    return status
+    return { status, node: nodeIn(headers) }
   }
 
-  async #get(url: string, signal: AbortSignal, reach: Reach | undefined): Promise<number> {
+  async #get(url: string, signal: AbortSignal, reach: Reach | undefined): Promise<ProbeAnswer> {
     const call = { url: new URL(url), method: 'GET', headers: this.#headers, signal, reach }
     const answer = await send({ ...call, agents: false, tls: this.#tls?.() })
     // An answer that breaks off is no sign of health.
     await textWithin(answer, BODY_BYTES_MAX)
-    return answer.statusCode ?? 0
+    return { status: answer.statusCode ?? 0, node: nodeOf(answer) }
   }
+}
+
+/** Reads the node id from the headers that a custom `fetch` returned, if they are like the standard ones. */
+function nodeIn(headers: unknown): string | undefined {
+  const standard = headers as Partial<Pick<Headers, 'get'>> | null | undefined
+  return typeof standard?.get === 'function' ? (standard.get(NODE_HEADER) ?? undefined) : undefined
 }
 
 function outcomeOf(status: number): ProbeOutcome {

@@ -1,9 +1,9 @@
 import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
 import { Detector, isSameHealth } from './detector.ts'
 import type { DetectorEffect, DetectorOptions, Health } from './detector.ts'
-import { isReady, isRestarting, probeUrl, withHealth } from '../member.ts'
+import { isReady, isRestarting, withHealth } from '../member.ts'
 import type { Member } from '../member.ts'
-import type { Prober } from './prober.ts'
+import { checkMember, type Prober } from './prober.ts'
 import type { Head, Registry } from '../registry/registry.ts'
 import type { Replica } from '../view/replica.ts'
 import { hasOrphans } from '../view/view.ts'
@@ -210,11 +210,13 @@ export class LeaderTerm {
   }
 
   async #probe(id: string, incarnation: number): Promise<void> {
-    const member = this.#parts.replica.view.members.get(id)
+    const { prober, replica, options } = this.#parts
+    const { members } = replica.view
+    const member = members.get(id)
     const { outcome } =
       member === undefined
         ? { outcome: 'missed' as const }
-        : await this.#parts.prober.probe(probeUrl(member), this.#parts.options.timeoutMs)
+        : await checkMember(prober, member, members, options.timeoutMs)
     if (this.#closed) return
     this.#perform(
       this.detector.recordProbe(id, incarnation, outcome, this.#parts.env.monotonicMs()),

@@ -1,9 +1,9 @@
-import { probeUrl } from '../member.ts'
 import { LeaseWatch } from '../../core/lease.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Head, Notice } from '../registry/registry.ts'
 import type { View } from '../view/view.ts'
 import { LeaderTerm, type MonitorParts } from './leader-term.ts'
+import { checkMember } from './prober.ts'
 import { StallTimer } from './stall-timer.ts'
 
 /** Number of times per lease period that a monitor polls the cluster's shared state. */
@@ -122,15 +122,14 @@ export class Monitor {
   }
 
   async #checkSuspect(id: string, incarnation: number): Promise<void> {
-    const member = this.#parts.replica.view.members.get(id)
+    const { prober, replica, options } = this.#parts
+    const { members } = replica.view
+    const member = members.get(id)
     if (member?.incarnation !== incarnation) return
     if (this.#suspectChecks.has(id) || this.#suspectChecks.size >= SUSPECT_CHECKS_MAX) return
     this.#suspectChecks.add(id)
     try {
-      const { outcome } = await this.#parts.prober.probe(
-        probeUrl(member),
-        this.#parts.options.timeoutMs,
-      )
+      const { outcome } = await checkMember(prober, member, members, options.timeoutMs)
       if (outcome !== 'missed')
         await this.#parts.registry.publish({ type: 'vouch', id, incarnation })
     } catch (error) {

@@ -5,6 +5,11 @@ export const eventErrors = {
     status: 400,
     message: (why: string) => `the peer can't be used: ${why}`,
   },
+  EVENTS_WRONG_NODE: {
+    status: 502,
+    message: (expected: string, found: string) =>
+      `the node '${excerpt(found)}' answers at the address of '${excerpt(expected)}'; if that one is gone for good, remove it`,
+  },
   EVENTS_KEY_INVALID: {
     status: 400,
     message: (key: string) =>

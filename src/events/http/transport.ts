@@ -17,6 +17,11 @@ export interface HttpTransportOptions {
   readonly tls?: (() => SecureContextOptions) | undefined
   /** Restricts the addresses of peers. Default: no restriction. */
   readonly reach?: Reach | undefined
+  /**
+   * True refuses each answer that names another node than the peer's `id`. By default, ids may be names of your own,
+   * and only an answer that names another peer is refused.
+   */
+  readonly strictIds?: boolean | undefined
   /** The source of time slices for encoding long events. Default: they are encoded at once. */
   readonly env?: Pick<Env, 'nextSlice'> | undefined
 }
@@ -33,6 +38,7 @@ const MAX_QUEUED = 20_000
 /** The most characters of replicas that wait for one peer. A hanging peer would otherwise let them fill the heap. */
 const MAX_PENDING_CHARACTERS = getHeapStatistics().heap_size_limit / 8
 const MAX_REPLY_BYTES = 64 * 1024 * 1024
+const MAX_CALLED = 10_000
 
 const PATH = '/_skerry/events/replicas'
 
@@ -42,6 +48,12 @@ interface Waiting {
   reject(error: unknown): void
 }
 
+interface Queue {
+  readonly peer: Peer
+  readonly waiting: Waiting[]
+  requests: number
+}
+
 /** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
 export class HttpTransport implements PeerTransport {
   readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach' | 'env'>>
@@ -49,8 +61,11 @@ export class HttpTransport implements PeerTransport {
   readonly #reach: Reach | undefined
   readonly #env: HttpTransportOptions['env']
   readonly #agents = new Agents()
-  readonly #queues = new Map<string, { waiting: Waiting[]; requests: number }>()
-  /** The characters of the replicas that are queued or on their way, by the address of their peer. */
+  /** The ids of the peers that were called. */
+  readonly #called = new Set<string>()
+  /** The replicas that wait to be sent, by the id and address of their peer. */
+  readonly #queues = new Map<string, Queue>()
+  /** The characters of the replicas that are queued or on their way, by the same names. */
   readonly #pending = new Map<string, number>()
 
   constructor(options: HttpTransportOptions = {}) {
@@ -60,35 +75,36 @@ export class HttpTransport implements PeerTransport {
     this.#options = {
       timeoutMs: options.timeoutMs ?? REQUEST_TIMEOUT_MS,
       headers: options.headers ?? (() => ({})),
+      strictIds: options.strictIds ?? false,
     }
   }
 
   put(peer: Peer, replica: Replica): Promise<void> {
-    const base = baseOf(peer)
-    this.#admit(base, replica.text.length)
-    let queue = this.#queues.get(base)
-    if (!queue) this.#queues.set(base, (queue = { waiting: [], requests: 0 }))
+    const name = nameOf(peer)
+    this.#admit(name, replica.text.length)
+    let queue = this.#queues.get(name)
+    if (!queue) this.#queues.set(name, (queue = { peer, waiting: [], requests: 0 }))
     const { waiting } = queue
     return new Promise((resolve, reject) => {
       waiting.push({ replica, resolve, reject })
       // Wait a microtask, to batch the replicas queued in the same turn.
-      if (waiting.length === 1) queueMicrotask(() => this.#flush(base))
+      if (waiting.length === 1) queueMicrotask(() => this.#flush(name))
     })
   }
 
   async putMany(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]> {
-    this.#admit(baseOf(peer), charactersOf(replicas))
-    const answers = await this.#post(baseOf(peer), replicas)
+    this.#admit(nameOf(peer), charactersOf(replicas))
+    const answers = await this.#post(peer, replicas)
     return answers.map((code, index) => refusalOf(replicas[index]!.key, code))
   }
 
   async get(peer: Peer, key: string): Promise<string | undefined> {
-    return textIn(await this.#ask(baseOf(peer), 'GET', pathOf(key)))
+    return textIn(await this.#ask(peer, 'GET', pathOf(key)))
   }
 
   async peek(peer: Peer, key: string, most: number): Promise<string | number | undefined> {
     // Expect the whole event too, since earlier releases ignore `most`.
-    const reply = await this.#ask(baseOf(peer), 'GET', `${pathOf(key)}?most=${most}`)
+    const reply = await this.#ask(peer, 'GET', `${pathOf(key)}?most=${most}`)
     const bytes = reply.status === 413 ? /"bytes":(\d+)/.exec(reply.body)?.[1] : undefined
     return bytes === undefined ? textIn(reply) : Number(bytes)
   }
@@ -100,7 +116,7 @@ export class HttpTransport implements PeerTransport {
     if (digests) query.set('digests', '1')
     if (subject !== undefined) query.set('subject', subject)
     if (most !== undefined) query.set('most', String(most))
-    const { status, body } = await this.#ask(baseOf(peer), 'GET', `${PATH}?${query.toString()}`)
+    const { status, body } = await this.#ask(peer, 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
   }
 
@@ -109,23 +125,23 @@ export class HttpTransport implements PeerTransport {
   }
 
   /** Counts replicas as pending, or refuses them if too many wait for their peer. */
-  #admit(base: string, characters: number): void {
-    const queued = this.#queues.get(base)?.waiting.length ?? 0
-    const pending = this.#pending.get(base) ?? 0
+  #admit(name: string, characters: number): void {
+    const queued = this.#queues.get(name)?.waiting.length ?? 0
+    const pending = this.#pending.get(name) ?? 0
     if (queued >= MAX_QUEUED || pending >= MAX_PENDING_CHARACTERS) {
       throw skerryError('EVENTS_OVERLOADED', queued, 0)
     }
-    this.#pending.set(base, pending + characters)
+    this.#pending.set(name, pending + characters)
   }
 
-  #release(base: string, characters: number): void {
-    const left = (this.#pending.get(base) ?? 0) - characters
-    if (left > 0) this.#pending.set(base, left)
-    else this.#pending.delete(base)
+  #release(name: string, characters: number): void {
+    const left = (this.#pending.get(name) ?? 0) - characters
+    if (left > 0) this.#pending.set(name, left)
+    else this.#pending.delete(name)
   }
 
-  #flush(base: string): void {
-    const queue = this.#queues.get(base)
+  #flush(name: string): void {
+    const queue = this.#queues.get(name)
     while (queue && queue.waiting.length > 0 && queue.requests < MAX_REQUESTS) {
       let characters = 0
       let size = 0
@@ -134,18 +150,18 @@ export class HttpTransport implements PeerTransport {
       }
       const batch = queue.waiting.splice(0, size)
       queue.requests++
-      void this.#send(base, batch).finally(() => {
+      void this.#send(queue.peer, batch).finally(() => {
         queue.requests--
-        if (queue.waiting.length > 0) this.#flush(base)
-        else if (queue.requests === 0) this.#queues.delete(base)
+        if (queue.waiting.length > 0) this.#flush(name)
+        else if (queue.requests === 0) this.#queues.delete(name)
       })
     }
   }
 
-  async #send(base: string, batch: readonly Waiting[]): Promise<void> {
+  async #send(peer: Peer, batch: readonly Waiting[]): Promise<void> {
     try {
       const answers = await this.#post(
-        base,
+        peer,
         batch.map(({ replica }) => replica),
       )
       batch.forEach((waiting, index) => {
@@ -159,12 +175,12 @@ export class HttpTransport implements PeerTransport {
   }
 
   /** Sends a batch of replicas. Returns an error code for each, or `null` for success. */
-  async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
+  async #post(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const characters = charactersOf(replicas)
     // Wait for a time slice, or the long bodies for all peers would be encoded in one turn.
     if (characters > MAX_BATCH_CHARACTERS) await this.#env?.nextSlice?.(false)
-    const { status, body } = await this.#askToStore(base, replicas).finally(() =>
-      this.#release(base, characters),
+    const { status, body } = await this.#askToStore(peer, replicas).finally(() =>
+      this.#release(nameOf(peer), characters),
     )
     const answers: unknown = JSON.parse(bodyOf(status, body))
     if (Array.isArray(answers) && answers.length === replicas.length) {
@@ -174,24 +190,35 @@ export class HttpTransport implements PeerTransport {
   }
 
   /** Posts replicas. It is not async, since V8 would then retain the request body until the reply comes. */
-  #askToStore(base: string, replicas: readonly Replica[]): Promise<Reply> {
+  #askToStore(peer: Peer, replicas: readonly Replica[]): Promise<Reply> {
     const rows = replicas.map(({ key, text, onBehalfOf }) =>
       onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
     )
-    return this.#ask(base, 'POST', PATH, JSON.stringify(rows))
+    return this.#ask(peer, 'POST', PATH, JSON.stringify(rows))
   }
 
-  async #ask(base: string, method: string, path: string, body = ''): Promise<Reply> {
+  async #ask(peer: Peer, method: string, path: string, body = ''): Promise<Reply> {
     const { timeoutMs, headers } = this.#options
+    const url = baseOf(peer)
+    if (this.#called.size >= MAX_CALLED) this.#called.clear()
+    this.#called.add(peer.id)
     return exchange({
-      ...{ url: new URL(addressAt(base, path)), method, timeoutMs, agents: this.#agents },
-      headers: headers({ url: base, method, path, body }),
+      ...{ url: new URL(addressAt(url, path)), method, timeoutMs, agents: this.#agents },
+      headers: headers({ url, method, path, body }),
       tls: this.#tls?.(),
       reach: this.#reach,
       // Send a buffer, so that a request to a slow peer takes no heap.
       body: method === 'GET' ? undefined : Buffer.from(body),
       maxBytes: MAX_REPLY_BYTES,
-    })
+    }).then(this.#verify.bind(this, peer))
+  }
+
+  /** Refuses the answer of another node, or one disk could count as two replicas. */
+  #verify({ id }: Peer, reply: Reply): Reply {
+    const { node = id } = reply
+    const isOther = node !== id && (this.#options.strictIds || this.#called.has(node))
+    if (isOther) throw skerryError('EVENTS_WRONG_NODE', id, node)
+    return reply
   }
 }
 
@@ -210,6 +237,10 @@ function baseOf(peer: Peer): string {
   const url = peer['url']
   if (typeof url === 'string') return url
   throw skerryError('EVENTS_PEER_INVALID', `'${peer.id}' has no url`)
+}
+
+function nameOf(peer: Peer): string {
+  return `${baseOf(peer)} ${peer.id}`
 }
 
 function pathOf(key: string): string {

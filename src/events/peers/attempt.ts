@@ -6,6 +6,7 @@ export type LocalNode = {
   readonly zone: undefined
   readonly region: undefined
   readonly available: true
+  readonly address?: undefined
 }
 
 export type WriteNode = PlacedPeer | LocalNode

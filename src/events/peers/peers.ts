@@ -2,8 +2,8 @@ import { skerryError } from '../../core/errors.ts'
 import { avalanche } from '../../cluster/ring/hash.ts'
 
 /**
- * A node that can store replicas. The coordinator uses only `id`; other properties, such as an address, are for the
- * transport.
+ * A node that can store replicas. Its properties other than `id` are for the transport. Peers with the same `url`, or
+ * the same `hostname`, `port` and `path`, are one machine: only the one that was added last gets replicas.
  */
 export interface Peer {
   /** A non-empty string that identifies the node permanently. */
@@ -35,6 +35,8 @@ export interface PlacedPeer {
   readonly weight: number
   /** False while the node is known to be down. Its writes are then kept for hinted handoff. */
   readonly available: boolean
+  /** Where the peer is called, if its properties tell. */
+  readonly address?: string | undefined
   /** Hash of the id, cached for rendezvous hashing. */
   readonly seed: number
 }
@@ -42,7 +44,11 @@ export interface PlacedPeer {
 export class PeerBook {
   /** False until this node has learned the full list of peers. */
   isComplete = true
+  /** The peers as they were added and marked. */
   readonly #peers = new Map<string, PlacedPeer>()
+  /** The ids of the peers, from the least to the most recently added. */
+  readonly #added = new Set<string>()
+  #current: ReadonlyMap<string, PlacedPeer> | undefined
   #list: readonly PlacedPeer[] | undefined
   #up: readonly PlacedPeer[] | undefined
 
@@ -52,7 +58,7 @@ export class PeerBook {
 
   /** All peers in insertion order. The array is replaced on each change, so it can serve as a cache key. */
   get list(): readonly PlacedPeer[] {
-    return (this.#list ??= [...this.#peers.values()])
+    return (this.#list ??= [...this.#distinct.values()])
   }
 
   get up(): readonly PlacedPeer[] {
@@ -60,7 +66,7 @@ export class PeerBook {
   }
 
   get(id: string): PlacedPeer | undefined {
-    return this.#peers.get(id)
+    return this.#distinct.get(id)
   }
 
   /**
@@ -75,8 +81,10 @@ export class PeerBook {
     assertName('zoneInRegion', zoneInRegion)
     assertWeight(weight)
     const { id } = peer
+    this.#added.delete(id)
+    this.#added.add(id)
     this.#set({
-      ...{ id, peer, weight, zone, available: true, seed: hashOf(id) },
+      ...{ id, peer, weight, zone, available: true, seed: hashOf(id), address: addressOf(peer) },
       region: zone === undefined ? region : undefined,
       zoneInRegion: zone === undefined && region !== undefined ? zoneInRegion : undefined,
     })
@@ -86,7 +94,8 @@ export class PeerBook {
   drop(id: string): PlacedPeer | undefined {
     const dropped = this.#peers.get(id)
     this.#peers.delete(id)
-    this.#list = this.#up = undefined
+    this.#added.delete(id)
+    this.#current = this.#list = this.#up = undefined
     return dropped
   }
 
@@ -100,8 +109,28 @@ export class PeerBook {
 
   #set(peer: PlacedPeer): void {
     this.#peers.set(peer.id, peer)
-    this.#list = this.#up = undefined
+    this.#current = this.#list = this.#up = undefined
   }
+
+  /** The peers, of which at most one at each address is available. */
+  get #distinct(): ReadonlyMap<string, PlacedPeer> {
+    if (this.#current) return this.#current
+    const current = new Map(this.#peers)
+    const taken = new Set<string>()
+    for (const id of [...this.#added].toReversed()) {
+      const peer = this.#peers.get(id)!
+      if (!peer.available || peer.address === undefined) continue
+      if (taken.has(peer.address)) current.set(id, { ...peer, available: false })
+      taken.add(peer.address)
+    }
+    return (this.#current = current)
+  }
+}
+
+function addressOf({ url, hostname, port, path = '/' }: Peer): string | undefined {
+  if (typeof url === 'string') return url.replace(/\/$/, '')
+  if (typeof hostname !== 'string' || typeof port !== 'number') return undefined
+  return JSON.stringify([hostname.toLowerCase(), port, path])
 }
 
 function assertId(peer: Peer): void {

@@ -144,8 +144,10 @@ export class Write {
 
   join(peer: PlacedPeer): void {
     if (this.#finished) return
-    if (this.#attempts.some(({ node }) => node.id === peer.id)) return
-    this.leave(peer.id)
+    const isSame = ({ id, address }: WriteNode) =>
+      id === peer.id || (address !== undefined && address === peer.address)
+    if (this.#attempts.some(({ node }) => isSame(node))) return
+    for (const { id } of this.#untried.filter(isSame)) this.leave(id)
     this.#tracker.joined(peer)
     const vacant = this.#isExpired ? undefined : this.#unfilled?.find(({ isFilled }) => !isFilled)
     if (vacant) {

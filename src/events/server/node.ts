@@ -174,7 +174,7 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     toClose.push(log)
     const hints = await open('hints')
     const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, replicaTimeoutMs)
-    const transport = new HttpTransport({ headers, tls, reach, timeoutMs, env })
+    const transport = new HttpTransport({ headers, tls, reach, timeoutMs, env, strictIds: true })
     const coordinator: Coordinator = new Coordinator(log, {
       ...options.coordinator,
       ...(exportDirectory !== undefined && {
