@@ -50,7 +50,7 @@ export async function openEngine(
       return Session.open(dir)
     })
     if (session.format < DATABASE_FORMAT) upgrading?.(session.format, DATABASE_FORMAT)
-    if (isDisposable) await session.writer.call('skipSyncs')
+    if (isDisposable) await session.writer.call('exec', 'PRAGMA synchronous = NORMAL')
     const engine = new SqliteEngine(dir, session, unlock)
     if (reserve) await engine.keepReserve()
     return engine

@@ -1,6 +1,7 @@
 // Preloaded into a node, this fails calls with EIO while a file of their name lies in the directory $FAULTS.
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -15,7 +16,14 @@ static int fails(const char *name) {
   return 1;
 }
 
-int fsync(int fd) { return fails("sync") ? -1 : syscall(SYS_fsync, fd); }
+// A sync waits while `hang` is there, and shows that by creating `hanging`.
+int fsync(int fd) {
+  char path[4096];
+  snprintf(path, sizeof path, "%s/hanging", getenv("FAULTS"));
+  if (fails("hang")) close(creat(path, 0600));
+  while (fails("hang")) usleep(5000);
+  return fails("sync") ? -1 : syscall(SYS_fsync, fd);
+}
 
 int fdatasync(int fd) { return fsync(fd); }
 

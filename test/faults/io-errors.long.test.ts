@@ -1,9 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { open, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, type TestContext } from 'vitest'
 import { createServer } from '../../src/index.ts'
+import { connect } from '../../src/store/sqlite/driver.ts'
 import { PAGE_BYTES } from '../../src/store/sqlite/schema.ts'
 import { scratchDir, SkerryCommand } from '../cli/command.ts'
 import { databaseIn, distinctText } from './files.ts'
@@ -65,6 +67,28 @@ test('writes after a failed sync outlive a crash, even if the disk never got the
   onTestFinished(() => again.close())
   expect(await again.state.list('*')).toMatchObject([{ path: 'lamp', data: 2 }])
   expect(again.status().lostWrites).toBeUndefined()
+})
+
+test('another program neither sees a commit before its sync nor commits behind it, and keeps its snapshot if that sync fails', async (context) => {
+  const [data, faults] = [scratchDir(), scratchDir()]
+  const { url, ask } = await faultyNode(context, faults, ['--data', data])
+  await ask('lamp', { method: 'POST', body: '1' })
+  const [report, tool] = [connect(databaseIn(data), true), connect(databaseIn(data))]
+  onTestFinished(() => [report, tool].forEach((each) => each.close()))
+  tool.database.exec('PRAGMA busy_timeout = 0')
+  await writeFile(join(faults, 'hang'), '')
+  const answer = ask('desk', { method: 'POST', body: JSON.stringify(distinctText(1).repeat(100)) })
+  await expect.poll(() => existsSync(join(faults, 'hanging'))).toBe(true)
+  report.begin()
+  expect(() => tool.run('CREATE TABLE data.ticks (n)')).toThrow('database is locked')
+  await writeFile(join(faults, 'sync'), '')
+  await rm(join(faults, 'hang'))
+  expect(await answer).toMatchObject({ code: 'SKERRY_WRITE_UNSETTLED' })
+  await rm(join(faults, 'sync'))
+  await expect.poll(async () => (await fetch(`${url}/readyz`)).status).toBe(200)
+  await ask('chair', { method: 'POST', body: JSON.stringify(distinctText(2).repeat(100)) })
+  expect([...report.rows('SELECT path FROM entries')]).toEqual([['lamp']])
+  expect(report.get('PRAGMA data.integrity_check')).toEqual(['ok'])
 })
 
 test.for([

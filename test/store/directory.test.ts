@@ -1,16 +1,13 @@
-import { once } from 'node:events'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import { SQLITE_WRITER } from '#programs'
 import { pack } from '../../src/core/codec.ts'
 import { BUILDING } from '../../src/store/sqlite/building.ts'
 import { FORMAT, FORMAT_KEY, IDENTITY_KEY } from '../../src/store/layout.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
-import { MARK } from '../../src/store/sqlite/files.ts'
-import { startThread } from '../../src/store/sqlite/thread.ts'
-import { DATABASE, DATABASE_FORMAT, SETTINGS } from '../../src/store/sqlite/schema.ts'
+import { DATABASE, DATABASE_FORMAT } from '../../src/store/sqlite/schema.ts'
+import { WriterThread } from '../../src/store/sqlite/writer.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { laterDirectory } from '../released/directory.ts'
@@ -27,17 +24,11 @@ const open = async (at = dir) => LocalStore.open(await openEngine(at), new Virtu
 
 test('every write is synced to the disk', async () => {
   await (await open()).close()
-  const spy = `require('node:fs').fdatasyncSync = (file) =>
-    require('node:worker_threads').parentPort.postMessage(require('node:fs').fstatSync(file).size);`
-  const [file, mark] = [join(dir, DATABASE), join(dir, MARK)]
-  const thread = startThread(spy + SQLITE_WRITER, { file, mark, settings: SETTINGS })
-  const heard: unknown[] = []
-  thread.on('message', (message) => heard.push(message))
-  thread.postMessage(['commit', [['UPDATE progress SET swept = swept + 1', []]]])
-  thread.postMessage(['close'])
-  await once(thread, 'exit')
-  // The log has all its bytes when it is synced, and the answer follows.
-  expect(heard).toEqual([expect.any(Number), { result: heard[0] }, {}])
+  const writer = new WriterThread(dir)
+  onTestFinished(() => writer.close())
+  // 2 is FULL: SQLite syncs the log before a commit ends.
+  expect(await writer.call('get', 'PRAGMA synchronous')).toEqual([2n])
+  expect(await writer.call('get', 'PRAGMA journal_mode')).toEqual(['wal'])
 })
 
 describe('a data directory', () => {

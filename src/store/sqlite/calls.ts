@@ -7,7 +7,7 @@ export interface Writer {
   /** Runs statements in the open transaction. Any error is reported by `commit`. */
   add(commands: readonly Command[]): void
   /**
-   * Runs the transaction's last statements, commits, and syncs the log. The transaction must change a page.
+   * Runs the transaction's last statements and commits.
    * @param mark the new write count, saved to its own file afterwards. That file may lag behind, but is never ahead.
    * @returns the size of the write-ahead log
    * @throws also if the database or its log was moved or deleted
@@ -16,8 +16,6 @@ export interface Writer {
   rollback(): void
   get(sql: string, ...values: Row): Row | undefined
   exec(sql: string): void
-  /** Lets later commits end without a sync. A power cut may then lose the newest of them. */
-  skipSyncs(): void
   /** Copies the write-ahead log into the database, as far as readers allow. `TRUNCATE` also empties the log. */
   checkpoint(mode: 'PASSIVE' | 'TRUNCATE'): void
   close(): void

@@ -9,6 +9,5 @@ import { driverName } from './driver.ts'
 export function startThread(program: string, data: WriterData | ReportData): Worker {
   const workerData = { driver: driverName(), ...data }
   // The thread needs no flag of the process, such as a compiler.
-  // Node must not close its descriptors when it ends, since POSIX would drop SQLite's locks on those files.
-  return new Worker(program, { eval: true, workerData, execArgv: [], trackUnmanagedFds: false })
+  return new Worker(program, { eval: true, workerData, execArgv: [] })
 }

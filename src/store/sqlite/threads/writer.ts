@@ -5,19 +5,16 @@ import type { Answer, Writer, WriterData } from '../calls.ts'
 import type { Statement } from '../driver.ts'
 import { MUST_REOPEN, sqliteError } from '../failure.ts'
 import { DatabaseSync } from './database.ts'
-import { Log } from './log.ts'
 
 const port = parentPort!
 const { file, settings, mark: markPath } = workerData as WriterData
 const markFile = openSync(markPath, 'r+')
 const database = new DatabaseSync(file)
 // The first read creates the log.
-database.exec(`${settings}PRAGMA synchronous = NORMAL; PRAGMA schema_version`)
+database.exec(`${settings}PRAGMA schema_version`)
 const paths = [file, `${file}-wal`]
 const inodes = paths.map((path) => statSync(path).ino)
 const statements = new Map<string, Statement>()
-const log = new Log(file, Number(prepared('PRAGMA page_size').get()![0]))
-let isDurable = true
 let hasBegun = false
 /** The first error of the open transaction. */
 let failure: Error | undefined
@@ -36,7 +33,6 @@ const writer: Writer = {
   add(commands) {
     if (failure) return
     try {
-      log.dropFailedCommit()
       if (!hasBegun) prepared('BEGIN IMMEDIATE').run()
       hasBegun = true
       // A failed read between two messages may have rolled back the first statements.
@@ -51,7 +47,6 @@ const writer: Writer = {
     try {
       if (failure) throw failure
       prepared('COMMIT').run()
-      if (isDurable) log.sync()
     } finally {
       writer.rollback()
     }
@@ -67,23 +62,10 @@ const writer: Writer = {
     failure = undefined
     hasBegun = false
     if (database.isTransaction) database.exec('ROLLBACK')
-    log.dropFailedCommit()
   },
   get: (sql, ...values) => prepared(sql).get(...values),
-  exec(sql) {
-    log.dropFailedCommit()
-    // Leave this sync to SQLite, since only SQLite knows whether the statement has committed anything.
-    try {
-      database.exec(`PRAGMA synchronous = FULL; ${sql}`)
-    } finally {
-      database.exec('PRAGMA synchronous = NORMAL')
-    }
-  },
-  skipSyncs() {
-    isDurable = false
-  },
+  exec: (sql) => database.exec(sql),
   checkpoint(mode) {
-    log.dropFailedCommit()
     const timeoutMs = Number(writer.get('PRAGMA busy_timeout')![0])
     try {
       database.exec(`PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(${mode})`)
@@ -92,7 +74,6 @@ const writer: Writer = {
     }
   },
   close() {
-    log.close()
     database.close()
     closeSync(markFile)
   },
