@@ -1,5 +1,11 @@
-/** Measures the bytes written to disk for an entry of 200 characters, and for a sale. Checkpoints count too (Linux). */
+/**
+ * Measures the bytes written to disk for an entry of 200 characters, and for a sale. Checkpoints count too (Linux).
+ * The figures with the journal are those of the whole file system, so set `TMPDIR` to an ext4 that nothing else uses.
+ */
 import { randomBytes, randomInt } from 'node:crypto'
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename } from 'node:path'
 import { startNode } from './lib/node.ts'
 import { writtenBytes } from './lib/process.ts'
 
@@ -17,13 +23,25 @@ async function post(writes: readonly object[]): Promise<void> {
   if (!answer.ok) throw new Error(text)
 }
 
-/** @returns bytes for each entry */
-async function write(path: () => string, atOnce: number, count: number): Promise<number> {
-  const before = writtenBytes(node.pid)
-  const one = () => ({ op: 'set', path: path(), data: randomBytes(99).toString('hex') })
-  for (let done = 0; done < count; done += atOnce) await post(Array.from({ length: atOnce }, one))
-  return Math.round((writtenBytes(node.pid) - before) / count)
+/** The bytes that the file system of the node has sent to its device; NaN unless it is an ext4. */
+function deviceBytes(): number {
+  const { dev } = statSync(tmpdir())
+  const link = `/sys/dev/block/${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`
+  const file =
+    existsSync(link) && `/sys/fs/ext4/${basename(realpathSync(link))}/session_write_kbytes`
+  return file && existsSync(file) ? 1024 * Number(readFileSync(file, 'utf8')) : NaN
 }
+
+/** Makes `count` writes, and tells the bytes for each. */
+async function measure(one: () => object, atOnce: number, count: number): Promise<string> {
+  const [own, all] = [writtenBytes(node.pid), deviceBytes()]
+  for (let done = 0; done < count; done += atOnce) await post(Array.from({ length: atOnce }, one))
+  const each = (bytes: number) => Math.round(bytes / count)
+  return `${each(writtenBytes(node.pid) - own)} bytes (${each(deviceBytes() - all)} with the journal)`
+}
+
+const write = (path: () => string, atOnce: number, count: number) =>
+  measure(() => ({ op: 'set', path: path(), data: randomBytes(99).toString('hex') }), atOnce, count)
 
 // The reserve is written once, and so stays out of the figures.
 await write(created, 1000, ENTRIES)
@@ -36,17 +54,13 @@ for (const [atOnce, count] of [
     await write(created, atOnce, count),
     await write(overwritten, atOnce, count),
   ]
-  console.log(`${atOnce} at once: ${fresh} bytes for a new entry, ${again} for an overwritten one`)
+  console.log(`${atOnce} at once: ${fresh} for a new entry, ${again} for an overwritten one`)
 }
 
-async function sell(atOnce: number, count: number): Promise<number> {
-  const before = writtenBytes(node.pid)
-  const sales = Array<object>(atOnce).fill({ op: 'add', path: 'stock/lamp', data: { left: -1 } })
-  for (let done = 0; done < count; done += atOnce) await post(sales)
-  return Math.round((writtenBytes(node.pid) - before) / count)
-}
+const sell = (atOnce: number, count: number) =>
+  measure(() => ({ op: 'add', path: 'stock/lamp', data: { left: -1 } }), atOnce, count)
 
 await post([{ op: 'set', path: 'stock/lamp', data: { left: 0 } }])
 await sell(100, 6000)
-console.log(`${await sell(1, 3000)} bytes for a sale after 6,000 others, with its share of folds`)
+console.log(`${await sell(1, 3000)} for a sale after 6,000 others, with its share of folds`)
 await node.stop()

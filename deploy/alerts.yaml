@@ -23,8 +23,8 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} takes no writes, since its disk or its Redis is full, fails or hangs.'
-          description: Make room for at least 30 MB, and leave the node running. See docs/operate/runbook.md.
+          summary: '{{ $labels.instance }} takes no writes, since its disk or its Redis is full, fails or hangs, or its database is locked.'
+          description: skerry status names the cause. If the disk is full, make room for at least 30 MB, and leave the node running. See docs/operate/runbook.md.
 
       - alert: SkerryDataDamaged
         expr: skerry_damaged_records > 0

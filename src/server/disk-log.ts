@@ -18,6 +18,7 @@ export function logDisk(logger: Logger, { disk }: Pick<Store, 'disk'>): void {
     if (trouble === undefined) return logger.info({}, `${medium} takes writes again`)
     const { kind, why } = trouble
     if (kind === 'full') logger.error({ why }, `${medium} is full: only deletes are taken`)
+    else if (trouble.isLocked) logger.error({}, `${why}: reads go on, and writes once it lets go`)
     else if (trouble.refusal)
       logger.error({ why }, `this server can't use ${medium} now, and tries again`)
     else logger.error({ why }, `${medium} takes no writes: reads go on, and it is tried again`)

@@ -20,7 +20,13 @@ import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } 
 import type { Principal } from './access/access.ts'
 import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf, logFailure } from './http/failure.ts'
-import { diagnoseAll, diagnoseDisk, diagnoseServer, diagnoseStamps } from './health/findings.ts'
+import {
+  diagnoseAll,
+  diagnoseDisk,
+  diagnoseReaders,
+  diagnoseServer,
+  diagnoseStamps,
+} from './health/findings.ts'
 import { healthRoutes, type NodeStatus, storeStatus } from './health/health.ts'
 import { InFlight } from './health/inflight.ts'
 import { DiskSpace } from './health/space.ts'
@@ -215,6 +221,7 @@ export class Server {
     return diagnoseAll(this.id, [
       { name: 'server', diagnose: () => diagnoseServer(this.#facts(), this.#space.report) },
       { name: 'disk', diagnose: () => diagnoseDisk(this.id, this.store.disk) },
+      { name: 'readers', diagnose: () => diagnoseReaders(this.id, this.store.disk) },
       { name: 'clock', diagnose: () => diagnoseStamps(this.id, this.store.stampsAheadMs) },
       { name: 'links', diagnose: () => this.#links.diagnose() },
       ...this.#features,

@@ -36,6 +36,8 @@ export interface DiskHealth {
   readonly trouble: Trouble | undefined
   /** How long the commit in flight has taken so far. A disk that hangs reports no error, so only this shows it. */
   readonly waitedMs?: number
+  /** The size of the write-ahead log while an outside reader makes it grow beyond its limit; otherwise 0. */
+  readonly pinnedLogBytes?: number | undefined
   /** A promise that resolves once the database has been reopened; undefined unless a reopen is in progress. */
   readonly reopening: Promise<void> | undefined
   readonly damage: DamageHealth

@@ -27,6 +27,8 @@ export interface Trouble {
   /** `full`: the disk is full, and only deletes are accepted. `failed`: all writes are rejected. */
   readonly kind: 'full' | 'failed'
   readonly why: string
+  /** True if the cause is another program's lock on the database, and not the disk. */
+  readonly isLocked?: boolean
   /** The error for refused writes. Default: one that speaks of the disk. */
   readonly refusal?: SkerryError
 }
@@ -77,6 +79,8 @@ export interface Engine {
   readonly trouble?: Trouble | undefined
   /** Calls `listener` at each change of {@link Engine.trouble}. */
   watchTrouble?(listener: TroubleListener): void
+  /** The size of the write-ahead log while an outside reader makes it grow beyond its limit; otherwise 0. */
+  readonly pinnedLogBytes?: number | undefined
   /** Sets whether a failed write waits until the disk works again, as by default. If not, it closes the engine. */
   waitForDisk?(waits: boolean): void
   /** Set while the database is unreadable because it is reopening after a failure. Resolves when reopening ends. */

@@ -8,6 +8,7 @@ import {
   keepOutOldReleases,
 } from './sqlite/building.ts'
 import { SqliteEngine } from './sqlite/engine.ts'
+import { isLocked } from './sqlite/failure.ts'
 import { makePrivateDirectory } from './sqlite/files.ts'
 import { releaseReserve } from './sqlite/reserve.ts'
 import { DATABASE_FORMAT } from './sqlite/schema.ts'
@@ -30,6 +31,7 @@ export interface EngineOptions {
  * Opens or creates a SQLite storage engine in the data directory `dir`. Each write is synced to disk. The engine
  * recovers from disk failures by itself.
  * @throws SKERRY_DATA_DIR_IN_USE if another process holds the directory
+ * @throws SKERRY_STORE_LOCKED if another program has locked the database
  * @throws SKERRY_DATA_DIR_UNREADABLE if the directory can't be created, opened or understood
  * @throws SKERRY_DATA_DIR_DAMAGED if the database is missing, empty or wholly unreadable
  */
@@ -57,6 +59,7 @@ export async function openEngine(
   } catch (error) {
     unlock?.()
     if (error instanceof SkerryError) throw error
+    if (isLocked(error)) throw skerryErrorFrom(error, 'STORE_LOCKED')
     throw skerryErrorFrom(error, 'DATA_DIR_UNREADABLE', dir, messageOf(error))
   }
 }

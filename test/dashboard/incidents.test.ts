@@ -90,6 +90,14 @@ test.each<[string, Sighting[], string[]]>([
     ['disk-failed 1500 4000'],
   ],
   [
+    'a locked database is no failing disk',
+    [
+      [2000, { disk: { ...failed.disk, locked: true } }],
+      [4000, { disk: { state: 'ok' } }],
+    ],
+    ['disk-locked 1500 4000'],
+  ],
+  [
     'a node that is forgotten leaves once, and its incidents end',
     [[2000, failed], [3000, away()], [4000], [70_000], [80_000]],
     ['disk-failed 1500 70000', 'away 3000 70000', 'left 70000 70000'],

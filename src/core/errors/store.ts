@@ -55,6 +55,11 @@ export const storeErrors = {
     message: (why: string) =>
       `the disk takes no writes: ${why}; reads go on, and so do writes once it works again`,
   },
+  STORE_LOCKED: {
+    status: 503,
+    message: () =>
+      'another program has locked the database; end its transaction or close it, and try again',
+  },
   STORE_FULL: {
     status: 503,
     message: (why: string) =>

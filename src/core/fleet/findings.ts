@@ -14,6 +14,7 @@ const row = (summary: string, alert = 'SkerryNeedsAttention'): FindingRow => ({ 
 export const FINDINGS = {
   'disk-full': row('has no space left on its disk', 'SkerryDiskRefusesWrites'),
   'disk-failed': row('has a disk that fails', 'SkerryDiskRefusesWrites'),
+  'disk-locked': row('has a database that another program has locked', 'SkerryDiskRefusesWrites'),
   'not-ready': row('is not ready for requests', 'SkerryNotReady'),
   'lost-writes': row('has lost acknowledged writes', 'SkerryWritesLost'),
   'no-rights': row('lacks a right at a peer', 'SkerryNoRights'),
@@ -27,6 +28,7 @@ export const FINDINGS = {
   'refused-writes': row('refuses writes that clients keep'),
   files: row('has files that its leader does not get'),
   'space-low': row('has little space left', 'SkerrySpaceLow'),
+  'long-reader': row('has a reader of its database that makes the write-ahead log grow'),
   flapping: row('loses a link again and again', 'SkerryLinkFlapping'),
   slow: row('has a peer that does not catch up', 'SkerryLinkSlow'),
   'access-files': row('can’t read tokens, keys or certificates', 'SkerryAccessFilesBroken'),

@@ -15,6 +15,8 @@ export const LOSS_WINDOW_MS = 900_000
 export interface DiskReport {
   /** The writes that the disk accepts: all (`ok`), only deletes (`full`), or none (`failed`). */
   readonly state: 'ok' | 'full' | 'failed'
+  /** True if the state is `failed` because another program has locked the database. */
+  readonly locked?: boolean | undefined
   /** The time since which writes are refused, in milliseconds since the epoch. */
   readonly refusingSinceMs?: number | undefined
   /** Used share of the file system, from 0 to 1; omitted if unknown. */
@@ -133,9 +135,11 @@ const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>
 
-function diskIn({ state, refusingSinceMs, used, damaged, medium, filledBy }: Members): DiskReport {
+function diskIn(disk: Members): DiskReport {
+  const { state, locked, refusingSinceMs, used, damaged, medium, filledBy } = disk
   return {
     state: state === 'full' || state === 'failed' ? state : 'ok',
+    ...(state === 'failed' && locked === true && { locked }),
     refusingSinceMs: numberIn(refusingSinceMs),
     used: numberIn(used),
     damaged: numberIn(damaged),

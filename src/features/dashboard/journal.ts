@@ -14,7 +14,15 @@ export interface Incident {
    * - `restarted`: another node restarted.
    * - `left`: a node was removed from the fleet.
    */
-  readonly kind: 'away' | 'stopped' | 'crashed' | 'restarted' | 'left' | 'disk-full' | 'disk-failed'
+  readonly kind:
+    | 'away'
+    | 'stopped'
+    | 'crashed'
+    | 'restarted'
+    | 'left'
+    | 'disk-full'
+    | 'disk-failed'
+    | 'disk-locked'
   readonly node: string
   readonly fromMs: number
   /** The end of the incident, in milliseconds since the Unix epoch; omitted while the incident lasts. */

@@ -146,6 +146,14 @@ function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefine
       advice: isFull ? 'Raise its maxmemory, or delete entries.' : 'The log names the setting.',
     }
   }
+  if (disk.locked) {
+    return {
+      ...{ kind: 'disk-locked', urgency: 'now', node: id, action: 'What to do' },
+      says: `has a database that another program has locked: ${refuses}`,
+      advice:
+        'Close the program that has data.sqlite open there, or roll back its transaction; `fuser -v data.sqlite` lists them. It takes writes again by itself.',
+    }
+  }
   if (disk.state === 'full') {
     return {
       ...{ kind: 'disk-full', urgency: 'now', node: id, action: 'See what fills it' },

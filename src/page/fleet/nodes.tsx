@@ -246,7 +246,7 @@ function Disk({ node: { disk, state } }: { node: FleetNode }) {
   if (disk?.state === 'failed') {
     return (
       <td class="num bad" data-head="disk">
-        fails
+        {disk.locked ? 'locked' : 'fails'}
       </td>
     )
   }

@@ -37,6 +37,8 @@ export function wordsOf({ kind, fromMs, toMs }: Incident): string {
       return span ? `had a full disk for ${span}.` : 'ran out of disk space.'
     case 'disk-failed':
       return span ? `had a failing disk for ${span}.` : 'got errors from its disk.'
+    case 'disk-locked':
+      return `had its database locked by another program${span ? ` for ${span}` : ''}.`
   }
 }
 
@@ -64,6 +66,7 @@ export function tallyOf({ incidents, conflicts }: JournalPage): string {
     [conflicts.length, 'conflict'],
     [count('disk-full'), 'full disk'],
     [count('disk-failed'), 'failing disk'],
+    [count('disk-locked'), 'locked database'],
   ] as const
   const parts = counts.filter(([times]) => times > 0).map(([times, what]) => counted(times, what))
   if (parts.length === 0) return 'Quiet: no outage, restart, conflict or full disk.'

@@ -21,7 +21,7 @@ const LEGEND = {
   unknown: 'not known',
   start: 'restart',
   conflict: 'conflict',
-  disk: 'disk full or failing',
+  disk: 'disk full, failing or locked',
 }
 
 export interface PastProps {

@@ -82,6 +82,19 @@ export function diagnoseDisk(node: string, disk: DiskHealth | undefined): Diagno
   return { findings: [finding] }
 }
 
+/** Reports a read transaction of another program that has been open for so long that the write-ahead log is too large. */
+export function diagnoseReaders(node: string, disk: DiskHealth | undefined): Diagnosis {
+  const { pinnedLogBytes = 0 } = disk ?? {}
+  if (pinnedLogBytes === 0) return {}
+  const finding: Finding = {
+    ...{ kind: 'long-reader', urgency: 'now', node },
+    says: `has a write-ahead log of ${countOf(Math.floor(pinnedLogBytes / 1e6))} MB that grows with each write, since a reader keeps a transaction open on its database.`,
+    advice:
+      'End the report or close the program that reads data.sqlite there; `fuser -v data.sqlite` lists them. The log then shrinks by itself. Never delete it.',
+  }
+  return { findings: [finding] }
+}
+
 /** Reports a clock that was set back. Stamps never fall, so they stay ahead until a link has them corrected. */
 export function diagnoseStamps(node: string, aheadMs = 0): Diagnosis {
   if (aheadMs === 0) return {}

@@ -35,6 +35,8 @@ export interface NodeStatus {
   readonly deferred: number
   /** The disk's error message, while writes are refused. */
   readonly diskError?: string
+  /** True while writes are refused because another program has locked the database. `disk` is `failed` then. */
+  readonly diskLocked?: boolean
   /** Errors from reloading tokens, keys, secrets or certificates. After an error, the old ones stay in use. */
   readonly accessErrors: readonly string[]
   /** True if this server runs replication. If several servers share a store, only the lease holder does. */
@@ -79,6 +81,7 @@ export function storeStatus(
     damaged: named.slice(0, MAX_DAMAGED),
     ...(lost.length > 0 && { lostWrites: lost.join('; ') }),
     ...(trouble && { diskError: trouble.why }),
+    ...(trouble?.isLocked && { diskLocked: true }),
   }
 }
 
@@ -99,7 +102,8 @@ export function healthRoutes(
 ): void {
   app.get('/healthz', { config: { access: 'nothing' } }, async () => ({ status: 'ok' }))
   app.get('/readyz', { config: { access: 'nothing' } }, async ({ query }) => {
-    const { ready, disk, leads } = status()
+    const { ready, disk, diskLocked, leads } = status()
+    if (diskLocked) throw skerryError('STORE_LOCKED')
     // The disk's error names files, so this unauthenticated route must not show it.
     if (disk === 'full') throw skerryError('STORE_FULL', 'the status of the node says more')
     if (disk === 'failed') throw skerryError('STORE_FAILED', 'the status of the node says why')

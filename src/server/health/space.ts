@@ -67,6 +67,7 @@ export class DiskSpace {
     if (this.#dir === undefined && trouble === undefined) return undefined
     return {
       state: trouble?.kind ?? 'ok',
+      ...(trouble?.isLocked && { locked: true }),
       ...(trouble !== undefined && { refusingSinceMs: this.#refusingSinceMs }),
       ...(this.space && { used: usedShare(this.space) }),
       ...(this.#filling?.parts && { filledBy: this.#filling.parts }),

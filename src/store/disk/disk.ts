@@ -60,6 +60,10 @@ export class Disk implements DiskHealth {
     return this.#queue.waitedMs
   }
 
+  get pinnedLogBytes(): number | undefined {
+    return this.#engine.pinnedLogBytes
+  }
+
   get reopening(): Promise<void> | undefined {
     return this.#engine.reopening
   }

@@ -16,8 +16,11 @@ export interface Writer {
   rollback(): void
   get(sql: string, ...values: Row): Row | undefined
   exec(sql: string): void
-  /** Copies the write-ahead log into the database, as far as readers allow. `TRUNCATE` also empties the log. */
-  checkpoint(mode: 'PASSIVE' | 'TRUNCATE'): void
+  /**
+   * Copies the write-ahead log into the database, as far as readers allow. `TRUNCATE` also empties the log.
+   * @returns false if a reader's snapshot kept a part of the log from being copied
+   */
+  checkpoint(mode: 'PASSIVE' | 'TRUNCATE'): boolean
   close(): void
 }
 

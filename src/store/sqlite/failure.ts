@@ -21,6 +21,13 @@ export function codeOf(error: unknown): number | undefined {
   return (error as { errcode?: number }).errcode
 }
 
+/** True if another connection has held a lock for longer than the busy timeout. The statement had no effect then. */
+export function isLocked(error: unknown): boolean {
+  const code = codeOf(error)
+  if (code === undefined) return (error as Error).message === 'database is locked'
+  return (code & 255) === BUSY
+}
+
 /** True if a SQLite error means that part of the database file is corrupt or unreadable. */
 export function isDamage(error: unknown): boolean {
   const [code, { message }] = [codeOf(error), error as Error]

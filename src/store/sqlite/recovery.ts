@@ -8,7 +8,7 @@ import { TURN_MS } from '../../core/time-slice.ts'
 import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { inspectIndexes } from './check.ts'
-import { codeOf, isDamage, MUST_REOPEN } from './failure.ts'
+import { codeOf, isDamage, isLocked, MUST_REOPEN } from './failure.ts'
 import { fillReserve, MEBIBYTE, releaseReserve } from './reserve.ts'
 import { LOG_BYTES } from './schema.ts'
 import { type Later, Session, SUPERSEDED } from './session.ts'
@@ -18,6 +18,7 @@ const FIRST_WAIT_MS = 50
 const LONGEST_WAIT_MS = 2000
 
 const ROOM_CHECK_MS = 1000
+const READER_CHECK_MS = 2000
 
 /** Disk space reserved so that deletes work on a full disk. The disk counts as full until twice this much is free. */
 const MARGIN_BYTES = 4 * MEBIBYTE
@@ -28,6 +29,13 @@ const SPARE_BYTES = 2 * MEBIBYTE
 const MAX_WRITE_ID = 2 ** 47
 
 const FULL = 'no room is left on it'
+
+const LOCKED: Trouble = {
+  kind: 'failed',
+  why: 'another program has locked the database',
+  isLocked: true,
+  refusal: skerryError('STORE_LOCKED'),
+}
 
 /** Base class of the SQLite engine: runs writes and maintenance one at a time, and recovers from disk failures. */
 export class RecoveringEngine {
@@ -42,7 +50,10 @@ export class RecoveringEngine {
   /** Size of the file that reserves disk space; undefined if no space is reserved. */
   #reservedBytes: number | undefined
   #roomCheck: NodeJS.Timeout | undefined
+  #readerCheck: NodeJS.Timeout | undefined
   readonly #inTurn = serial()
+  /** True from a write that met a lock until the recovery begins. */
+  #isLockedOut = false
   #waitsForDisk = true
   #closed: Promise<void> | undefined
 
@@ -53,6 +64,10 @@ export class RecoveringEngine {
     inspectIndexes(session.writer, this.#closing.signal).catch((error: unknown) =>
       this.readFailed(error),
     )
+  }
+
+  get pinnedLogBytes(): number {
+    return this.session.isLogPinned ? this.session.logBytes : 0
   }
 
   watchTrouble(listener: TroubleListener): void {
@@ -76,7 +91,7 @@ export class RecoveringEngine {
 
   write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
     if (this.trouble?.kind === 'failed')
-      return Promise.reject(skerryError('STORE_FAILED', this.trouble.why))
+      return Promise.reject(this.trouble.refusal ?? skerryError('STORE_FAILED', this.trouble.why))
     return this.#inTurn(async () => {
       try {
         await this.#write(steps, shown)
@@ -92,12 +107,19 @@ export class RecoveringEngine {
   /** Schedules the growth of the reserve and a checkpoint, ahead of the next write. */
   #scheduleChore(): void {
     // After a failed checkpoint the log grows, until a write reports the fault.
-    const inTurn = (task: () => Promise<void>) => this.#inTurn(task).catch(() => undefined)
+    const inTurn = (task: () => Promise<unknown>) => this.#inTurn(task).catch(() => undefined)
     const later: Later = (start, task) => void start.then(() => inTurn(task))
     void inTurn(async () => {
       if (this.#missingBytes > 0) await this.#keepRoom()
       if (this.session.needsCheckpoint) await this.session.checkpoint(later)
-    })
+    }).then(() => this.#watchReader())
+  }
+
+  /** Repeats the checkpoint while a reader pins the log, since no write may come after that reader has ended. */
+  #watchReader(): void {
+    clearTimeout(this.#readerCheck)
+    if (!this.session.isLogPinned || this.#closed !== undefined) return
+    this.#readerCheck = setTimeout(() => this.#scheduleChore(), READER_CHECK_MS).unref()
   }
 
   /** The space that the reserve lacks for the write-ahead log; 0 while the disk is in trouble. */
@@ -115,6 +137,7 @@ export class RecoveringEngine {
     this.#closing.abort()
     return (this.#closed ??= this.#inTurn(async () => {
       clearTimeout(this.#roomCheck)
+      clearTimeout(this.#readerCheck)
       await this.session.close().finally(this.#unlock)
     }))
   }
@@ -126,6 +149,7 @@ export class RecoveringEngine {
   protected readFailed(error: unknown): Error {
     const { session, trouble } = this
     if (this.#closed !== undefined) return skerryError('STORE_CLOSED')
+    if (isLocked(error)) return skerryErrorFrom(error, 'STORE_LOCKED')
     if (session.isClosed && trouble) return skerryErrorFrom(error, 'STORE_FAILED', trouble.why)
     if (isDamage(error) && trouble?.kind !== 'failed') {
       void this.#inTurn(async () => {
@@ -147,6 +171,7 @@ export class RecoveringEngine {
       unpin = snapshots.pin()
       await this.session.write(steps, id)
     } catch (error) {
+      if (isLocked(error)) throw this.#lockedOut(error)
       if (!(await this.#recover(error, id))) throw error
       if (this.session.writes <= writes)
         throw skerryErrorFrom(error, 'WRITE_FAILED', messageOf(error))
@@ -160,13 +185,29 @@ export class RecoveringEngine {
   }
 
   /**
+   * Refuses writes until another program has released its lock. The write that met it is known not to be stored, so it
+   * does not wait for the recovery.
+   * @returns the error to throw
+   */
+  #lockedOut(cause: unknown): Error {
+    this.#report(LOCKED)
+    this.#isLockedOut = true
+    if (!this.#waitsForDisk) void this.close()
+    void this.#inTurn(async () => {
+      this.#isLockedOut = false
+      if (await this.#recover(cause)) await this.#keepRoom()
+    })
+    return skerryErrorFrom(cause, 'STORE_LOCKED')
+  }
+
+  /**
    * Retries after a disk failure until writes work again. Resolves to false if the engine is closed first.
    * @param writeId the id of the write that failed, which may be stored all the same
    */
   async #recover(cause: unknown, writeId?: number): Promise<boolean> {
     const { signal } = this.#closing
     const { writes } = this.session
-    this.#report({ kind: 'failed', why: messageOf(cause) })
+    this.#report(troubleOf(cause))
     let failure = cause
     for (let retries = 0; !signal.aborted; retries++) {
       const waitMs = backoffSpanMs(retries, FIRST_WAIT_MS, LONGEST_WAIT_MS)
@@ -175,9 +216,9 @@ export class RecoveringEngine {
         if (isDamage(failure) || codeOf(failure) === MUST_REOPEN)
           await this.#reopen(isDamage(failure))
         // The probe is tiny and may fit on a full disk. So write a mebibyte first, which also reveals quotas.
-        const room = await fillReserve(this.#dir, MEBIBYTE)
+        const hasRoom = isLocked(failure) || (await fillReserve(this.#dir, MEBIBYTE)) > 0
         await releaseReserve(this.#dir)
-        if (room === 0) throw new Error(FULL)
+        if (!hasRoom) throw new Error(FULL)
         const ownWrites = (await this.session.probe()) === writeId ? writes + 1 : writes
         if (this.session.writes <= ownWrites) return true
         // The store's caches lack the other writes, so only a restart helps.
@@ -188,6 +229,7 @@ export class RecoveringEngine {
           void this.close()
           throw skerryErrorFrom(error, 'DATA_DIR_UNWRITABLE', this.#dir, messageOf(error))
         }
+        if (isLocked(error) !== (this.trouble === LOCKED)) this.#report(troubleOf(error))
         // If reopening failed, keep the original error, so that the next round reopens again.
         if (!this.session.isClosed) failure = error
         await sleep(waitMs, undefined, { signal }).catch(() => undefined)
@@ -210,7 +252,8 @@ export class RecoveringEngine {
    * failure, checks instead whether writes can be accepted again.
    */
   async #keepRoom(): Promise<void> {
-    if (this.#closed !== undefined) return
+    if (this.#closed !== undefined || this.#isLockedOut) return
+    if (this.trouble === LOCKED) return this.#checkRoom(FULL)
     if (this.trouble?.kind === 'failed') return this.#checkRoom(this.trouble.why)
     if (this.#missingBytes === 0) return
     const needed = this.#reservedBytes! + this.#missingBytes
@@ -225,7 +268,11 @@ export class RecoveringEngine {
     clearTimeout(this.#roomCheck)
     await releaseReserve(this.#dir)
     const spare = this.trouble === undefined ? SPARE_BYTES : MARGIN_BYTES
-    const filled = this.session.shrink().then(() => fillReserve(this.#dir, MARGIN_BYTES, spare))
+    const shrunk = this.session.shrink().catch((error: unknown) => {
+      // A lock says nothing about the room. The next write reports it.
+      if (!isLocked(error)) throw error
+    })
+    const filled = shrunk.then(() => fillReserve(this.#dir, MARGIN_BYTES, spare))
     this.#reservedBytes = await filled.catch(() => 0)
     if (this.#reservedBytes > 0) return this.#report(undefined)
     await releaseReserve(this.#dir)
@@ -247,4 +294,8 @@ export class RecoveringEngine {
     const settle = () => this.#inTurn(() => writer.call('exec', 'DELETE FROM losses'))
     if (loss !== undefined) listener({ ...loss, settle })
   }
+}
+
+function troubleOf(error: unknown): Trouble {
+  return isLocked(error) ? LOCKED : { kind: 'failed', why: messageOf(error) }
 }

@@ -44,7 +44,7 @@ const PROGRESS = 'SELECT writes, max(probes, ~probes) FROM progress'
 export const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
 
 /** Runs a task between two writes, once `start` has resolved. */
-export type Later = (start: Promise<void>, task: () => Promise<void>) => void
+export type Later = (start: Promise<void>, task: () => Promise<unknown>) => void
 
 /** An open SQLite database with its writer thread and read connections. Recovery may replace it by a new session. */
 export class Session {
@@ -60,6 +60,7 @@ export class Session {
   #format: number
   #isSuperseded = false
   #isEvicting = false
+  #wasCopyBlocked = false
   #hashes = new HashIndex()
 
   /**
@@ -152,23 +153,36 @@ export class Session {
     return Number(id)
   }
 
+  /** True if the log is above its limit, and a reader that is none of the store's cursors keeps it from restarting. */
+  get isLogPinned(): boolean {
+    return this.#wasCopyBlocked && this.logBytes > WAITING_BYTES && !this.isClosed
+  }
+
   get needsCheckpoint(): boolean {
     return this.logBytes > LOG_BYTES && !this.isClosed
   }
 
   /** Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it. */
   async checkpoint(later: Later): Promise<void> {
-    const copy = async (): Promise<void> => {
+    const copy = async (): Promise<boolean> => {
       this.#isEvicting = false
-      await this.writer.call('checkpoint', 'PASSIVE')
+      const isComplete = await this.writer.call('checkpoint', 'PASSIVE')
       this.snapshots.advance()
+      return isComplete
     }
     const evict = () => this.snapshots.evict()
-    // Evict twice, since cursors that were opened during the checkpoint still need the log.
-    if (this.logBytes > WAITING_BYTES) return evict().then(copy).then(evict)
-    if (this.logBytes <= EVICTING_BYTES) return copy()
-    if (!this.#isEvicting) later(evict(), copy)
-    this.#isEvicting = true
+    if (this.logBytes > WAITING_BYTES) {
+      const wasPinned = this.isLogPinned
+      // Evict twice, since cursors that were opened during the checkpoint still need the log.
+      this.#wasCopyBlocked = !(await evict().then(copy))
+      await evict()
+      // Give the space back now, since the next write may be far off.
+      if (wasPinned && !this.isLogPinned) await this.writer.call('checkpoint', 'TRUNCATE')
+    } else if (this.logBytes <= EVICTING_BYTES) await copy()
+    else {
+      if (!this.#isEvicting) later(evict(), copy)
+      this.#isEvicting = true
+    }
   }
 
   /** Reclaims disk space: truncates the write-ahead log, and vacuums some free pages. */

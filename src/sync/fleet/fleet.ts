@@ -23,10 +23,11 @@ const SAVE_INTERVAL_MS = 600_000
 export const UNANSWERED_MS = 4000
 
 /** Maps the error code in a peer's disconnect message to the state of that peer's disk. */
-const DISK_STATES: ReadonlyMap<string, 'full' | 'failed'> = new Map([
+const DISK_STATES: ReadonlyMap<string, 'full' | 'failed' | 'locked'> = new Map([
   ['SKERRY_STORE_FULL', 'full'],
   ['SKERRY_REDIS_FULL', 'full'],
   ['SKERRY_STORE_FAILED', 'failed'],
+  ['SKERRY_STORE_LOCKED', 'locked'],
 ])
 
 /** This node's view of all nodes: their health, their links, and the last known state of unreachable ones. */

@@ -162,11 +162,13 @@ export class Gossip {
    * Marks a peer's disk as full or failed in this node's copy of the peer's health report. The peer can't send that
    * update itself, because it closes its connections when its disk is unusable.
    */
-  markDisk(nodeId: string, state: 'full' | 'failed'): void {
+  markDisk(nodeId: string, cause: 'full' | 'failed' | 'locked'): void {
+    const locked = cause === 'locked'
+    const state = locked ? 'failed' : cause
     const report = this.#reports.get(nodeId)?.report
     if (report === undefined || report.disk?.state === state) return
     const refusingSinceMs = Number(this.#context.env.now() / NS_PER_MS)
-    const disk = { ...report.disk, state, refusingSinceMs }
+    const disk = { ...report.disk, state, locked, refusingSinceMs }
     this.keep(encode({ ...report, madeMs: report.madeMs + 1, disk }))
   }
 

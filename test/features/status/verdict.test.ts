@@ -117,6 +117,13 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     ['now disk-failed: oban has a disk that fails: it refuses writes. [What to check]'],
   ],
   [
+    'a locked database',
+    office({}, { disk: { state: 'failed', locked: true } }),
+    [
+      'now disk-locked: oban has a database that another program has locked: it refuses writes. [What to do]',
+    ],
+  ],
+  [
     'a full disk, and no link because of that',
     office(away(LONG_AWAY_MS), { disk: { state: 'full' } }),
     ['now disk-full: oban has no space left on its disk: it refuses writes. [See what fills it]'],
@@ -415,8 +422,13 @@ test.each(table)('to look into: %s', (_what, given, says) => {
 
 test('the table has each kind', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
-  // Real nodes show these, in findings.test.ts and in the tests of people and PostgreSQL.
-  expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual(['files', 'people', 'standby'])
+  // Real nodes show these, in findings.test.ts and in the tests of people, PostgreSQL and other programs.
+  expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
+    'files',
+    'long-reader',
+    'people',
+    'standby',
+  ])
 })
 
 test('the most urgent comes first, and the first line counts', () => {

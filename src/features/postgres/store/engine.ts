@@ -45,6 +45,9 @@ export async function openPostgresEngine(env: Env, settings: StoreSettings): Pro
     get trouble() {
       return sharing.trouble
     },
+    get pinnedLogBytes() {
+      return copy.engine.pinnedLogBytes
+    },
     watchTrouble: (listener) => sharing.troubleListeners.push(listener),
     watchLoss: (listener) => sharing.watchLoss(listener),
     close,

@@ -68,7 +68,9 @@ const writer: Writer = {
   checkpoint(mode) {
     const timeoutMs = Number(writer.get('PRAGMA busy_timeout')![0])
     try {
-      database.exec(`PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(${mode})`)
+      database.exec('PRAGMA busy_timeout = 0')
+      const [, frames, copied] = writer.get(`PRAGMA wal_checkpoint(${mode})`)!
+      return copied === frames
     } finally {
       database.exec(`PRAGMA busy_timeout = ${timeoutMs}`)
     }

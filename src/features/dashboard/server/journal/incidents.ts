@@ -125,8 +125,9 @@ export class Incidents {
 
   #noteDisk({ id, disk }: FleetNode, nowMs: number): void {
     if (disk === undefined) return
-    for (const state of ['full', 'failed'] as const) {
-      if (disk.state === state) this.#start(`disk-${state}`, id, disk.refusingSinceMs, nowMs)
+    const current = disk.locked ? 'locked' : disk.state
+    for (const state of ['full', 'failed', 'locked'] as const) {
+      if (current === state) this.#start(`disk-${state}`, id, disk.refusingSinceMs, nowMs)
       else this.#end(`disk-${state}`, id, nowMs)
     }
   }
@@ -134,7 +135,8 @@ export class Incidents {
   #dropForgotten(known: ReadonlySet<string>, nowMs: number): void {
     for (const id of this.#nodes.keys()) {
       if (known.has(id)) continue
-      for (const kind of ['away', 'disk-full', 'disk-failed'] as const) this.#end(kind, id, nowMs)
+      for (const kind of ['away', 'disk-full', 'disk-failed', 'disk-locked'] as const)
+        this.#end(kind, id, nowMs)
       this.#log.add(nowMs, { kind: 'left', node: id, fromMs: nowMs, toMs: nowMs })
       this.#nodes.delete(id)
       this.#linkedInThisRun.delete(id)
