@@ -45,3 +45,9 @@ export type { RepairOptions } from './events/repair/sweep.ts'
 export type { PeerTransport, Replica } from './events/peers/transport.ts'
 export type { Outcome } from './events/peers/attempt.ts'
 export type { CoordinatorOptions } from './events/options.ts'
+export type { ReplicaAudit } from './events/repair/audit.ts'
+export type {
+  DecommissionOptions,
+  DecommissionProgress,
+  DecommissionReport,
+} from './events/repair/decommission.ts'

@@ -16,6 +16,13 @@ import { Records } from './log/records.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from './options.ts'
 import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
+import { PeerConditions } from './peers/conditions.ts'
+import { auditReplicas, type ReplicaAudit } from './repair/audit.ts'
+import {
+  Decommission,
+  type DecommissionOptions,
+  type DecommissionReport,
+} from './repair/decommission.ts'
 import { assertBatch } from './put/batch.ts'
 import { Puts, type PutCounts } from './put/puts.ts'
 import {
@@ -34,6 +41,7 @@ import {
   isDroppingStore,
   isReplicaStore,
   type EventStorage,
+  type ReplicaPage,
   type ReplicaStore,
 } from './peers/storage.ts'
 import type { RepairOptions } from './repair/sweep.ts'
@@ -55,6 +63,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   readonly #store: ReplicaStore | undefined
   readonly #reader: Reader | undefined
   readonly #peers = new PeerBook()
+  readonly #nodes: Nodes | undefined
+  readonly #conditions: PeerConditions
+  readonly #decommission: Decommission | undefined
   readonly #placement: ReplicaPlaces
   readonly #local: LocalNode
   readonly #antiEntropy: AntiEntropy
@@ -81,8 +92,16 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#store = isReplicaStore(storage) ? storage : undefined
     const { id, transport } = this.#options
     this.#local = { id, zone: undefined, region: undefined, available: true }
+    const [store, peers] = [this.#store, this.#peers]
+    peers.setLeaving(id, store?.isLeaving === true)
+    const heard = (id: string, page: ReplicaPage) => this.#conditions.note(id, page)
     const nodes =
-      this.#store && transport && new Nodes(this.#options, this.#store, transport, this.#peers)
+      store && transport && new Nodes({ options: this.#options, store, transport, peers, heard })
+    this.#nodes = nodes
+    this.#conditions = new PeerConditions({
+      ...{ env: this.#options.env, peers, maxPauseMs: this.#options.retryIntervalMs },
+      ask: nodes && ((peer) => nodes.first(peer)),
+    })
     this.#antiEntropy = new AntiEntropy({
       options: this.#options,
       nodes,
@@ -109,7 +128,17 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       ...{ options: this.#options, peers: this.#peers, local: this.#local, store: this.#store },
       ...{ sender: this.#sender, antiEntropy: this.#antiEntropy },
       conflict: (key, ids) => this.#reportConflict(key, ids),
+      leaving: (id) => this.#conditions.note(id, { isLeaving: true }),
     })
+    this.#decommission =
+      nodes &&
+      store?.setLeaving &&
+      new Decommission({
+        ...{ options: this.#options, store, nodes, peers, places: this.#placement },
+        antiEntropy: this.#antiEntropy,
+        putsSettled: () => this.#puts.settled(),
+        isClosed: () => this.#state === 'closed',
+      })
     this.#retention = this.#retentionOf(storage, nodes)
     this.#consumers = new Consumers({
       env: this.#options.env,
@@ -150,6 +179,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
     if (!this.#peers.drop(peer.id)) return
     this.#puts.leave(peer.id)
+    this.#conditions.forget(peer.id)
     this.#antiEntropy.runInBackground(async () => {
       await this.#opening
       await this.#antiEntropy.peerRemoved(peer.id)
@@ -177,6 +207,11 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     else this.#puts.leave(id)
   }
 
+  /** Asks peers whether they are refilling or leaving, for {@link status}. Call it when they have restarted. */
+  checkPeers(ids: readonly string[]): void {
+    this.#conditions.check(ids)
+  }
+
   /**
    * Stores an event on `replicationFactor` nodes, and resolves once the commit level is reached. The remaining replicas
    * are written in the background.
@@ -187,6 +222,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    * @throws SKERRY_EVENTS_FAILED too many nodes refused; others may have the event
    * @throws SKERRY_EVENTS_TIMEOUT undecided at the deadline; the event may yet be stored
    * @throws SKERRY_EVENTS_CONFLICT the key is taken by another event
+   * @throws SKERRY_EVENTS_LEAVING this node is being decommissioned; nothing was written
    */
   put(key: string, event: unknown, level?: CommitLevel): Promise<PutResult>
   put(key: string, event: unknown, callback: PutCallback): void
@@ -314,7 +350,30 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    */
   async repair(options: RepairOptions = {}): Promise<RepairReport> {
     await this.#opening
-    return this.#antiEntropy.repair(options, false)
+    return this.#antiEntropy.repair(options)
+  }
+
+  /**
+   * Hands this node's events and hints to its peers, and verifies that they have them. From its start the node takes
+   * no puts or replicas, also after a restart. Once it resolves, remove the node from its peers. After a failure or a
+   * restart, call it again.
+   * @throws SKERRY_EVENTS_DECOMMISSION_REFUSED if fewer than `replicationFactor` peers would stay, or one is down
+   * @throws SKERRY_EVENTS_DECOMMISSION_INCOMPLETE if some events could not be handed over
+   */
+  async decommission(options: DecommissionOptions = {}): Promise<DecommissionReport> {
+    return (await this.#openDecommission()).run(options)
+  }
+
+  /** Ends a decommission, so that this node takes puts and replicas again. */
+  async cancelDecommission(): Promise<void> {
+    await (await this.#openDecommission()).cancel()
+  }
+
+  /** Counts the events that depend on this node's disk. */
+  async audit(): Promise<ReplicaAudit> {
+    await this.#opening
+    if (!this.#nodes) throw skerryError('EVENTS_WRITE_ONLY', 'audit')
+    return auditReplicas({ options: this.#options, nodes: this.#nodes, peers: this.#peers })
   }
 
   /** The under-replicated events, in key order. */
@@ -332,10 +391,15 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   status(): CoordinatorStatus {
+    const { refilling: refillingPeers, leaving: leavingPeers } = this.#conditions
     return {
       peers: this.#peers.size,
       ...(!this.#peers.isComplete && { awaitsMembers: true }),
       ...(this.#store?.isRefilling && { refilling: true }),
+      ...(refillingPeers.length > 0 && { refillingPeers }),
+      ...(this.#antiEntropy.isRestoring && { restoring: true }),
+      ...(this.#store?.isLeaving && { leaving: true }),
+      ...(leavingPeers.length > 0 && { leavingPeers }),
       inFlight: this.#puts.size,
       hints: this.#antiEntropy.hints.total,
       underReplicated: this.#antiEntropy.underReplicated.size,
@@ -363,6 +427,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     await this.#consumers.close()
     this.#antiEntropy.close()
     this.#retention?.close()
+    this.#conditions.close()
+    await this.#decommission?.settled()
     await this.settled()
     this.#puts.close()
   }
@@ -371,6 +437,13 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
     if (this.#state === 'open') this.#puts.begin(request)
     else this.#opening.then(() => this.#put(request)).catch(request.reject)
+  }
+
+  async #openDecommission(): Promise<Decommission> {
+    await this.#opening
+    if (this.#state === 'closed') throw skerryError('EVENTS_CLOSED')
+    if (!this.#decommission) throw skerryError('EVENTS_WRITE_ONLY', 'decommission')
+    return this.#decommission
   }
 
   #retentionOf(storage: EventStorage | ReplicaStore, nodes: Nodes | undefined) {
@@ -405,6 +478,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   #peerReturned(id: string): void {
     const placed = this.#peers.get(id) as PlacedPeer
     this.#puts.join(placed)
+    this.#conditions.resume()
     this.#antiEntropy.runInBackground(async () => {
       await this.#opening
       this.#antiEntropy.peerReturned(id)

@@ -70,7 +70,7 @@ function locationOf(member: EventMember, own: EventMember): PeerLocation {
   return zone === own.zone ? { weight } : { zone: zone === '' ? 'no zone' : zone, weight }
 }
 
-function urlOf({ address, port }: EventMember): string {
+export function urlOf({ address, port }: Pick<EventMember, 'address' | 'port'>): string {
   if (address.includes('://')) return `${address}:${port}`
   const isIpv6 = address.includes(':') && !address.startsWith('[')
   return `http://${isIpv6 ? `[${address}]` : address}:${port}`

@@ -24,6 +24,14 @@ export interface CoordinatorStatus {
   readonly awaitsMembers?: boolean
   /** True while a new or restored disk may lack events, so that this node can't stand in for an unreachable one. */
   readonly refilling?: boolean
+  /** Ids of the peers that are refilling; absent if there are none. */
+  readonly refillingPeers?: readonly string[]
+  /** True from the removal of a peer until its replicas have been replaced. */
+  readonly restoring?: boolean
+  /** True once a decommission of this node has begun. It then takes neither puts nor replicas. */
+  readonly leaving?: boolean
+  /** Ids of the peers that are known to be leaving; absent if there are none. */
+  readonly leavingPeers?: readonly string[]
   readonly inFlight: number
   readonly hints: number
   readonly underReplicated: number

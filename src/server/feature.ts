@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
-import type { Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
+import type { Audit, Diagnosis, OnlyHere } from '../core/fleet/findings.ts'
 import type { StateOptions } from '../state/options.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
@@ -89,6 +89,8 @@ export interface BuiltInFeature extends Feature {
   statusFields?(caller?: Principal): Partial<NodeStatus>
   /** Handlers for the WebSocket API operations that this feature adds, by operation name. */
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
+  /** Audits a node that is no peer of this one, for `skerry retire`. Resolves to undefined if the feature knows none. */
+  auditMember?(id: string): Promise<Audit | undefined>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly diagnoseRegion?: SyncOptions['diagnoseRegion']

@@ -87,7 +87,7 @@ describe('hints', () => {
       [['b', ['taken']]],
       [['b', ['taken']]],
       [['b', page[0]]],
-      [['b', page[2]]],
+      [['b', page[2], 'holds another event']],
     ])
   })
 })

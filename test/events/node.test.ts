@@ -209,7 +209,7 @@ describe('members', () => {
     const { coordinator, addPeer, follow } = await following()
     const setWeight = vi.spyOn(coordinator, 'setWeight')
     const setAvailable = vi.spyOn(coordinator, 'setAvailable')
-    follow([member('a', { weight: 3 }), member('b')])
+    follow([member('a', { weight: 3, port: 9 }), member('b')])
     follow([member('b', { stopped: true })])
     follow([member('b', { port: 2, status: 'suspect' })])
     follow([])

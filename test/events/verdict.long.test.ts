@@ -90,6 +90,7 @@ function run(prepared: ReturnType<typeof prepare>, order: readonly number[]): Ru
       asked.set(index, (error) => attempt.answer(error))
     },
     ...{ missed: nothing, late: nothing, conflict: nothing, decided: nothing, finished: nothing },
+    leaving: nothing,
   }
   const replica = { key: 'key', text: '1' }
   const request = { replica, level: prepared.level, resolve: done, reject: done }

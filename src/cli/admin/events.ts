@@ -3,8 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { IntervalStatus, RepairReport } from '../../events.ts'
 import { skerryError } from '../../core/errors.ts'
 import { exportLines } from '../../events/reading/export.ts'
-import { keyTimeMs } from '../../events/log/key.ts'
-import { Progress } from '../progress.ts'
+import { EventProgress } from '../event-progress.ts'
 import { fileFailure } from '../file.ts'
 import { count, print } from '../output.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../remote.ts'
@@ -184,32 +183,6 @@ async function printReport(report: RepairReport, { json }: EventFlags): Promise<
 
 function inRange(target: string, { from, to, maxUnreachable, subject }: RangeFlags): string {
   return withQuery(target, { from, to, maxUnreachable, subject })
-}
-
-const PROGRESS_FORMAT = '{bar} {percentage} % | {events} events | {duration_formatted}'
-
-/** A progress bar for an export or a repair. Estimates the progress from the times in the event keys. */
-class EventProgress {
-  readonly #progress = new Progress(PROGRESS_FORMAT, 100, { events: 0 })
-  readonly #endMs: number
-  #startMs: number | undefined
-
-  constructor({ from, to }: RangeFlags) {
-    this.#startMs = from === undefined ? undefined : keyTimeMs(from)
-    this.#endMs = (to === undefined ? undefined : keyTimeMs(to)) ?? Date.now()
-  }
-
-  update(events: number, key: string): void {
-    const atMs = keyTimeMs(key)
-    if (atMs === undefined) return
-    this.#startMs ??= atMs
-    const share = (atMs - this.#startMs) / Math.max(1, this.#endMs - this.#startMs)
-    this.#progress.reach(Math.round(100 * Math.min(1, Math.max(0, share))), { events })
-  }
-
-  stop(): void {
-    this.#progress.end()
-  }
 }
 
 function remoteOf(flags: RemoteFlags): Remote {

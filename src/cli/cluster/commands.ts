@@ -1,7 +1,14 @@
 import { type Command, InvalidArgumentError } from 'commander'
-import { type ClusterControl, type Joining, type MemberRow, nodeControl } from './control.ts'
+import {
+  type Changed,
+  type ClusterControl,
+  type Joining,
+  type MemberRow,
+  nodeControl,
+} from './control.ts'
 import { skerryError } from '../../core/errors.ts'
 import { count, print } from '../output.ts'
+import { cancelDecommission, decommission } from './decommission.ts'
 import { follow } from './lines.ts'
 import { addRemoteFlags, type RemoteFlags } from '../remote.ts'
 import { table } from '../table.ts'
@@ -39,11 +46,18 @@ export function addCluster(program: Command): void {
     .option('--weight <number>', 'its share of the work compared with others', Number)
     .action(act((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
   add('leave [id]', 'remove a member, by default the node asked').action(
-    act(async (control, flags, id) => printResult(flags, { left: await control.leave(id) })),
+    act(async (control, flags, id) => printChange(flags, 'left', await control.leave(id))),
   )
   add('drain [id]', 'move all work away from a member, by default the node asked').action(
-    act(async (control, flags, id) => printResult(flags, { drained: await control.drain(id) })),
+    act(async (control, flags, id) => printChange(flags, 'drained', await control.drain(id))),
   )
+  add('decommission <id>', 'hand the events and work of a member to the others, then remove it')
+    .option('--cancel', 'let a member whose decommission has begun take events again')
+    .action(
+      act((control, flags: ClusterFlags & { cancel?: true }, id) =>
+        (flags.cancel ? cancelDecommission : decommission)(control, flags, id!),
+      ),
+    )
   add('owner <key>', 'show whose work a key is')
     .option('--count <number>', 'show so many nodes for it', whole, 1)
     .action(
@@ -154,6 +168,11 @@ async function showKeys(control: ClusterControl, { json }: ClusterFlags, id: str
   const keys = await control.keys(id)
   if (json === true) return print(JSON.stringify({ id, keys }))
   for (const key of keys) await print(key)
+}
+
+async function printChange(flags: ClusterFlags, verb: string, { id, warning }: Changed) {
+  await printResult(flags, { [verb]: id })
+  if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`)
 }
 
 /** Prints the result of a command: `{ left: 'n1' }` becomes "n1 left". */

@@ -11,6 +11,12 @@ export interface Ownership {
   readonly nodes: readonly string[]
 }
 
+/** The member that a command has changed, and what the change means for its events. */
+export interface Changed {
+  readonly id: string
+  readonly warning?: string
+}
+
 export type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
 
 export interface ClusterControl {
@@ -19,8 +25,8 @@ export interface ClusterControl {
   members(): Promise<readonly MemberRow[]>
   /** Adds a member. Without `member`, the contacted node itself rejoins. */
   join(member?: Joining): Promise<{ readonly id: string }>
-  leave(id: string | undefined): Promise<string>
-  drain(id: string | undefined): Promise<string>
+  leave(id: string | undefined): Promise<Changed>
+  drain(id: string | undefined): Promise<Changed>
   owner(key: string, count: number): Promise<Ownership>
   keys(id: string): Promise<readonly string[]>
   events(signal: AbortSignal): AsyncIterable<string>
@@ -36,18 +42,18 @@ export function nodeControl(flags: RemoteFlags): ClusterControl {
   const get = async <T>(target: string, query: Readonly<Record<string, string>> = {}): Promise<T> =>
     JSON.parse(await (await remote.ask('GET', withQuery(`${CLUSTER}${target}`, query))).text()) as T
   // Has no timeout, since a drain waits for workers to finish their jobs.
-  const post = async (target: string, body?: unknown): Promise<{ readonly id: string }> => {
+  const post = async (target: string, body?: unknown): Promise<Changed> => {
     const asked = { unhurried: true, ...(body !== undefined && { body: JSON.stringify(body) }) }
     const answer = await remote.ask('POST', `${CLUSTER}${target}`, asked)
-    return JSON.parse(await answer.text()) as { id: string }
+    return JSON.parse(await answer.text()) as Changed
   }
   const named = (id: string | undefined) => (id === undefined ? undefined : { id })
   return {
     nodeId: async () => (await get<{ id?: string }>('')).id,
     members: () => get('/members'),
     join: (member) => post('/join', member),
-    leave: async (id) => (await post('/leave', named(id))).id,
-    drain: async (id) => (await post('/drain', named(id))).id,
+    leave: (id) => post('/leave', named(id)),
+    drain: (id) => post('/drain', named(id)),
     owner: (key, count) => get('/owner', { key, n: String(count) }),
     keys: async (id) => (await get<{ keys: string[] }>('/keys', { id })).keys,
     events: (signal) => liveLines(remote, `${CLUSTER}/events`, signal),

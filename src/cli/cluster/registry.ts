@@ -1,4 +1,5 @@
 import { type Cluster, type MemberInput, createCluster } from '../../cluster.ts'
+import { EVENT_WARNINGS } from '../../cluster/event-warnings.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { ClusterControl } from './control.ts'
 
@@ -22,17 +23,22 @@ export async function registryControl(
       'with --registry no node is asked; name one',
     )
   }
+  // The registry does not know whether its members keep events.
+  const changed = (verb: keyof typeof EVENT_WARNINGS, id: string) => ({
+    id,
+    warning: `if the members keep events: ${EVENT_WARNINGS[verb](id)}`,
+  })
   return {
     nodeId: async () => undefined,
     members: async () => cluster.status().members,
     join: async (member) => cluster.join({ ...member, id: named(member?.id) } as MemberInput),
     leave: async (id) => {
       await cluster.leave(named(id))
-      return named(id)
+      return changed('leave', named(id))
     },
     drain: async (id) => {
       await cluster.drain(named(id))
-      return named(id)
+      return changed('drain', named(id))
     },
     owner: async (key, count) => ({
       ...{ key, node: cluster.getKeyNode(key) ?? null },

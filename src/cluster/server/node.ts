@@ -36,12 +36,13 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     options: resolveServerCluster(given, store.nodeId),
     directory: data === undefined ? undefined : join(data, 'cluster'),
   })
+  const keepsEvents = options.events !== undefined
   return {
     name: 'cluster',
     members: { cluster: membership.uncheckedCluster, joined: () => membership.joined() },
     operations,
     setup: ({ metrics }) => clusterMetrics(metrics, membership),
-    routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env))),
+    routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env), keepsEvents)),
     status: () => membership.status(),
     diagnose: () => diagnoseCluster(store.nodeId, membership.status()),
     audit: async () => auditCluster(membership.status()),

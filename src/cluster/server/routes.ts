@@ -2,6 +2,7 @@ import { getHeapStatistics } from 'node:v8'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ClusterEvent } from '../view/events.ts'
 import { REGISTRY_PATH } from '../registry/remote.ts'
+import { EVENT_WARNINGS } from '../event-warnings.ts'
 import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { scanData, scanJson } from '../../core/json-scan.ts'
@@ -44,7 +45,7 @@ export const operations: Record<string, Operation> = {
 }
 
 /** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
-export function clusterRoutes(membership: Membership, streams: Streams) {
+export function clusterRoutes(membership: Membership, streams: Streams, keepsEvents = false) {
   return async function cluster(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
     app.addContentTypeParser(
@@ -53,7 +54,7 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
       async (request: FastifyRequest, body: string) =>
         parseBody(body, mayExceedLimits(request, body)),
     )
-    memberRoutes(app, membership)
+    memberRoutes(app, membership, keepsEvents)
     readRoutes(app, membership)
     keyRoutes(app, membership)
     app.get('/_skerry/cluster/events', async (_request, reply) => {
@@ -77,7 +78,7 @@ function parseBody(body: string, isUnlimited: boolean): unknown {
   return JSON.parse(body)
 }
 
-function memberRoutes(app: FastifyInstance, membership: Membership): void {
+function memberRoutes(app: FastifyInstance, membership: Membership, keepsEvents: boolean): void {
   app.post<{ Body: unknown }>('/_skerry/cluster/join', async ({ body }): Promise<Member> => {
     if (body === undefined) return membership.rejoin()
     return membership.cluster.join(fieldsOf(body) as unknown as MemberInput)
@@ -91,7 +92,8 @@ function memberRoutes(app: FastifyInstance, membership: Membership): void {
     app.post<{ Body: unknown }>(`/_skerry/cluster/${verb}`, async ({ body }) => {
       const id = textOf(fieldsOf(body ?? {})['id'] ?? membership.cluster.options.id, 'id')
       await change(id)
-      return { id }
+      const isWarned = keepsEvents && (verb === 'leave' || verb === 'drain')
+      return { id, ...(isWarned && { warning: EVENT_WARNINGS[verb](id) }) }
     })
   }
 }

@@ -84,6 +84,24 @@ export const eventErrors = {
       `events that lack replicas: ${missing}, that differ between nodes: ${conflicts}; ` +
       "'skerry events under-replicated' says why",
   },
+  EVENTS_LEAVING: {
+    status: 503,
+    message: () => 'nothing was written: this node is being decommissioned; put at another one',
+  },
+  EVENTS_MEMBER_UNREACHABLE: {
+    status: 502,
+    message: (id: string, url: string, why: string) =>
+      `the member '${excerpt(id)}' can't be asked at ${excerpt(url)}: ${why}`,
+  },
+  EVENTS_DECOMMISSION_REFUSED: {
+    status: 409,
+    message: (id: string, why: string) => `'${excerpt(id)}' can't be decommissioned: ${why}`,
+  },
+  EVENTS_DECOMMISSION_INCOMPLETE: {
+    status: 503,
+    message: (id: string, why: string) =>
+      `'${excerpt(id)}' has not handed over all its events, so keep it: ${why}`,
+  },
   EVENTS_NO_TRANSPORT: {
     status: 500,
     message: () => "nobody carries replicas to peers: listen to '_put', or hand in a transport",

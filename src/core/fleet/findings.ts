@@ -44,6 +44,8 @@ export const FINDINGS = {
   relocation: row('moves, and not all nodes will follow'),
   undeliverable: row('has versions that can’t be delivered'),
   replaced: row('was replaced'),
+  refilling: row('knows of replicas of events that are being restored'),
+  leaving: row('knows of a member that is being decommissioned'),
   events: row('has events that lack copies', 'SkerryEventsUnderReplicated'),
   other: row('has a finding of another kind'),
   standby: row('leaves its links to another server', 'SkerryLinksNotRunning'),

@@ -230,6 +230,7 @@ function refusalOf(key: string, code: unknown): Error | undefined {
   if (code === null) return undefined
   if (code === 'SKERRY_EVENTS_CONFLICT') return skerryError('EVENTS_CONFLICT', key)
   if (code === 'SKERRY_EVENTS_EXPIRED') return skerryError('EVENTS_EXPIRED', key)
+  if (code === 'SKERRY_EVENTS_LEAVING') return skerryError('EVENTS_LEAVING')
   return new Error(`the peer refused: ${JSON.stringify(code)}`)
 }
 
@@ -258,7 +259,7 @@ function bodyOf(status: number, body: string): string {
 }
 
 function readPage(value: unknown): ReplicaPage {
-  const { rows, more, log, isRefilling } = (value ?? {}) as Readonly<
+  const { rows, more, log, isRefilling, isLeaving } = (value ?? {}) as Readonly<
     Record<keyof ReplicaPage, unknown>
   >
   const isRow = (row: unknown): row is ReplicaRow =>
@@ -271,6 +272,7 @@ function readPage(value: unknown): ReplicaPage {
     more,
     log: isLogExtent(log) ? log : undefined,
     ...(isRefilling === true && { isRefilling }),
+    ...(isLeaving === true && { isLeaving }),
   }
 }
 

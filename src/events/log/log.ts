@@ -67,6 +67,7 @@ interface DueIntervals {
 
 const EVENTS = 'log/'
 const CLOSED = 'closed/upto'
+const LEAVING = 'leaving'
 
 /**
  * Stores a node's events in key order, partitioned by time. Only recent partitions accept new
@@ -88,6 +89,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #newest = ''
   #droppable = ''
   #closedUpTo: string
+  #isLeaving: boolean
   #cancelRotation: CancelTimer | undefined
   #isClosed = false
 
@@ -105,6 +107,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     this.#calendar = new IntervalCalendar(interval)
     this.#graceMs = closeGraceMs
     this.#closedUpTo = records.get(CLOSED) ?? ''
+    this.#isLeaving = records.get(LEAVING) !== undefined
     const { subject } = options
     this.#subjects = subject === undefined ? undefined : new SubjectIndex(records, subject)
     this.#start = new LogStart(records, EVENTS, (key, text) => {
@@ -155,7 +158,22 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return text === undefined ? undefined : (JSON.parse(text) as unknown)
   }
 
+  get isLeaving(): boolean {
+    return this.#isLeaving
+  }
+
+  async setLeaving(isLeaving: boolean): Promise<void> {
+    // Refuse at once. Records are committed in order, so all accepted replicas are on the disk before this one.
+    this.#isLeaving ||= isLeaving
+    try {
+      await this.#records.write([{ key: LEAVING, value: isLeaving ? 'true' : undefined }])
+    } finally {
+      this.#isLeaving = this.#records.get(LEAVING) !== undefined
+    }
+  }
+
   checkReplica(key: string, text: string): void | Promise<void> {
+    if (this.#isLeaving) throw skerryError('EVENTS_LEAVING')
     const open = this.#openInterval()
     this.#assertKey(key)
     if (key < open.from || key >= open.below) {
@@ -197,7 +215,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
 
   async rangeReplicas(range: ReplicaRange): Promise<ReplicaPage> {
     const { below = LAST, limit, digests = false } = range
-    const { start, isRefilling } = this
+    const { start, isRefilling, isLeaving } = this
     const from = range.from > start ? range.from : start
     const found = await this.#find({ ...range, from, below, limit: limit + 1 })
     const page = found
@@ -210,6 +228,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       more,
       log: { start, droppable: this.#droppable },
       ...(isRefilling && { isRefilling }),
+      ...(isLeaving && { isLeaving }),
     }
   }
 
@@ -317,6 +336,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   #append(key: string, text: string): Promise<void> | undefined {
+    if (this.#isLeaving) throw skerryError('EVENTS_LEAVING')
     // Check the key here too, since it may have expired during a comparison.
     if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
     // Read the record instead of its size, so that a damaged one counts as missing and is replaced.

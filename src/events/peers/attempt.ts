@@ -31,6 +31,8 @@ export class Attempt {
   outcome: Outcome = 'pending'
   /** True once the replica is stored, by its intended node or by a substitute. Set only on the first attempt. */
   isFilled = false
+  /** True if the node has refused because it is being decommissioned. It then gets no hint. */
+  isDeclined = false
   readonly #host: AttemptHost
 
   /**
@@ -56,7 +58,7 @@ export class Attempt {
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'
-    return isGivenUp && !this.isSubstitute
+    return isGivenUp && !this.isSubstitute && !this.isDeclined
   }
 
   /** Records the node's reply: an error, or undefined for success. Only the first reply counts. */
@@ -76,6 +78,11 @@ export function outcomeOf(error: unknown): Outcome {
 /** True if a node refused an event because it is older than the retention period. */
 export function isExpired(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_EVENTS_EXPIRED'
+}
+
+/** True if a node refused an event because it is being decommissioned. */
+export function isLeaving(error: unknown): boolean {
+  return error instanceof SkerryError && error.code === 'SKERRY_EVENTS_LEAVING'
 }
 
 /** True if a node refused an event because it has a different one under the same key. */

@@ -48,9 +48,12 @@ export class PeerBook {
   readonly #peers = new Map<string, PlacedPeer>()
   /** The ids of the peers, from the least to the most recently added. */
   readonly #added = new Set<string>()
+  /** The ids of the nodes that are being decommissioned. The local node may be among them. */
+  readonly #leaving = new Set<string>()
   #current: ReadonlyMap<string, PlacedPeer> | undefined
   #list: readonly PlacedPeer[] | undefined
   #up: readonly PlacedPeer[] | undefined
+  #staying: readonly PlacedPeer[] | undefined
 
   get size(): number {
     return this.#peers.size
@@ -63,6 +66,23 @@ export class PeerBook {
 
   get up(): readonly PlacedPeer[] {
     return (this.#up ??= this.list.filter(({ available }) => available))
+  }
+
+  /** The peers that take replicas. The array is replaced together with {@link list}. */
+  get staying(): readonly PlacedPeer[] {
+    return (this.#staying ??= this.list.filter(({ id }) => !this.#leaving.has(id)))
+  }
+
+  isLeaving(id: string): boolean {
+    return this.#leaving.has(id)
+  }
+
+  /** Marks a peer, or the local node, as one that takes no replicas and whose replicas don't count. */
+  setLeaving(id: string, isLeaving: boolean): void {
+    if (this.#leaving.has(id) === isLeaving) return
+    if (isLeaving) this.#leaving.add(id)
+    else this.#leaving.delete(id)
+    this.#changed()
   }
 
   get(id: string): PlacedPeer | undefined {
@@ -95,7 +115,8 @@ export class PeerBook {
     const dropped = this.#peers.get(id)
     this.#peers.delete(id)
     this.#added.delete(id)
-    this.#current = this.#list = this.#up = undefined
+    this.#leaving.delete(id)
+    this.#changed()
     return dropped
   }
 
@@ -109,7 +130,11 @@ export class PeerBook {
 
   #set(peer: PlacedPeer): void {
     this.#peers.set(peer.id, peer)
-    this.#current = this.#list = this.#up = undefined
+    this.#changed()
+  }
+
+  #changed(): void {
+    this.#current = this.#list = this.#up = this.#staying = undefined
   }
 
   /** The peers, of which at most one at each address is available. */

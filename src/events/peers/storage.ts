@@ -70,6 +70,8 @@ export interface ReplicaPage {
   readonly log?: LogExtent | undefined
   /** True if the node may lack replicas that it has acknowledged, so that it can't stand in for a silent node. */
   readonly isRefilling?: boolean
+  /** True if the node is being decommissioned. It takes no replicas, and those that it has don't count. */
+  readonly isLeaving?: boolean
 }
 
 export interface StoredReplica {
@@ -83,6 +85,10 @@ export interface StoredReplica {
 export interface ReplicaStore {
   /** True while the store may lack replicas that it once had. */
   readonly isRefilling?: boolean
+  /** True while the store refuses all replicas with SKERRY_EVENTS_LEAVING. */
+  readonly isLeaving?: boolean
+  /** Sets `isLeaving` durably. Resolves once all earlier writes can be read. A decommission needs this method. */
+  setLeaving?(isLeaving: boolean): Promise<void>
   /**
    * Validates a new event before it is sent to any replica node.
    * @throws SKERRY_EVENTS_CONFLICT, SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW

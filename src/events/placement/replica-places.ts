@@ -71,13 +71,14 @@ export class ReplicaPlaces {
     this.#peerList = undefined
   }
 
-  /** Ids of all nodes, this one first. */
+  /** Ids of all nodes that take replicas, this one first. */
   get ids(): readonly string[] {
     return [...this.#currentSites().keys()]
   }
 
   /** Counts the replicas that an event still lacks under the replication factor and the zone and region rules. */
-  missing(holders: readonly string[]): number {
+  missing(all: readonly string[]): number {
+    const holders = this.#staying(all)
     const { replicationFactor, replicationStrategy } = this.#options
     const { otherZoneReplicas, otherRegionReplicas } = replicationStrategy
     if (otherZoneReplicas + otherRegionReplicas === 0) {
@@ -96,11 +97,17 @@ export class ReplicaPlaces {
 
   /** Returns the rule that chooses nodes for an event's missing replicas. `holders` already have the event. */
   ruleFor(key: string, holders: readonly string[]): CopyRule {
-    const origins = [...holders]
+    const origins = this.#staying(holders)
     return {
       missing: (held) => this.missing(held),
-      next: (held, candidates) => this.#next(key, { origins, held, candidates }),
+      next: (held, candidates) =>
+        this.#next(key, { origins, held: this.#staying(held), candidates }),
     }
+  }
+
+  /** Leaves out the nodes that are being decommissioned, whose replicas don't count. */
+  #staying(holders: readonly string[]): string[] {
+    return holders.filter((id) => !this.#peers.isLeaving(id))
   }
 
   #next(
@@ -111,7 +118,9 @@ export class ReplicaPlaces {
       readonly candidates: readonly string[]
     },
   ): string | undefined {
-    const { origins, held, candidates } = event
+    const { held, candidates } = event
+    // If only leaving nodes had the event, its first new holder takes the part of the writer.
+    const origins = event.origins.length > 0 ? event.origins : held
     const sites = this.#currentSites()
     const known = candidates.flatMap((id) => sites.get(id) ?? [])
     let best: { readonly id: string; readonly left: MissingReplicas } | undefined
@@ -179,11 +188,12 @@ export class ReplicaPlaces {
   }
 
   #currentSites(): ReadonlyMap<string, Site> {
-    const { list } = this.#peers
+    const { list, staying } = this.#peers
     if (this.#peerList === list) return this.#sites
     const { id } = this.#options
     const own = { id, seed: hashOf(id), weight: this.#weight, region: '', zone: '' }
-    this.#sites = new Map([own, ...list.map(siteOf)].map((site) => [site.id, site]))
+    const sites = [...(this.#peers.isLeaving(id) ? [] : [own]), ...staying.map(siteOf)]
+    this.#sites = new Map(sites.map((site) => [site.id, site]))
     this.#peerList = list
     this.#requiredCache.clear()
     this.#missingCache.clear()

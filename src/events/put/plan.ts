@@ -53,13 +53,14 @@ export class Planner {
 
   #newPlan(key: string, level: CommitLevel): Plan {
     const { replicationFactor, replicationStrategy } = this.#options
-    const { list, up, size } = this.#peers
-    const { replicas, spares } = place(key, list, replicationFactor - 1, replicationStrategy)
+    const { staying } = this.#peers
+    const up = staying.filter(({ available }) => available)
+    const { replicas, spares } = place(key, staying, replicationFactor - 1, replicationStrategy)
     const intended = [this.#local, ...replicas] as const
     const { otherRegionReplicas } = replicationStrategy
     const needs = requirements(level, intended, replicationFactor, otherRegionReplicas)
     // With a node for each replica and all of them up, any commit level can be reached.
-    const isWhole = intended.length >= replicationFactor && up.length === size
+    const isWhole = intended.length >= replicationFactor && up.length === staying.length
     const isPossible = isWhole || canReach(needs, [this.#local, ...up])
     const plan = { intended, spares, requirements: needs, replicationFactor, isPossible }
     // If every node gets a copy, the key makes no difference.

@@ -24,6 +24,7 @@ export interface PutsHost {
   readonly store: ReplicaStore | undefined
   readonly antiEntropy: AntiEntropy
   readonly conflict: (key: string, nodes: readonly string[]) => void
+  readonly leaving: (id: string) => void
 }
 
 /** Admits puts, enforces their deadlines and counts their outcomes. */
@@ -96,6 +97,7 @@ export class Puts implements WriteHost {
 
   /** Offers a new or recovered peer to the event writes in flight. They can use it in place of a failed replica. */
   join(peer: PlacedPeer): void {
+    if (this.#host.peers.isLeaving(peer.id)) return
     for (const write of this.#writes.items) write.join(peer)
   }
 
@@ -128,6 +130,10 @@ export class Puts implements WriteHost {
 
   missed(write: Write, node: WriteNode): void {
     this.#host.antiEntropy.storeHint(node.id, write.key, write.text)
+  }
+
+  leaving(node: WriteNode): void {
+    this.#host.leaving(node.id)
   }
 
   late(write: Write, node: WriteNode): void {
@@ -220,7 +226,7 @@ export class Puts implements WriteHost {
     const plan = this.#planner.plan(replica.key, level)
     if (!plan.isPossible) {
       this.#count(level, 'unavailable')
-      const up = this.#host.peers.up.length + 1
+      const up = this.#host.peers.staying.filter(({ available }) => available).length + 1
       reject(skerryError('EVENTS_UNAVAILABLE', up, level, plan.replicationFactor))
       return
     }

@@ -1,5 +1,12 @@
 import { SkerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { Attempt, DOWN, outcomeOf, type Outcome, type WriteNode } from '../peers/attempt.ts'
+import {
+  Attempt,
+  DOWN,
+  isLeaving,
+  outcomeOf,
+  type Outcome,
+  type WriteNode,
+} from '../peers/attempt.ts'
 import { CommitTracker, type CommitLevel } from '../placement/commit.ts'
 import type { Deadline } from './deadlines.ts'
 import type { PlacedPeer } from '../peers/peers.ts'
@@ -35,6 +42,8 @@ export interface WriteHost {
    * handoff.
    */
   missed(write: Write, node: WriteNode): void
+  /** Called when a node refuses because it is being decommissioned. */
+  leaving(node: WriteNode): void
   late(write: Write, node: WriteNode): void
   conflict(write: Write, node: WriteNode): void
   decided(write: Write, verdict: 'acknowledged' | 'failed' | 'timeout'): void
@@ -251,6 +260,8 @@ export class Write {
     if (outcome === 'pending') this.#pending--
     this.#tracker.lost(node)
     attempt.outcome = outcomeOf(error)
+    attempt.isDeclined = isLeaving(error)
+    if (attempt.isDeclined) this.#host.leaving(node)
     if (error !== DOWN) this.#firstError ??= error
     // A substitute would only spread the conflict.
     if (attempt.outcome === 'conflict') this.#host.conflict(this, node)
@@ -263,8 +274,8 @@ export class Write {
     this.#replace(attempt)
   }
 
-  #replace({ isSubstitute, node, original }: Attempt): void {
-    if (!isSubstitute) this.#host.missed(this, node)
+  #replace({ isMissed, node, original }: Attempt): void {
+    if (isMissed) this.#host.missed(this, node)
     if (original.isFilled || this.#isExpired) return
     const substitute = substituteFor(original.node, this.#untried)
     if (substitute) {

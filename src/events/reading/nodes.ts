@@ -17,6 +17,15 @@ export interface ReachableNodes {
   readonly down: readonly string[]
 }
 
+export interface NodesParts {
+  readonly options: ResolvedOptions
+  readonly store: ReplicaStore
+  readonly transport: PeerTransport
+  readonly peers: PeerBook
+  /** Called with each page that a peer has sent. */
+  readonly heard: (id: string, page: ReplicaPage) => void
+}
+
 /** Reads one event's JSON text from the node `id`; undefined if that node lacks the event. */
 export type ReadReplica = (id: string) => Promise<string | undefined>
 
@@ -35,14 +44,11 @@ export class Nodes {
   readonly #store: ReplicaStore
   readonly #transport: PeerTransport
   readonly #peers: PeerBook
+  readonly #heard: NodesParts['heard']
   readonly #memory = new FairSemaphore(READING)
 
-  constructor(
-    options: ResolvedOptions,
-    store: ReplicaStore,
-    transport: PeerTransport,
-    peers: PeerBook,
-  ) {
+  constructor({ options, store, transport, peers, heard }: NodesParts) {
+    this.#heard = heard
     this.#options = options
     this.#store = store
     this.#transport = transport
@@ -145,8 +151,11 @@ export class Nodes {
   }
 
   #sourceOf(placed: PlacedPeer): WalkSource {
-    const range = (range: ReplicaRange) =>
-      this.#withTimeout(this.#transport.range(placed.peer, range))
+    const range = async (range: ReplicaRange) => {
+      const page = await this.#withTimeout(this.#transport.range(placed.peer, range))
+      this.#heard(placed.id, page)
+      return page
+    }
     return { id: placed.id, range }
   }
 

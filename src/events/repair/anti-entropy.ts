@@ -11,7 +11,7 @@ import type { RepairReport } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { Records } from '../log/records.ts'
 import { UnderReplicatedEvents, type UnderReplicated } from './under-replicated.ts'
-import { Sweep, type RepairOptions } from './sweep.ts'
+import { Sweep, type RepairOptions, type SweepScope } from './sweep.ts'
 import type { PeerBook } from '../peers/peers.ts'
 
 export interface AntiEntropyHost {
@@ -35,6 +35,9 @@ export interface RepairCounts {
   readonly copied: number
 }
 
+/** The record that exists while the replicas of a removed peer are being replaced. */
+const RESTORING = 'restoring'
+
 const TOO_LONG_AWAY = 'was away for longer than hints are kept'
 
 /** Limit on the backoff between retries, as a multiple of `retryIntervalMs`. */
@@ -48,8 +51,14 @@ export class AntiEntropy {
   readonly hints: Hints
   readonly underReplicated: UnderReplicatedEvents
   readonly #host: AntiEntropyHost
+  readonly #records: Records
   readonly #handoff: Handoff
   readonly #tasks = new Set<Promise<unknown>>()
+  /** The number of removed peers, and how many of those a complete sweep has made up for. */
+  #removals = 0
+  #restored = 0
+  /** The number of running sweeps that follow a removal. */
+  #sharedSweeps = 0
   #sweeps = 0
   #copied = 0
   /** Retries in a row that made no progress. */
@@ -62,6 +71,7 @@ export class AntiEntropy {
     this.#host = host
     const { env, maxHints, hintWindowMs, hintsPerSecond, engine } = host.options
     const records = new Records(engine ?? new MemoryEngine())
+    this.#records = records
     this.hints = new Hints(records, env, maxHints)
     this.underReplicated = new UnderReplicatedEvents(records, env)
     this.#handoff = new Handoff({
@@ -69,13 +79,14 @@ export class AntiEntropy {
       deliver: (target, { key, text }) => host.deliver(target, key, text),
       delivered: (target, keys) => this.#noteDelivered(target, keys),
       expired: (target, hint) => this.#abandon(target, hint, TOO_LONG_AWAY),
-      refused: (target, hint) => this.#abandon(target, hint, 'holds another event'),
+      refused: (target, hint, why) => this.#abandon(target, hint, why),
       isClosed: () => this.#isClosed,
     })
   }
 
   async open(): Promise<void> {
     await Promise.all([this.hints.open(), this.underReplicated.open()])
+    if (this.#host.nodes && this.#records.get(RESTORING) !== undefined) this.#removals++
     this.#scheduleRetry()
     this.#scheduleSweep()
   }
@@ -84,6 +95,11 @@ export class AntiEntropy {
     this.#isClosed = true
     this.#cancelRetry?.()
     this.#cancelSweep?.()
+  }
+
+  /** True from the removal of a peer until a sweep has reached all others, and replaced its replicas. */
+  get isRestoring(): boolean {
+    return this.#restored < this.#removals
   }
 
   /** True while a background task is running. Scheduled tasks don't count. */
@@ -164,32 +180,59 @@ export class AntiEntropy {
 
   /** Discards the writes kept for a removed peer, and re-replicates the events that it stored. */
   async peerRemoved(target: string): Promise<void> {
+    if (!this.#host.nodes) return this.#abandonAll(target)
+    this.#removals++
+    this.#sharedSweeps++
+    this.runInBackground(() => this.#records.write([{ key: RESTORING, value: '' }]))
+    try {
+      await this.#abandonAll(target)
+      await this.repair({}, 'share')
+    } finally {
+      this.#sharedSweeps--
+      // Only another sweep can tell whether the other nodes have done their shares.
+      this.#scheduleRetry()
+    }
+  }
+
+  async #abandonAll(target: string): Promise<void> {
     for (;;) {
       const page = await this.hints.page(target, undefined, 500)
       if (page.length === 0) break
       for (const hint of page) await this.#abandon(target, hint, 'was dropped')
     }
-    if (this.#host.nodes) await this.repair({}, true)
   }
 
   /**
    * Scans all nodes, and copies events until each has enough replicas.
-   * @param shared true if all nodes repair concurrently; each event is then repaired by only one of
-   * them
+   * @param isStopped ends the sweep early by returning true
    */
-  async repair(options: RepairOptions, shared: boolean): Promise<RepairReport> {
-    const { nodes } = this.#host
+  async repair(
+    options: RepairOptions,
+    scope: SweepScope = 'all',
+    isStopped = () => false,
+  ): Promise<RepairReport> {
+    const { nodes, peers } = this.#host
     if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'repair')
-    const sweep = new Sweep({
-      ...this.#host,
-      nodes,
-      underReplicated: this.underReplicated,
-      list: (key, holders, reason) => this.#record(key, holders, reason),
-      isClosed: () => this.#isClosed,
-    })
-    const report = await sweep.run(options, shared)
+    const sweep = new Sweep(
+      {
+        ...this.#host,
+        nodes,
+        underReplicated: this.underReplicated,
+        list: (key, holders, reason) => this.#record(key, holders, reason),
+        isClosed: () => this.#isClosed || isStopped(),
+      },
+      scope,
+    )
+    const removals = this.#removals
+    const isWhole = scope !== 'own' && !options.from && options.to === undefined && peers.isComplete
+    const report = await sweep.run(options)
     this.#sweeps++
     this.#copied += report.copied
+    const isComplete = isWhole && report.unreachable.length === 0 && !sweep.hasDeferred
+    if (isComplete && !this.#isClosed && removals > this.#restored) {
+      this.#restored = removals
+      if (!this.isRestoring) await this.#records.write([{ key: RESTORING }])
+    }
     return report
   }
 
@@ -232,9 +275,9 @@ export class AntiEntropy {
     }
   }
 
-  /** Schedules a retry if hints or under-replicated events remain. Backs off while there is no progress. */
+  /** Schedules a retry if hints or missing replicas remain. Backs off while there is no progress. */
   #scheduleRetry(): void {
-    const isIdle = this.hints.total === 0 && this.underReplicated.size === 0
+    const isIdle = this.hints.total === 0 && this.underReplicated.size === 0 && !this.isRestoring
     if (this.#cancelRetry || this.#isClosed || isIdle) return
     const { env, retryIntervalMs } = this.#host.options
     const maxMs = retryIntervalMs * MAX_RETRY_FACTOR
@@ -258,6 +301,9 @@ export class AntiEntropy {
     )
     await Promise.all(work)
     if (this.underReplicated.size > 0) await this.#repairUnderReplicated()
+    const { list, up } = this.#host.peers
+    const mayRestore = this.#sharedSweeps === 0 && up.length === list.length
+    if (this.isRestoring && mayRestore) await this.repair({})
   }
 
   /** Repairs the events recorded as under-replicated, once hinted handoff has finished. */
@@ -265,7 +311,7 @@ export class AntiEntropy {
     await this.#handoff.settled()
     if (!this.#host.nodes) return this.#repairFromTexts()
     const span = this.underReplicated.span()
-    if (span) await this.repair({ from: span.first, to: `${span.last}\0` }, false)
+    if (span) await this.repair({ from: span.first, to: `${span.last}\0` })
   }
 
   async #repairFromTexts(): Promise<void> {
@@ -308,7 +354,7 @@ export class AntiEntropy {
     if (sweepIntervalMs === 0 || this.#isClosed) return
     this.#cancelSweep = env.setTimer(sweepIntervalMs, () => {
       // Every node repairs all events here, to cover those that their assigned node failed to repair.
-      this.runInBackground(() => this.repair({}, false).finally(() => this.#scheduleSweep()))
+      this.runInBackground(() => this.repair({}).finally(() => this.#scheduleSweep()))
     })
   }
 }

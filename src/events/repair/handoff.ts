@@ -1,7 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import type { Hint, Hints } from './hints.ts'
 import { wallMs } from '../log/key.ts'
-import { isConflict, isExpired } from '../peers/attempt.ts'
+import { isConflict, isExpired, isLeaving } from '../peers/attempt.ts'
 import { sleep } from '../../core/sleep.ts'
 
 export interface HandoffHost {
@@ -12,8 +12,8 @@ export interface HandoffHost {
   deliver(target: string, hint: Hint): Promise<void>
   delivered(target: string, keys: readonly string[]): Promise<void>
   expired(target: string, hint: Hint): Promise<void>
-  /** Called if the target node has a different event under the same key. */
-  refused(target: string, hint: Hint): Promise<void>
+  /** Called if the target node will never take the event, with the reason. */
+  refused(target: string, hint: Hint, why: string): Promise<void>
   isClosed(): boolean
 }
 
@@ -90,7 +90,8 @@ export class Handoff {
           await this.#host.deliver(target, hint)
           keys.push(hint.key)
         } catch (error) {
-          if (isConflict(error)) await this.#host.refused(target, hint)
+          if (isConflict(error)) await this.#host.refused(target, hint, 'holds another event')
+          else if (isLeaving(error)) await this.#host.refused(target, hint, 'is leaving')
           else if (isExpired(error)) await this.#host.hints.remove(target, [hint.key])
           else failed = true
         }

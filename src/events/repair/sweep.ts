@@ -28,6 +28,14 @@ export interface SweepHost {
   isClosed(): boolean
 }
 
+/**
+ * The events that a sweep repairs:
+ * - `all`: every one.
+ * - `share`: those that fall to this node, while all nodes sweep at once.
+ * - `own`: those that this node holds, or has listed as under-replicated.
+ */
+export type SweepScope = 'all' | 'share' | 'own'
+
 const PARALLEL_COPIES = 32
 
 /** The name under which repairs read long events. It gives them a share of memory beside those of callers. */
@@ -37,20 +45,20 @@ const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirm
 
 /** One anti-entropy pass: scans the replicas on all nodes, and creates the missing replicas. */
 export class Sweep {
+  /** True if the sweep has left an under-replicated event to another node. */
+  hasDeferred = false
   readonly #host: SweepHost
+  readonly #scope: SweepScope
   readonly #unreachable = new Map<string, string>()
   readonly #counts = { events: 0, copied: 0, missing: 0, unconfirmed: 0, conflicts: 0 }
 
-  constructor(host: SweepHost) {
+  constructor(host: SweepHost, scope: SweepScope) {
     this.#host = host
+    this.#scope = scope
   }
 
-  /**
-   * Scans the key range, and creates the missing replicas.
-   * @param shared true if all nodes repair concurrently; each event is then repaired by only one of
-   * them
-   */
-  async run(options: RepairOptions, shared: boolean): Promise<RepairReport> {
+  /** Scans the key range, and creates the missing replicas. */
+  async run(options: RepairOptions): Promise<RepairReport> {
     const { pageRows } = this.#host.options
     const { sources, down } = this.#host.nodes.all()
     for (const id of down) this.#unreachable.set(id, 'it is down')
@@ -62,7 +70,7 @@ export class Sweep {
       for (let at = 0; at < batch.length; at += PARALLEL_COPIES) {
         if (this.#host.isClosed()) return this.#report()
         const rows = batch.slice(at, at + PARALLEL_COPIES)
-        await Promise.all(rows.map((row) => this.#repair(row, shared)))
+        await Promise.all(rows.map((row) => this.#repair(row)))
       }
       options.onProgress?.(this.#counts.events, batch.at(-1)?.key ?? '')
     }
@@ -73,10 +81,12 @@ export class Sweep {
     return { ...this.#counts, unreachable: [...this.#unreachable.keys()] }
   }
 
-  async #repair({ key, holders: held }: WalkedRow, shared: boolean): Promise<void> {
+  async #repair({ key, holders: held }: WalkedRow): Promise<void> {
     const { nodes, underReplicated, places, conflict } = this.#host
-    this.#counts.events++
     const holders = held.map(({ id }) => id)
+    const isOwn = holders.includes(nodes.localId) || underReplicated.has(key)
+    if (this.#scope === 'own' && !isOwn) return
+    this.#counts.events++
     if (
       new Set(held.map(({ value }) => value)).size > 1 &&
       !(await this.#replicasAgree(key, holders))
@@ -89,7 +99,10 @@ export class Sweep {
       if (underReplicated.has(key)) await this.#host.list(key, holders, '')
       return
     }
-    if (shared && repairerOf(key, holders) !== nodes.localId) return
+    if (this.#scope === 'share' && repairerOf(key, holders) !== nodes.localId) {
+      this.hasDeferred = true
+      return
+    }
     const reasons: string[] = []
     const plan = await nodes.reading(key, REPAIR, (read) => this.#copy(key, read, holders, reasons))
     if (plan.unconfirmed > 0) this.#counts.unconfirmed++

@@ -3,12 +3,13 @@ import { reachOf } from '../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
 import { silent } from '../../server/log.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
-import { diagnoseEvents, EVENT_LOG } from './findings.ts'
+import { diagnoseEvents } from './findings.ts'
 import { tokenOverTls } from './plain-token.ts'
 import { eventMetrics } from './metrics.ts'
 import { openEventNode } from './node.ts'
 import { operations } from './operations.ts'
 import { resolveServerEvents, type ServerEventsOptions } from './options.ts'
+import { Retirement } from './retirement.ts'
 
 /**
  * Starts the server feature that stores and replicates events.
@@ -20,25 +21,31 @@ export async function eventsFeature(
 ): Promise<BuiltInFeature> {
   const { env, options, store, headers, accessControl } = context
   const { logger = silent, secretFile, allowPlainPeerToken } = options
-  const events = await openEventNode({
-    env,
-    logger,
-    id: store.nodeId,
-    options: resolveServerEvents(given, env),
-    directory: options.data,
+  const calls = {
     headers: secretFile || allowPlainPeerToken ? headers : tokenOverTls(headers, logger),
     tls: accessControl.peerTls,
     reach: reachOf(options.allowedPeerNetworks),
+  }
+  const events = await openEventNode({
+    ...{ ...calls, env, logger, id: store.nodeId },
+    options: resolveServerEvents(given, env),
+    directory: options.data,
     isRegistryElsewhere: options.cluster?.registry !== undefined,
   })
   const failed = (error: unknown): void => {
     const isStop = error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_CLOSED'
     if (!isStop) logger.error({ err: error }, 'events do not follow the members of the cluster')
   }
+  let retirement: Retirement
   return {
     name: 'events',
     members: { events: events.coordinator },
     operations,
+    attach(parts) {
+      const { coordinator, membership } = events
+      const own = { id: store.nodeId, replicationFactor: given.replicationFactor ?? 1, coordinator }
+      retirement = new Retirement({ ...calls, ...own, urlOf: (id) => membership.urlOf(id) }, parts)
+    },
     setup(node) {
       eventMetrics(node.metrics, events.coordinator)
       events.membership.follow(node.cluster)
@@ -47,10 +54,14 @@ export async function eventsFeature(
         .then(() => events.joined())
         .catch(failed)
     },
-    routes: (app) => events.routes(app, streamsOf(app, env)),
+    routes(app) {
+      events.routes(app, streamsOf(app, env))
+      retirement.routes(app)
+    },
     status: () => events.coordinator.status(),
     diagnose: () => diagnoseEvents(store.nodeId, events.coordinator.status()),
-    audit: async () => [EVENT_LOG],
+    audit: () => retirement.auditEvents(),
+    auditMember: (id) => retirement.auditMember(id),
     damage: () => events.damage.found,
     backup: () => events.backup(),
     stop: () => events.close(),

@@ -1,11 +1,13 @@
-import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
-import { counted } from '../../core/fleet/words.ts'
+import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
+import { counted, listed } from '../../core/fleet/words.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
-/** Reports events with too few replicas, and reads that wait for the members of the cluster. */
+const HOLD_ON = 'Stop or replace no other member until this is over. It needs all members to run.'
+
+/** Reports events with too few replicas, members that come or go, and reads that wait for the members. */
 export function diagnoseEvents(node: string, status: CoordinatorStatus): Diagnosis {
   const { underReplicated: count, awaitsMembers } = status
-  const findings: Finding[] = []
+  const findings = [...refilling(node, status), ...leaving(node, status)]
   if (awaitsMembers === true) {
     findings.push({
       ...{ kind: 'events', urgency: 'now', node },
@@ -24,8 +26,25 @@ export function diagnoseEvents(node: string, status: CoordinatorStatus): Diagnos
   return { findings }
 }
 
-/** Events don't travel over links, so a peer's audit can't show that they have copies elsewhere. */
-export const EVENT_LOG: OnlyHere = {
-  what: 'a log of events, whose copies only its cluster knows',
-  stays: true,
+/** Members need no link with each other, so each reports its peers too. */
+function refilling(node: string, status: CoordinatorStatus): Finding[] {
+  const { refillingPeers = [], awaitsMembers, restoring } = status
+  const ids = [...(status.refilling && !awaitsMembers ? [node] : []), ...refillingPeers].sort()
+  const problems = [
+    ids.length > 0 &&
+      `Events are being copied to the new or restored ${ids.length === 1 ? 'disk' : 'disks'} of ${listed(ids)}.`,
+    restoring === true && 'The replicas of events that a removed member held are being replaced.',
+  ]
+  return problems
+    .filter((says) => says !== false)
+    .map((says) => ({ kind: 'refilling', urgency: 'later', says, advice: HOLD_ON }))
+}
+
+function leaving(node: string, status: CoordinatorStatus): Finding[] {
+  const ids = [...(status.leaving ? [node] : []), ...(status.leavingPeers ?? [])]
+  return ids.map((id) => ({
+    ...{ kind: 'leaving', urgency: 'later', command: `skerry cluster decommission ${id}` },
+    says: `The member ${id} takes no events, since its decommission has begun.`,
+    advice: 'Stop it once this command has ended with 0. To keep it instead, add --cancel.',
+  }))
 }

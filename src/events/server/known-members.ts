@@ -7,6 +7,11 @@ const LATEST = 'latest'
 const LIFE = 'life'
 const VERSION = 'version'
 const REFILLING = 'refilling'
+const FORMER = 'former'
+
+const MAX_FORMER = 100
+
+type Located = Pick<MemberInput, 'id' | 'address' | 'port'>
 
 /** Persists the last known cluster members, for a start while the registry is unreachable or has lost them. */
 export class KnownMembers {
@@ -38,12 +43,26 @@ export class KnownMembers {
     const records = this.#records
     const isSame = text === records.latest(LATEST) && life === records.latest(LIFE)
     if (isSame && version >= Number(records.latest(VERSION))) return
+    const former = this.#located.filter(({ id }) => !members.some((member) => member.id === id))
     await records.write([
       { key: LATEST, value: text },
+      { key: FORMER, value: JSON.stringify(former.slice(0, MAX_FORMER)) },
       { key: LIFE, value: life },
       { key: VERSION, value: String(version) },
       { key: REFILLING, value: String(this.isRefilling) },
     ])
+  }
+
+  /** Finds the address of a member, or of one that has left lately. */
+  locate(id: string): Located | undefined {
+    return this.#located.find((member) => member.id === id)
+  }
+
+  /** The current members, and then the former ones, from the latest to leave. */
+  get #located(): Located[] {
+    return [LATEST, FORMER]
+      .flatMap((key) => JSON.parse(this.#records.latest(key) ?? '[]') as Located[])
+      .map(({ id, address, port }) => ({ id, address, port }))
   }
 
   /** True if the disk is new or was set back, and no sweep has reached all members since. */

@@ -5,7 +5,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import type { SavedRoster } from '../../cluster/view/roster.ts'
 import type { Coordinator } from '../coordinator.ts'
 import type { EventLog } from '../log/log.ts'
-import { type EventMember, followMembers } from '../members.ts'
+import { type EventMember, followMembers, urlOf } from '../members.ts'
 import type { CoordinatorOptions } from '../options.ts'
 import { KnownMembers } from './known-members.ts'
 
@@ -61,6 +61,12 @@ export class EventMembership {
     })
   }
 
+  /** Returns the URL of a member, or of one that has left lately. */
+  urlOf(id: string): string | undefined {
+    const member = this.#members?.find((one) => one.id === id) ?? this.#known.locate(id)
+    return member && urlOf(member)
+  }
+
   joined(): void {
     this.#hasJoined = true
     this.#sweepSoon()
@@ -88,6 +94,7 @@ export class EventMembership {
     const [before, isMember] = [this.#members, members.some(({ id }) => id === this.#parts.id)]
     this.#members = members
     this.#updatePeers(members)
+    this.#checkRestarted(members, before)
     if (!this.#isConfirmed) {
       if (members.length < this.#replicas) return
       // A node that a working cluster does not list is new, and has lost nothing.
@@ -97,6 +104,15 @@ export class EventMembership {
     }
     this.#sweepSoon()
     await this.#known.keep(roster)
+  }
+
+  /** Asks the members that have started since `before` whether they are refilling. */
+  #checkRestarted(members: readonly EventMember[], before: readonly EventMember[] = []): void {
+    const known = new Map(before.map(({ id, incarnation }) => [id, incarnation]))
+    const started = members.filter(
+      ({ id, incarnation }) => id !== this.#parts.id && known.get(id) !== incarnation,
+    )
+    if (started.length > 0) this.#parts.coordinator.checkPeers(started.map(({ id }) => id))
   }
 
   #sweepSoon(): void {

@@ -41,6 +41,13 @@ export const operations: Record<string, Operation> = {
     answers: { 200: [ref('Any'), NDJSON] },
     query: ['from', 'to', 'progress'],
   },
+  'POST /_skerry/events/decommission': {
+    ...look('Starts to hand the events of a member to the others.', 'id', 'direct'),
+    errors: [404, 409, 502],
+  },
+  'GET /_skerry/events/decommission': look('How far that has come.', 'id', 'direct'),
+  'DELETE /_skerry/events/decommission': look('Lets the member take events again.', 'id', 'direct'),
+  'GET /_skerry/events/audit': look('What would be lost with a member.', 'id', 'direct'),
   'POST /_skerry/events/replicas': act('Takes replicas of other nodes.'),
   'GET /_skerry/events/replicas': look(
     'Replicas, a page of them. One of over `most` characters comes as `#` and its digest.',

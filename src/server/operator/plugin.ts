@@ -1,7 +1,6 @@
 import { nothingToReport } from '../../core/fleet/findings.ts'
-import type { Plugin } from '../feature.ts'
+import type { NodeParts, Plugin } from '../feature.ts'
 import { JSON_BODY, type Operation, ref } from '../operation.ts'
-import type { Links } from '../links/links.ts'
 
 export const operations: Record<string, Operation> = {
   'POST /_skerry/forget': {
@@ -46,17 +45,18 @@ export const operator: Plugin = {
     const { readBodiesAsJson } = await import('../rest/body.ts')
     const { leaderRoute } = await import('./leader.ts')
     const { auditRoute } = await import('./audit.ts')
-    let links: Links
+    let node: NodeParts
     return {
       name: 'operator',
       diagnose: nothingToReport,
       operations,
-      attach: (parts) => (links = parts.links),
+      attach: (parts) => (node = parts),
       routes(app) {
+        const { links } = node
         readBodiesAsJson(app)
         tombstoneRoutes(app, store, links)
         leaderRoute(app, links)
-        auditRoute(app, links)
+        auditRoute(app, node)
       },
     }
   },

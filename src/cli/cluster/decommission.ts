@@ -1,0 +1,104 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { skerryError, SkerryError } from '../../core/errors.ts'
+import { urlOf } from '../../events/members.ts'
+import type { DecommissionState } from '../../events/server/decommission.ts'
+import { EventProgress } from '../event-progress.ts'
+import { count, print } from '../output.ts'
+import { refused, Remote, type RemoteFlags, withQuery } from '../remote.ts'
+import type { ClusterControl } from './control.ts'
+
+interface DecommissionFlags extends RemoteFlags {
+  readonly json?: true
+  readonly registry?: string
+}
+
+type Ask = (method: 'POST' | 'GET' | 'DELETE') => Promise<DecommissionState>
+
+const POLL_MS = 250
+
+/** Has a member hand over its events, then its work, and removes it. Each step may be repeated. */
+export async function decommission(
+  control: ClusterControl,
+  flags: DecommissionFlags,
+  id: string,
+): Promise<void> {
+  const { events, copied } = await handOver(await askerOf(control, flags, id), id)
+  if (await isMember(control, id)) {
+    await control.drain(id)
+    await control.leave(id)
+  }
+  if (flags.json === true) return print(JSON.stringify({ decommissioned: id, events, copied }))
+  await print(
+    `${id} is decommissioned: the other members have its ${count(events, 'event')} ` +
+      `(${count(copied, 'copy', 'copies')} made). It may be stopped.`,
+  )
+}
+
+export async function cancelDecommission(
+  control: ClusterControl,
+  flags: DecommissionFlags,
+  id: string,
+): Promise<void> {
+  const ask = await askerOf(control, flags, id)
+  await ask('DELETE')
+  if (flags.json === true) return print(JSON.stringify({ cancelled: id }))
+  const member = (await control.members()).find((one) => one.id === id)
+  const isWorking = member !== undefined && !member.draining
+  const rest = isWorking ? '' : ` Run 'skerry cluster join' at ${id}, so that it is a full member.`
+  await print(`${id} takes events again.${rest}`)
+}
+
+async function isMember(control: ClusterControl, id: string): Promise<boolean> {
+  return (await control.members()).some((member) => member.id === id)
+}
+
+/** Starts the handover, and follows it until the member has verified it. */
+async function handOver(ask: Ask, id: string) {
+  let shown: { readonly phase: string; readonly progress: EventProgress } | undefined
+  try {
+    for (let state = await ask('POST'); ; state = await ask('GET')) {
+      if (state.phase === 'verified') return state
+      if (state.phase === 'failed') throw refused(state.code, 503, state.message)
+      if (state.phase === 'none') {
+        const why = 'it has restarted, or the decommission was cancelled; run this again'
+        throw skerryError('EVENTS_DECOMMISSION_INCOMPLETE', id, why)
+      }
+      if (shown?.phase !== state.phase) {
+        shown?.progress.stop()
+        shown = { phase: state.phase, progress: new EventProgress({}, `${state.phase} `) }
+      }
+      shown.progress.update(state.events, state.key)
+      await sleep(POLL_MS)
+    }
+  } catch (error) {
+    if (!(error instanceof SkerryError) || error.code !== 'SKERRY_EVENTS_MEMBER_UNREACHABLE')
+      throw error
+    const why =
+      `${error.message}. Run this again once it answers. ` +
+      `Only if it is gone for good, run 'skerry cluster leave ${id}'`
+    throw skerryError('EVENTS_DECOMMISSION_INCOMPLETE', id, why)
+  } finally {
+    shown?.progress.stop()
+  }
+}
+
+/** Any node passes the requests on to the member. A registry can't, so the member is then asked at its own address. */
+async function askerOf(
+  control: ClusterControl,
+  flags: DecommissionFlags,
+  id: string,
+): Promise<Ask> {
+  let { url } = flags
+  if (flags.registry !== undefined) {
+    const member = (await control.members()).find((one) => one.id === id)
+    if (member === undefined) throw skerryError('MEMBER_UNKNOWN', id)
+    url = urlOf(member)
+  }
+  const missing = (at: string) => {
+    const why = `the node at ${at} keeps no events, or runs 0.3.0 or older; upgrade it, or without events use drain and leave`
+    return skerryError('EVENTS_DECOMMISSION_REFUSED', id, why)
+  }
+  const remote = new Remote({ ...flags, url }, { missing })
+  const target = withQuery('/_skerry/events/decommission', { id })
+  return async (method) => JSON.parse(await remote.text(method, target)) as DecommissionState
+}

@@ -1,0 +1,9 @@
+/** Says what `leave` and `drain` don't do for a member that keeps events. */
+export const EVENT_WARNINGS = {
+  leave: (id: string) =>
+    `events that only ${id} has are no longer read. Keep its disk until 'skerry events repair' exits with 0. ` +
+    `If it may have the last replica of any, have it join again, and run 'skerry cluster decommission ${id}'.`,
+  drain: (id: string) =>
+    `only work has moved: ${id} keeps its events, and gets new ones. ` +
+    `To remove it, run 'skerry cluster decommission ${id}'.`,
+} as const

@@ -1,0 +1,97 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
+import type { CancelTimer, Env } from '../../core/env.ts'
+import type { PeerBook, PlacedPeer } from './peers.ts'
+import type { ReplicaPage } from './storage.ts'
+
+export interface ConditionsHost {
+  readonly env: Env
+  readonly peers: PeerBook
+  /** The longest pause between two requests to one peer. */
+  readonly maxPauseMs: number
+  /** Fetches a page of a peer, which is then passed to {@link PeerConditions.note}. Absent without a transport. */
+  readonly ask: ((peer: PlacedPeer) => Promise<unknown>) | undefined
+}
+
+const FIRST_PAUSE_MS = 250
+
+/** Tracks which peers are refilling or leaving. Each page of a peer tells that, so it polls such peers until it ends. */
+export class PeerConditions {
+  readonly #host: ConditionsHost
+  readonly #refilling = new Set<string>()
+  /** The peers that have not answered since {@link check} was called for them. */
+  readonly #unanswered = new Set<string>()
+  #polls = 0
+  #cancelPoll: CancelTimer | undefined
+  #isClosed = false
+
+  constructor(host: ConditionsHost) {
+    this.#host = host
+  }
+
+  get refilling(): string[] {
+    return this.#host.peers.up.flatMap(({ id }) => (this.#refilling.has(id) ? id : []))
+  }
+
+  get leaving(): string[] {
+    const { peers } = this.#host
+    return peers.list.flatMap(({ id }) => (peers.isLeaving(id) ? id : []))
+  }
+
+  note(
+    id: string,
+    { isRefilling, isLeaving }: Pick<ReplicaPage, 'isRefilling' | 'isLeaving'>,
+  ): void {
+    const { peers } = this.#host
+    if (peers.get(id) === undefined) return
+    this.#unanswered.delete(id)
+    if (isRefilling) this.#refilling.add(id)
+    else this.#refilling.delete(id)
+    peers.setLeaving(id, isLeaving === true)
+    if (isRefilling || isLeaving) this.resume()
+  }
+
+  /** Asks these peers now, since they may have come back with other disks. */
+  check(ids: readonly string[]): void {
+    for (const id of ids) this.#unanswered.add(id)
+    this.#polls = 0
+    this.#poll()
+  }
+
+  forget(id: string): void {
+    this.#refilling.delete(id)
+    this.#unanswered.delete(id)
+  }
+
+  /** Schedules the next poll, if there is a peer to watch. */
+  resume(): void {
+    const { env, maxPauseMs } = this.#host
+    if (this.#watched.length === 0) this.#polls = 0
+    else if (!this.#isClosed) {
+      const pauseMs = backoffSpanMs(this.#polls, FIRST_PAUSE_MS, maxPauseMs)
+      this.#cancelPoll ??= env.setTimer(pauseMs, () => this.#poll())
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelPoll?.()
+  }
+
+  get #watched(): PlacedPeer[] {
+    const { peers } = this.#host
+    return peers.up.filter(
+      ({ id }) => this.#refilling.has(id) || this.#unanswered.has(id) || peers.isLeaving(id),
+    )
+  }
+
+  #poll(): void {
+    const { ask } = this.#host
+    this.#cancelPoll?.()
+    this.#cancelPoll = undefined
+    if (ask === undefined || this.#isClosed) return
+    // A peer that fails stays watched, and so is asked again.
+    void Promise.allSettled(this.#watched.map(async (peer) => ask(peer)))
+    this.#polls++
+    this.resume()
+  }
+}

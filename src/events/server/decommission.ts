@@ -1,0 +1,85 @@
+import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
+import { Deferred } from '../../core/deferred.ts'
+import type { MembershipStatus } from '../../cluster/server/membership.ts'
+import type { Coordinator } from '../coordinator.ts'
+import type { DecommissionProgress, DecommissionReport } from '../repair/decommission.ts'
+
+/** How far the decommission of a node has come since the node started. */
+export type DecommissionState = { readonly id: string } & (
+  | { readonly phase: 'none' }
+  | DecommissionProgress
+  | ({ readonly phase: 'verified' } & DecommissionReport)
+  | { readonly phase: 'failed'; readonly code: string; readonly message: string }
+)
+
+/** Runs the decommission of this node in the background, so that it outlasts the request that began it. */
+export class DecommissionJob {
+  readonly #id: string
+  readonly #coordinator: Coordinator
+  #state: DecommissionState
+  /** Resolves once the running job has passed its checks. */
+  #begun: Promise<void> | undefined
+
+  constructor(id: string, coordinator: Coordinator) {
+    this.#id = id
+    this.#coordinator = coordinator
+    this.#state = { id, phase: 'none' }
+  }
+
+  get state(): DecommissionState {
+    return this.#state
+  }
+
+  /**
+   * Starts the job, unless it runs. After its end, it starts anew, since the members may have changed.
+   * @throws SKERRY_EVENTS_DECOMMISSION_REFUSED
+   */
+  async start(cluster: MembershipStatus | undefined): Promise<DecommissionState> {
+    const why = whyNeeded(cluster)
+    if (why !== undefined) throw skerryError('EVENTS_DECOMMISSION_REFUSED', this.#id, why)
+    await (this.#begun ??= this.#run())
+    return this.#state
+  }
+
+  async cancel(): Promise<DecommissionState> {
+    await this.#coordinator.cancelDecommission()
+    return (this.#state = { id: this.#id, phase: 'none' })
+  }
+
+  #run(): Promise<void> {
+    const id = this.#id
+    const begun = new Deferred<void>()
+    const onProgress = (progress: DecommissionProgress) => {
+      this.#state = { id, ...progress }
+      begun.resolve()
+    }
+    const end = (state: DecommissionState) => {
+      this.#state = state
+      this.#begun = undefined
+    }
+    this.#coordinator.decommission({ onProgress }).then(
+      (report) => end({ id, phase: 'verified', ...report }),
+      (error: Error) => {
+        const code = error instanceof SkerryError ? error.code : 'SKERRY_INTERNAL'
+        end({ id, phase: 'failed', code, message: messageOf(error) })
+        begun.reject(error)
+      },
+    )
+    return begun.promise
+  }
+}
+
+/** Says why the cluster can't do without this node; undefined if it can. */
+function whyNeeded(cluster: MembershipStatus | undefined): string | undefined {
+  if (cluster?.registry === 'own') {
+    return (
+      'it hosts the registry; first restart all members with --registry naming another node, ' +
+      'PostgreSQL or Redis, or move this node to a new machine with a backup'
+    )
+  }
+  if (cluster?.keepers !== undefined) {
+    return 'it is a keeper of the registry; replace its machine under the same address and id instead'
+  }
+  const isCutOff = cluster?.state === 'joining' || cluster?.registryError !== undefined
+  return isCutOff ? 'it does not reach the registry, so it may not know all members' : undefined
+}

@@ -1,0 +1,116 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { skerryError, SkerryError } from '../../core/errors.ts'
+import type { Audit, OnlyHere } from '../../core/fleet/findings.ts'
+import { counted, listed } from '../../core/fleet/words.ts'
+import type { NodeParts } from '../../server/feature.ts'
+import type { Coordinator } from '../coordinator.ts'
+import { DecommissionJob } from './decommission.ts'
+import { relay, type RelayParts } from './relay.ts'
+import { refuseRepeats } from './routes.ts'
+
+export interface RetirementParts extends RelayParts {
+  readonly id: string
+  readonly coordinator: Coordinator
+  readonly replicationFactor: number
+}
+
+type Request = FastifyRequest<{ Querystring: { id?: string; direct?: string } }>
+
+const DECOMMISSION_MS = 60_000
+
+/** The time for an audit, which may read the whole log. */
+const AUDIT_MS = 3_600_000
+
+/** Answers `skerry cluster decommission` and `skerry retire`, for this node and for the other members. */
+export class Retirement {
+  readonly #parts: RetirementParts
+  readonly #node: NodeParts
+  readonly #job: DecommissionJob
+
+  constructor(parts: RetirementParts, node: NodeParts) {
+    this.#parts = parts
+    this.#node = node
+    this.#job = new DecommissionJob(parts.id, parts.coordinator)
+  }
+
+  routes(app: FastifyInstance): void {
+    const answering = (route: string, timeoutMs: number, own: () => unknown) => {
+      return async (request: Request) => {
+        await refuseRepeats(request)
+        const { id = this.#parts.id, direct } = request.query
+        if (id === this.#parts.id) return own()
+        if (direct !== undefined) throw skerryError('EVENTS_WRONG_NODE', id, this.#parts.id)
+        const method = request.method === 'HEAD' ? 'GET' : request.method
+        return relay(this.#parts, { id, method, route, timeoutMs })
+      }
+    }
+    const job = this.#job
+    const path = '/_skerry/events/decommission'
+    const step = (own: () => unknown) => answering('decommission', DECOMMISSION_MS, own)
+    app.post(
+      path,
+      step(() => job.start(this.#node.node.status().cluster)),
+    )
+    app.get(
+      path,
+      step(() => job.state),
+    )
+    app.delete(
+      path,
+      step(() => job.cancel()),
+    )
+    app.get(
+      '/_skerry/events/audit',
+      answering('audit', AUDIT_MS, () => this.#auditNode()),
+    )
+  }
+
+  /** Lists what the event log would lose with this node. */
+  async auditEvents(): Promise<OnlyHere[]> {
+    const { id, coordinator, replicationFactor } = this.#parts
+    const { onlyHere, atRisk, unreachable } = await coordinator.audit()
+    const { hints } = coordinator.status()
+    // Sweeps make no copies in place of those on a node that is down.
+    const stays = replicationFactor === 1 || unreachable.length > 0
+    const remedy =
+      unreachable.length > 0
+        ? `${listed(unreachable)} did not answer`
+        : `skerry cluster decommission ${id} hands them over`
+    const found: OnlyHere[] = []
+    if (onlyHere > 0) found.push({ what: `${counted(onlyHere, 'event')} (${remedy})`, stays })
+    if (atRisk > 0) {
+      const what = `${counted(atRisk, 'replica')} that events with too few can’t spare (${remedy})`
+      found.push({ what, stays })
+    }
+    if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
+    return found
+  }
+
+  /** Audits a member, or a former one, that has no link with this node. Resolves to undefined for any other id. */
+  async auditMember(id: string): Promise<Audit | undefined> {
+    if (id === this.#parts.id) return this.#auditNode()
+    if (this.#parts.urlOf(id) === undefined) return undefined
+    try {
+      const call = { id, method: 'GET', route: 'audit', timeoutMs: AUDIT_MS }
+      return (await relay(this.#parts, call)) as Audit
+    } catch (error) {
+      const code = error instanceof SkerryError ? error.code : ''
+      if (!/^SKERRY_EVENTS_(MEMBER_UNREACHABLE|WRONG_NODE)$/.test(code)) throw error
+      return { state: 'away', onlyHere: [] }
+    }
+  }
+
+  /** Lists what would be lost with this node, as far as it can tell without a link. */
+  async #auditNode(): Promise<Audit> {
+    const { allFeatures, node } = this.#node
+    const audits = await Promise.all(allFeatures.map(async (feature) => feature.audit?.() ?? []))
+    const onlyHere = audits.flat()
+    if (node.status().seq > 0) {
+      onlyHere.push({
+        what: 'its entries, unless a node linked with it says otherwise',
+        stays: true,
+      })
+    }
+    return { state: onlyHere.length > 0 ? 'holding' : 'clear', onlyHere }
+  }
+}
