@@ -137,7 +137,7 @@ test('a delete by where needs the rights to read and to delete', async () => {
   }
 })
 
-const WITHOUT_NARROWING = RELEASES.filter((release) => release !== 'd35538e8')
+const WITHOUT_NARROWING = RELEASES.slice(0, RELEASES.indexOf('d35538e8'))
 
 test.each(WITHOUT_NARROWING)(
   'a node of %s ignores no narrowing of a client or command',

@@ -11,7 +11,7 @@ import type * as redis from '../../src/redis.ts'
 export const FIRST_RELEASES = ['2a2224f', '7deacef'] as const
 
 /** The commits that users run. */
-export const RELEASES = [...FIRST_RELEASES, 'af1b43ed', 'd35538e8'] as const
+export const RELEASES = [...FIRST_RELEASES, 'af1b43ed', 'd35538e8', '26987e77'] as const
 
 /** The builds lie among the packages, where they find their dependencies. */
 const folder = fileURLToPath(new URL('../../node_modules/skerry-released', import.meta.url))
@@ -19,7 +19,7 @@ const folder = fileURLToPath(new URL('../../node_modules/skerry-released', impor
 /** Unpacks the bundled builds; vitest does so before each run. */
 export default function unpackReleases(): void {
   mkdirSync(folder, { recursive: true })
-  for (const archive of ['builds.tar.gz', 'd35538e8/builds.tar.gz'])
+  for (const archive of ['builds.tar.gz', 'd35538e8/builds.tar.gz', '26987e77/builds.tar.gz'])
     execFileSync('tar', ['xzf', fileURLToPath(new URL(archive, import.meta.url)), '-C', folder])
 }
 
@@ -28,8 +28,8 @@ export async function releasedBuild(commit: (typeof RELEASES)[number] = '2a2224f
   return (await import(`${folder}/skerry-${commit}.mjs`)) as typeof skerry
 }
 
-/** Loads `skerry/client` of a release that calls itself 0.2.0. */
-export async function releasedClient(commit: 'af1b43ed' | 'd35538e8' = 'af1b43ed') {
+/** Loads `skerry/client` of a release from 0.2.0 on. */
+export async function releasedClient(commit: 'af1b43ed' | 'd35538e8' | '26987e77' = 'af1b43ed') {
   return (await import(`${folder}/client-${commit}.mjs`)) as typeof client
 }
 

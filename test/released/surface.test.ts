@@ -9,7 +9,12 @@ const ts = compiler()
 
 // All that a release offered stays, if only as a deprecated alias.
 const surface: Record<string, string[]> = {}
-for (const file of ['surface.json', 'af1b43ed/surface.json', 'd35538e8/surface.json']) {
+for (const file of [
+  'surface.json',
+  'af1b43ed/surface.json',
+  'd35538e8/surface.json',
+  '26987e77/surface.json',
+]) {
   const offered = JSON.parse(read(`test/released/${file}`)) as typeof surface
   for (const [kind, names] of Object.entries(offered))
     surface[kind] = [...new Set([...(surface[kind] ?? []), ...names])]

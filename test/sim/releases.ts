@@ -23,6 +23,7 @@ const EXPORTS: Readonly<Record<(typeof RELEASES)[number], string>> = {
   '7deacef': 'export { Qt as LocalStore, Lf as Sync }',
   af1b43ed: 'export { State }',
   d35538e8: '',
+  '26987e77': '',
 }
 
 /** The options of the office, and of its shops that run this version. */
