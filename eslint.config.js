@@ -84,6 +84,27 @@ const purity = {
   },
 }
 
+const fromPlatform = 'The client takes time, chance and IO from its Platform.'
+
+/** The client needs `Blob` and `URL`, which the pure compilation lacks. So only the linter holds it to the rule. */
+const clientPurity = {
+  files: ['src/client/**/*.ts'],
+  ignores: ['src/client/system.ts', 'src/client/offline/{disk,node}.ts'],
+  rules: {
+    ...purity.rules,
+    'no-restricted-globals': [
+      'error',
+      ...[...impureGlobals, 'globalThis', 'navigator', 'indexedDB', 'BroadcastChannel'].map(
+        (name) => ({ name, message: fromPlatform }),
+      ),
+    ],
+    'no-restricted-properties': [
+      ...purity.rules['no-restricted-properties'],
+      { object: 'AbortSignal', property: 'timeout', message: fromPlatform },
+    ],
+  },
+}
+
 /** A seed must decide everything in a simulation, so no reading may come from the machine. */
 const simulation = {
   files: ['src/sim/**/*.ts', 'test/*/sim/**/*.ts'],
@@ -146,6 +167,7 @@ export default defineConfig([
   everywhere,
   library,
   purity,
+  clientPurity,
   simulation,
   tests,
 ])

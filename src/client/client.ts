@@ -17,11 +17,12 @@ import { type ClientFiles, clientFiles } from './files/files.ts'
 import type { Endpoint } from './files/line.ts'
 import { answerIn, explained, readOf, targetFor } from './find.ts'
 import { type Addresses, type ClientOptions, resolveClientOptions } from './options.ts'
-import { after } from './platform.ts'
+import type { Platform } from './platform.ts'
 import { Offline } from './offline/offline.ts'
 import { Requests } from './requests.ts'
 import { delivered, nextChange, type SyncState, SyncStatus } from './status.ts'
 import { type Credentials, type SignedIn, signInAtAll } from './sign-in.ts'
+import { system } from './system.ts'
 import { SharedWatch } from './shared-watch.ts'
 import {
   assertText,
@@ -41,6 +42,7 @@ export class Client {
   /** The state of the connection and of pending writes. */
   readonly sync: SyncStatus
   readonly files: ClientFiles
+  readonly #platform: Platform
   readonly #connection: Connection
   readonly #urls: readonly string[]
   readonly #requests: Requests
@@ -54,9 +56,13 @@ export class Client {
   #hasTriedConnecting = false
   #closed = false
 
-  /** Creates a client. Applications call {@link connect} instead. */
-  constructor(url: Addresses, options: ClientOptions) {
-    const resolved = resolveClientOptions(url, options)
+  /**
+   * Creates a client. Applications call {@link connect} instead.
+   * @param platform internal: the simulator's clocks, timers and network
+   */
+  constructor(url: Addresses, options: ClientOptions, platform: Platform = system) {
+    const resolved = resolveClientOptions(url, options, platform)
+    this.#platform = platform
     this.#urls = resolved.urls
     this.sync = new SyncStatus(
       async (what, pattern, only) =>
@@ -64,6 +70,7 @@ export class Client {
       resolved.name === undefined,
     )
     this.#requests = new Requests(
+      platform,
       (text) => this.#connection.send(text),
       () => ++this.#lastId,
     )
@@ -74,6 +81,7 @@ export class Client {
     }
     this.files = clientFiles(
       {
+        platform,
         status: this.sync,
         route,
         local,
@@ -83,6 +91,7 @@ export class Client {
     )
     if (resolved.name !== undefined) {
       this.#offline = new Offline({
+        platform,
         name: resolved.name,
         directory: resolved.directory,
         device: resolved.device,
@@ -120,7 +129,7 @@ export class Client {
    */
   async signIn(credentials: Credentials): Promise<SignedIn> {
     this.#assertOpen()
-    const [signedIn, tokens] = await signInAtAll(this.#urls, credentials)
+    const [signedIn, tokens] = await signInAtAll(this.#platform, this.#urls, credentials)
     this.#assertOpen()
     this.#connection.use(tokens)
     while (!this.#closed && !this.sync.state.online && !this.sync.state.lastError)
@@ -285,8 +294,9 @@ export class Client {
   ): AsyncGenerator<FeedChange<T>, void> {
     this.#assertOpen()
     assertText(pattern)
-    const { follow } = await import('./follow.ts')
+    const { follow } = await this.#platform.load(() => import('./follow.ts'))
     const source = {
+      platform: this.#platform,
       status: this.sync,
       route: () => this.#endpoint(),
       isClosed: () => this.#closed,
@@ -327,7 +337,7 @@ export class Client {
     for (const shared of this.#watches.values()) shared.end()
     this.#watches.clear()
     this.#watchesById.clear()
-    if (this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
+    if (this.#isDelivering()) await delivered(this.#platform, this.sync, () => this.#isDelivering())
     // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end(false)
     return this.sync.state.pending + this.sync.state.refused.length
@@ -342,7 +352,8 @@ export class Client {
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
     this.#assertOpen()
-    if (!unsent && this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
+    if (!unsent && this.#isDelivering())
+      await delivered(this.#platform, this.sync, () => this.#isDelivering())
     const left = unsent ? 0 : await this.#offline?.unsent()
     if (left) throw clientError('WRITES_UNSENT', left)
     this.#closed = true
@@ -452,7 +463,7 @@ export class Client {
   }
 
   #resubscribe(shared: SharedWatch): void {
-    after(RESUBSCRIBE_MS, () => this.#subscribe(shared))
+    this.#platform.after(RESUBSCRIBE_MS, () => this.#subscribe(shared))
   }
 
   #subscribe(shared: SharedWatch): void {

@@ -1,19 +1,12 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import { Joining, separated } from '../core/joined.ts'
 import { membersIn } from '../core/json.ts'
-import { CONNECT_TIMEOUT_MS, dial, type Dialed, type Tokens } from './dial.ts'
+import { CONNECT_TIMEOUT_MS, dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
 import { clientError, ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
 import type { Endpoint } from './files/line.ts'
 import type { Rights } from './status.ts'
-import {
-  after,
-  type EventSource,
-  globals,
-  randomHex,
-  type SocketClass,
-  type SocketLike,
-} from './platform.ts'
+import type { EventSource, Platform, SocketLike } from './platform.ts'
 import { httpUrlOf } from './url.ts'
 
 /** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
@@ -77,11 +70,8 @@ export interface ConnectionUser {
   mayMove(): boolean
 }
 
-export interface Target {
-  /** The URLs of the nodes' live sockets, the preferred one first: `ws://…/_skerry/live`. */
-  readonly urls: readonly string[]
+export interface Target extends DialTarget {
   readonly tokens: () => Tokens | Promise<Tokens>
-  readonly WebSocket: SocketClass
   /** True if the token identifies the device rather than a person. */
   readonly device?: boolean
 }
@@ -92,6 +82,7 @@ export class Connection {
   endpoint: Endpoint | undefined
   #ended: AbortController | undefined
   #target: Target
+  readonly #platform: Platform
   readonly #user: ConnectionUser
   readonly #unwatchPage: () => void
   #socket: SocketLike | undefined
@@ -111,8 +102,10 @@ export class Connection {
 
   constructor(target: Target, user: ConnectionUser) {
     this.#target = target
+    this.#platform = target.platform
     this.#user = user
     this.#unwatchPage = watchLifecycle(
+      target.platform,
       () => this.#freeze(),
       () => this.#wake(),
     )
@@ -162,7 +155,7 @@ export class Connection {
     const target = this.#target
     this.#cancelTimer()
     // A person's slow token may be that of somebody else than last time, so only a device's storage opens without it.
-    const cancel = after(TOKEN_WAIT_MS, () => {
+    const cancel = this.#platform.after(TOKEN_WAIT_MS, () => {
       if (this.#target.device) this.#user.identified(undefined)
     })
     try {
@@ -217,7 +210,7 @@ export class Connection {
   }
 
   #returnLater(urls: readonly string[], tokens: Tokens): void {
-    this.#cancelDial = after(RETURN_MS, () => {
+    this.#cancelDial = this.#platform.after(RETURN_MS, () => {
       this.#cancelDial = dial({ ...this.#target, urls }, tokens, (dialed) => {
         if (dialed && this.#user.mayMove()) {
           this.#drop()
@@ -255,7 +248,7 @@ export class Connection {
 
   #confirm(characters: number): void {
     if ((this.#unconfirmedCharacters += characters) < RECEIPT_CHARACTERS) return
-    this.#cancelReceipt ??= after(RECEIPT_MS, () => {
+    this.#cancelReceipt ??= this.#platform.after(RECEIPT_MS, () => {
       this.#cancelReceipt = undefined
       this.#unconfirmedCharacters = 0
       this.send(PING)
@@ -266,9 +259,9 @@ export class Connection {
   async #checkTokens(tokens: Tokens): Promise<void> {
     const target = this.#target
     const ask = async (url: string) =>
-      globals.fetch?.(url.replace('ws', 'http'), {
+      this.#platform.fetch(url.replace('ws', 'http'), {
         headers: tokens(url) === undefined ? {} : { authorization: `Bearer ${tokens(url)}` },
-        signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS),
+        signal: this.#platform.timeout(CONNECT_TIMEOUT_MS),
       })
     // A network failure is reported already.
     const answers = await Promise.all(
@@ -283,12 +276,12 @@ export class Connection {
 
   #resetIdleTimer(): void {
     this.#cancelTimer()
-    this.#cancelTimer = after(IDLE_MS, () => this.#ping())
+    this.#cancelTimer = this.#platform.after(IDLE_MS, () => this.#ping())
   }
 
   #ping(): void {
     this.#cancelTimer()
-    this.#cancelTimer = after(PING_TIMEOUT_MS, () => this.#reconnectLater())
+    this.#cancelTimer = this.#platform.after(PING_TIMEOUT_MS, () => this.#reconnectLater())
     if (!this.send(PING)) this.#reconnectLater()
   }
 
@@ -297,7 +290,7 @@ export class Connection {
     this.#frozen = false
     if (this.#socket) {
       this.#ping()
-    } else if (globals.navigator?.onLine !== false) {
+    } else if (this.#platform.globals.navigator?.onLine !== false) {
       // A pending attempt may have begun offline, so reset the backoff in case it fails.
       this.#retries = 0
       if (this.#cancelDial === undefined) void this.#dial()
@@ -313,7 +306,10 @@ export class Connection {
     this.#drop()
     if (this.#closed) return
     if (!this.#frozen) {
-      this.#cancelTimer = after(retryDelayMs(this.#retries++), () => void this.#dial())
+      this.#cancelTimer = this.#platform.after(
+        retryDelayMs(this.#platform, this.#retries++),
+        () => void this.#dial(),
+      )
     }
     this.#user.lost(
       this.#refusal ?? clientError('CLIENT_UNREACHED', this.#target.urls.join(' or ')),
@@ -344,12 +340,16 @@ async function unauthenticated(answer: { json(): Promise<unknown> }): Promise<Cl
 }
 
 /** Computes a backoff with full jitter, so that clients don't reconnect in step. */
-function retryDelayMs(tries: number): number {
+function retryDelayMs({ randomHex }: Platform, tries: number): number {
   return (backoffSpanMs(tries) * Number.parseInt(randomHex(8), 16)) / 2 ** 32
 }
 
 /** Listens to the page lifecycle and network events of a browser. Returns a function that stops listening. */
-function watchLifecycle(frozen: () => void, resumed: () => void): () => void {
+function watchLifecycle(
+  { globals }: Platform,
+  frozen: () => void,
+  resumed: () => void,
+): () => void {
   const { document } = globals
   const window = globals.addEventListener === undefined ? undefined : (globals as EventSource)
   const resumedIfVisible = (): void => {

@@ -1,4 +1,4 @@
-import { after, type SocketClass, type SocketLike } from './platform.ts'
+import type { Platform, SocketClass, SocketLike } from './platform.ts'
 
 export const CONNECT_TIMEOUT_MS = 10_000
 
@@ -10,6 +10,13 @@ const MAX_MESSAGE_BYTES = 2 ** 29 - 24
 
 /** Returns the token for the node with this live socket. */
 export type Tokens = (url: string) => string | undefined
+
+export interface DialTarget {
+  /** The URLs of the nodes' live sockets, the preferred one first: `ws://…/_skerry/live`. */
+  readonly urls: readonly string[]
+  readonly WebSocket: SocketClass
+  readonly platform: Platform
+}
 
 export interface Dialed {
   readonly socket: SocketLike
@@ -23,7 +30,7 @@ export interface Dialed {
  * @param done called once, with undefined if no node answers
  */
 export function dial(
-  { urls, WebSocket }: { readonly urls: readonly string[]; readonly WebSocket: SocketClass },
+  { urls, WebSocket, platform: { after } }: DialTarget,
   tokens: Tokens,
   done: (dialed: Dialed | undefined) => void,
 ): () => void {

@@ -13,7 +13,7 @@ import { elementsIn, membersIn } from '../core/json.ts'
 import { readEntry } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
 import type { Endpoint } from './files/line.ts'
-import { after } from './platform.ts'
+import type { Platform } from './platform.ts'
 import type { SyncStatus } from './status.ts'
 
 /** The time for an answer beyond the wait that was asked for. It grows for a slow line, with each failure. */
@@ -23,6 +23,7 @@ const ANSWER_MS = 60_000
 const TOKEN_RENEWALS = 3
 
 export interface FeedSource {
+  readonly platform: Platform
   readonly status: SyncStatus
   /** Returns the node to ask, or undefined to wait for one. Throws if there will be none. */
   route(): Endpoint | undefined
@@ -38,7 +39,11 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
       const token = endpoint?.token
       const timeoutMs = (request.waitMs ?? 0) + ANSWER_MS * (1 + failures)
       const answer =
-        endpoint && (await exchange(endpoint, feedTarget(pattern, request), timeoutMs, signal))
+        endpoint &&
+        (await exchange(source.platform, endpoint, feedTarget(pattern, request), {
+          timeoutMs,
+          signal,
+        }))
       if (answer?.status === 200) return parsePage(answer.text)
       if (answer?.status === 401 && token !== undefined && renewals++ < TOKEN_RENEWALS) {
         await endpoint!.renewToken()
@@ -46,7 +51,7 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
       }
       if (answer && !isPassingStatus(answer.status)) throw errorOf(answer)
       if (source.isClosed() || signal?.aborted) break
-      await pause(source.status, retryDelayMs(failures++), signal)
+      await pause(source, retryDelayMs(failures++), signal)
     }
     return undefined
   }
@@ -55,20 +60,20 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
 
 /** Sends one request. Resolves to undefined if the network fails, or the connection or the loop ends. */
 async function exchange(
+  platform: Platform,
   endpoint: Endpoint,
   target: string,
-  timeoutMs: number,
-  ended?: AbortSignal,
+  { timeoutMs, signal: ended }: { timeoutMs: number; signal: AbortSignal | undefined },
 ) {
   const { url, token } = endpoint
   const request = new AbortController()
   const abort = () => request.abort()
-  const cancel = after(timeoutMs, abort)
+  const cancel = platform.after(timeoutMs, abort)
   // Listen to a child of the connection's signal where the platform has those: Node warns of many listeners.
   const signals = [AbortSignal.any?.([endpoint.signal]) ?? endpoint.signal, ended]
   for (const signal of signals) signal?.addEventListener('abort', abort)
   try {
-    const response = await fetch(url + target, {
+    const response = await platform.fetch(url + target, {
       headers: token ? { authorization: `Bearer ${token}` } : {},
       ...{ cache: 'no-store' as const, signal: request.signal },
     })
@@ -82,7 +87,11 @@ async function exchange(
 }
 
 /** Waits before another try, but only until the connection comes or goes, or the client closes. */
-function pause(status: SyncStatus, delayMs: number, signal?: AbortSignal): Promise<void> {
+function pause(
+  { platform, status }: FeedSource,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
   const { online } = status.state
   return new Promise((resolve) => {
     const end = (): void => {
@@ -91,7 +100,7 @@ function pause(status: SyncStatus, delayMs: number, signal?: AbortSignal): Promi
       signal?.removeEventListener('abort', end)
       resolve()
     }
-    const cancel = after(delayMs, end)
+    const cancel = platform.after(delayMs, end)
     const unsubscribe = status.subscribe((state) => {
       if (!online || !state.online) end()
     })

@@ -1,7 +1,7 @@
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import type { OpenEngine } from './offline/engine.ts'
-import { globals, type SocketClass } from './platform.ts'
+import type { Platform, SocketClass } from './platform.ts'
 import { liveUrl } from './url.ts'
 
 /** The address of a node, or those of several linked nodes with the preferred one first. */
@@ -54,12 +54,13 @@ const NAMES: readonly string[] = [
 export function resolveClientOptions(
   url: Addresses,
   options: ClientOptions,
+  platform: Platform,
 ): ResolvedClientOptions {
   for (const name of Object.keys(options)) {
     if (!NAMES.includes(name)) throw clientError('CLIENT_OPTION_INVALID', name, 'it is unknown')
   }
   const { token, offline = false, directory = 'skerry-client' } = options
-  const { WebSocket = globals.WebSocket } = options
+  const { WebSocket = platform.globals.WebSocket } = options
   if (WebSocket === undefined) {
     throw clientError(
       'CLIENT_OPTION_INVALID',
@@ -73,6 +74,7 @@ export function resolveClientOptions(
     urls,
     tokens: tokensOf(token, [url].flat()),
     WebSocket,
+    platform,
     directory,
     device: options.device === true,
     ...offlineOptionsOf(options),

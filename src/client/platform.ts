@@ -19,44 +19,68 @@ export interface EventSource {
   removeEventListener(type: string, listener: () => void): void
 }
 
-interface Globals {
+export interface Locks {
+  request<T>(name: string, options: { signal: AbortSignal }, run: () => Promise<T>): Promise<T>
+}
+
+export interface Broadcast {
+  postMessage(message: unknown): void
+  addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
+  close(): void
+}
+
+/** The browser APIs that the client uses where they exist. */
+export interface Globals extends Partial<EventSource> {
   readonly WebSocket?: SocketClass
   readonly document?: EventSource & { readonly visibilityState: string }
-  readonly navigator?: { readonly onLine?: boolean }
-  readonly fetch?: (
-    url: string,
-    options: { headers: Record<string, string>; signal: AbortSignal },
-  ) => Promise<{ readonly status: number; json(): Promise<unknown> }>
-  addEventListener?: EventSource['addEventListener']
-  removeEventListener?: EventSource['removeEventListener']
-}
-
-export const globals = globalThis as unknown as Globals
-
-export function after(delayMs: number, callback: () => void): () => void {
-  const timer = setTimeout(callback, delayMs)
-  return () => clearTimeout(timer)
-}
-
-export function randomHex(digits: number): string {
-  let text = ''
-  const values = crypto.getRandomValues(new Uint8Array(Math.ceil(digits / 2)))
-  for (const value of values) text += value.toString(16).padStart(2, '0')
-  return text.slice(0, digits)
-}
-
-/** Calls every listener. Rethrows an exception later, so that the other listeners and the client go on. */
-export function notify<Args extends readonly unknown[]>(
-  listeners: Iterable<(...args: Args) => void>,
-  ...args: Args
-): void {
-  for (const listener of [...listeners]) {
-    try {
-      listener(...args)
-    } catch (error) {
-      setTimeout(() => {
-        throw error
-      })
-    }
+  readonly navigator?: {
+    readonly onLine?: boolean
+    readonly locks?: Locks
+    readonly vendor?: string
+    /** True if the web app was launched from the home screen of an iPhone or iPad. */
+    readonly standalone?: boolean
+    readonly storage?: { persist?(): Promise<boolean> }
   }
+  readonly matchMedia?: (query: string) => { readonly matches: boolean }
+  readonly BroadcastChannel?: new (name: string) => Broadcast
+  readonly indexedDB?: unknown
+}
+
+export interface HttpRequest {
+  readonly method?: string
+  readonly headers: Record<string, string>
+  readonly body?: string | Blob
+  readonly cache?: 'no-store'
+  readonly redirect?: 'error'
+  readonly signal: AbortSignal
+}
+
+export interface HttpResponse {
+  readonly ok: boolean
+  readonly status: number
+  readonly headers: { get(name: string): string | null }
+  json(): Promise<unknown>
+  text(): Promise<string>
+  blob(): Promise<Blob>
+}
+
+/** All that a client takes from its surroundings. `system.ts` has the real ones, and the simulator passes its own. */
+export interface Platform {
+  readonly globals: Globals
+  /** The wall clock, in whole milliseconds since the Unix epoch. It may jump. */
+  readonly nowMs: () => number
+  /** Milliseconds since the page loaded. Some browsers pause them while the device sleeps. */
+  readonly monotonicMs: () => number
+  /** Sets a timer. Returns a function that cancels it. */
+  readonly after: (delayMs: number, callback: () => void) => () => void
+  /** Makes a signal that aborts after the delay, and keeps no process alive. */
+  readonly timeout: (delayMs: number) => AbortSignal
+  readonly randomHex: (digits: number) => string
+  readonly fetch: (url: string, request: HttpRequest) => Promise<HttpResponse>
+  /** Runs an `import()` of code that is loaded on demand. */
+  readonly load: <Module extends object>(importer: () => Promise<Module>) => Promise<Module>
+}
+
+export function sleep({ after }: Platform, delayMs: number): Promise<void> {
+  return new Promise((resolve) => after(delayMs, resolve))
 }

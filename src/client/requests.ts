@@ -1,5 +1,5 @@
 import { clientError, type ClientError, errorIn } from './error.ts'
-import { after } from './platform.ts'
+import type { Platform } from './platform.ts'
 
 const MAX_WAITING = 1000
 
@@ -17,12 +17,14 @@ interface Waiting {
 
 /** Matches requests and responses by id, and queues requests while there is no connection. */
 export class Requests {
+  readonly #platform: Platform
   readonly #send: (text: string) => boolean
   #waiting = new Map<number, Waiting>()
   readonly #nextId: () => number
 
   /** `send` passes one message to the node, and returns false if there is no connection. */
-  constructor(send: (text: string) => boolean, nextId: () => number) {
+  constructor(platform: Platform, send: (text: string) => boolean, nextId: () => number) {
+    this.#platform = platform
     this.#send = send
     this.#nextId = nextId
   }
@@ -88,7 +90,7 @@ export class Requests {
   #queue(id: number, waiting: Waiting): void {
     waiting.sent = false
     waiting.cancel?.()
-    waiting.cancel = after(UNSENT_TIMEOUT_MS, () => this.#failIfUnsent(id))
+    waiting.cancel = this.#platform.after(UNSENT_TIMEOUT_MS, () => this.#failIfUnsent(id))
   }
 
   #failIfUnsent(id: number): void {

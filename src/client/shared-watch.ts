@@ -1,7 +1,7 @@
 import type { ClientError } from './error.ts'
 import { Copy, sharedValue, type Snapshot } from '../core/copy.ts'
 import type { Value } from '../core/value.ts'
-import { notify } from './platform.ts'
+import { notify } from './system.ts'
 import type { Watched } from '../core/watch.ts'
 
 /** The shared state of a watched path or glob: what the node has sent, and what the app is shown. */

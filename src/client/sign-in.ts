@@ -1,5 +1,7 @@
 import type { Tokens } from './dial.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
+import type { Platform } from './platform.ts'
+import { system } from './system.ts'
 import { httpUrlOf, liveUrl } from './url.ts'
 
 /** The time for an answer. A node checks few passwords at once, so a crowd has to wait. */
@@ -25,16 +27,26 @@ export interface SignedIn {
  * const { token } = await signIn(url, { name: 'ada', password })
  * const client = connect(url, { token, offline: true })
  */
-export async function signIn(url: string, { name, password }: Credentials): Promise<SignedIn> {
+export function signIn(url: string, credentials: Credentials): Promise<SignedIn> {
+  return signInAt(system, url, credentials)
+}
+
+async function signInAt(
+  platform: Platform,
+  url: string,
+  { name, password }: Credentials,
+): Promise<SignedIn> {
   const node = httpUrlOf(liveUrl(url))
-  const answer = await fetch(`${node}/_skerry/sign-in`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ name, password }),
-    // A redirect would take the password elsewhere.
-    redirect: 'error',
-    signal: AbortSignal.timeout(SIGN_IN_TIMEOUT_MS),
-  }).catch(() => Promise.reject(clientError('CLIENT_UNREACHED', node)))
+  const answer = await platform
+    .fetch(`${node}/_skerry/sign-in`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ name, password }),
+      // A redirect would take the password elsewhere.
+      redirect: 'error',
+      signal: platform.timeout(SIGN_IN_TIMEOUT_MS),
+    })
+    .catch(() => Promise.reject(clientError('CLIENT_UNREACHED', node)))
   const { status } = answer
   const body = (await answer.json().catch(() => null)) as Partial<SignedIn & Refusal> | null
   if (body?.token) return body as SignedIn
@@ -44,12 +56,13 @@ export async function signIn(url: string, { name, password }: Credentials): Prom
 
 /** Signs in at several nodes. Resolves with the first that gives a token; those of slower ones are added later. */
 export async function signInAtAll(
+  platform: Platform,
   urls: readonly string[],
   credentials: Credentials,
 ): Promise<[SignedIn, Tokens]> {
   const tokens = new Map<string, string>()
   const tries = urls.map(async (url) => {
-    const signedIn = await signIn(httpUrlOf(url), credentials)
+    const signedIn = await signInAt(platform, httpUrlOf(url), credentials)
     tokens.set(url, signedIn.token)
     return signedIn
   })

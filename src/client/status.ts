@@ -2,7 +2,8 @@ import type { ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
 import { EVERYTHING } from '../core/path.ts'
 import { Watch } from '../core/watch.ts'
-import { after, notify } from './platform.ts'
+import type { Platform } from './platform.ts'
+import { notify } from './system.ts'
 import type { OverruledWrite, RefusedWrite } from './writes.ts'
 
 /** The paths and globs that a token may access, for each kind of permission. */
@@ -156,7 +157,11 @@ export class SyncStatus {
 const DELIVERY_MS = 5000
 
 /** Waits until `isDelivering` returns false, for at most {@link DELIVERY_MS}. */
-export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
+export function delivered(
+  { after }: Platform,
+  sync: SyncStatus,
+  isDelivering: () => boolean,
+): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
       cancel()

@@ -2,7 +2,7 @@ import { backoffSpanMs } from '../core/backoff.ts'
 import type { FileReference } from '../core/file.ts'
 import type { Client } from './client.ts'
 import type { ClientError } from './error.ts'
-import { after } from './platform.ts'
+import { system } from './system.ts'
 
 // What components see of watches and files, for React and Vue alike.
 
@@ -78,7 +78,7 @@ export function fileStore(
       onChange()
       // Don't fetch damaged bytes again and again.
       if (next.failure && next.failure.status !== 422)
-        cancel = after(
+        cancel = system.after(
           backoffSpanMs(tries, FILE_RETRY_MS.least, FILE_RETRY_MS.most),
           () => void load(tries + 1),
         )

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { Connection } from '../../src/client/connection.ts'
 import type { SocketClass } from '../../src/client/platform.ts'
+import { system } from '../../src/client/system.ts'
 
 /** A socket that neither opens nor ends by itself. */
 class Waiting extends EventTarget {
@@ -56,7 +57,7 @@ async function discouraged(): Promise<Connection> {
     mayMove: () => true,
   }
   const WebSocket = Waiting as unknown as SocketClass
-  const connection = new Connection({ ...target, WebSocket }, user)
+  const connection = new Connection({ ...target, WebSocket, platform: system }, user)
   await vi.advanceTimersByTimeAsync(0)
   for (let waitMs = 250; waitMs <= 16_000; waitMs *= 2) {
     Waiting.dialed.at(-1)!.fail()

@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { applySetting } from '../../src/client.ts'
 import { resolveClientOptions } from '../../src/client/options.ts'
-import { randomHex } from '../../src/client/platform.ts'
 import { assertSendable } from '../../src/client/writes.ts'
 import { entry, pass, ScriptedSocket, scriptedClient, snapshot } from './scripted.ts'
+import { system } from '../../src/client/system.ts'
 
 const FORBIDDEN = { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' }
 
@@ -200,7 +200,7 @@ describe('a setting', () => {
 
 test('options have the defaults of the manual, and the storage keeps its name', () => {
   const resolved = (options: object) =>
-    resolveClientOptions('host:1', { WebSocket: ScriptedSocket, ...options })
+    resolveClientOptions('host:1', { WebSocket: ScriptedSocket, ...options }, system)
   expect(resolved({})).toMatchObject({ directory: 'skerry-client', device: false })
   expect([false, true, 'till'].map((offline) => resolved({ offline }).name)).toEqual([
     ...[undefined, 'skerry ws://host:1/_skerry/live', 'skerry till'],
@@ -217,5 +217,5 @@ test('a write may have 16 MiB less 1 KiB, counted in bytes', () => {
 })
 
 test('random ids have all their digits', () => {
-  for (let n = 0; n < 20; n++) expect(randomHex(31)).toMatch(/^[0-9a-f]{31}$/)
+  for (let n = 0; n < 20; n++) expect(system.randomHex(31)).toMatch(/^[0-9a-f]{31}$/)
 })

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { Requests } from '../../src/client/requests.ts'
+import { system } from '../../src/client/system.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -7,6 +8,7 @@ afterEach(() => void vi.useRealTimers())
 test('a read that lost its connection, however late, is given up if none comes again', async () => {
   let lastId = 0
   const requests = new Requests(
+    system,
     () => true,
     () => ++lastId,
   )

@@ -5,6 +5,7 @@ import { scratchDir } from '../cli/command.ts'
 import { outcome, photo } from '../features/files/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { connected } from './connected.ts'
+import { system } from '../../src/client/system.ts'
 
 test('an upload whose source changes ends with that cause, and the next one is stored', async () => {
   const client = connected((await runningNode()).url)
@@ -74,7 +75,7 @@ describe('in simulated time', () => {
       return respond({ at, size: (body as Blob | undefined)?.size ?? 0 }, signal!)
     })
     onTestFinished(() => void vi.useRealTimers().unstubAllGlobals())
-    const line = new FileLine(() => endpoint)
+    const line = new FileLine(system, () => endpoint)
     const read = async (start: number, end: number) => blob.slice(start, end)
     const running =
       way === 'upload'

@@ -22,7 +22,7 @@ export interface ClientFiles {
 export function clientFiles(user: FilesUser, isOffline: boolean): ClientFiles {
   let transfers: Transfers | undefined
   const loaded = async (): Promise<Transfers> => {
-    const { Transfers } = await import('./transfers.ts')
+    const { Transfers } = await user.platform.load(() => import('./transfers.ts'))
     return (transfers ??= new Transfers(user))
   }
   // Load the code while there is a network. If that fails, the first call reports it.

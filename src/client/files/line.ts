@@ -11,7 +11,7 @@ import {
   type UploadProgress,
 } from '../../core/file.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
-import { after } from '../platform.ts'
+import { type HttpResponse, type Platform, sleep } from '../platform.ts'
 
 /** The time for one request. It allows for the node's check of a large file after the last piece. */
 const REQUEST_MS = 60_000
@@ -47,7 +47,7 @@ interface Asked {
 }
 
 interface Answer {
-  readonly response: Response
+  readonly response: HttpResponse
   readonly body: Blob
   /** The address of the node that answered. */
   readonly url: string
@@ -75,13 +75,19 @@ export async function referenceTo(blob: Blob): Promise<FileReference> {
 
 /** Ends a transfer that gets no further. An answer alone is no progress: a node may answer and still keep nothing. */
 class Patience {
+  readonly #platform: Platform
   readonly #furthest = new Map<string, number>()
   #stalledMs = 0
-  #sinceMs = performance.now()
+  #sinceMs: number
+
+  constructor(platform: Platform) {
+    this.#platform = platform
+    this.#sinceMs = platform.monotonicMs()
+  }
 
   /** Notes how far the transfer has come. Each node has its own count, since another one begins from zero. */
   reached(url: string, bytes: number): void {
-    this.#sinceMs = performance.now()
+    this.#sinceMs = this.#platform.monotonicMs()
     if (bytes <= (this.#furthest.get(url) ?? 0)) return
     this.#furthest.set(url, bytes)
     this.#stalledMs = 0
@@ -89,19 +95,22 @@ class Patience {
 
   /** Pauses after a try that brought nothing, or throws `failure` if that has gone on for too long. */
   async stalled(failure: ClientError): Promise<void> {
-    this.#stalledMs += Math.min(PATIENCE_MS / 3, performance.now() - this.#sinceMs) + RETRY_MS
+    this.#stalledMs +=
+      Math.min(PATIENCE_MS / 3, this.#platform.monotonicMs() - this.#sinceMs) + RETRY_MS
     if (this.#stalledMs >= PATIENCE_MS) throw failure
-    await new Promise<void>((resolve) => after(RETRY_MS, resolve))
-    this.#sinceMs = performance.now()
+    await sleep(this.#platform, RETRY_MS)
+    this.#sinceMs = this.#platform.monotonicMs()
   }
 }
 
 /** Moves files over HTTP beside the socket. Its pieces take up to a second, so they build no queue in front of entries. */
 export class FileLine {
+  readonly #platform: Platform
   readonly #route: Route
   #pace = new Pace()
 
-  constructor(route: Route) {
+  constructor(platform: Platform, route: Route) {
+    this.#platform = platform
     this.#route = route
   }
 
@@ -111,7 +120,7 @@ export class FileLine {
       paths = [],
     } = upload
     const named = paths.map((path) => `&path=${encodeURIComponent(path)}`).join('')
-    const patience = new Patience()
+    const patience = new Patience(this.#platform)
     for (let at: number | undefined; ;) {
       // Begin with an empty piece, also after a cut: its answer says where to go on.
       let isQuestion = at === undefined
@@ -143,7 +152,7 @@ export class FileLine {
   async download(path: string, { $file, type }: FileReference, waits: boolean): Promise<Blob> {
     const target = fileTarget(path, $file) + (waits ? '' : '&waitMs=0')
     const parts: Blob[] = []
-    const patience = new Patience()
+    const patience = new Patience(this.#platform)
     for (let at = 0, arrived = 0, size = Infinity; at < size;) {
       const { response, body, url } = await this.#ask(target, patience, async () => ({
         headers: { range: `bytes=${at}-${at + this.#pace.bytes - 1}` },
@@ -183,11 +192,11 @@ export class FileLine {
         continue
       }
       const asked = await make(isRetry)
-      const sentMs = performance.now()
-      const answer = await exchange(endpoint, target, asked)
+      const sentMs = this.#platform.monotonicMs()
+      const answer = await exchange(this.#platform, endpoint, target, asked)
       if (typeof answer !== 'string') {
         if (answer.response.ok)
-          this.#pace.note((asked.body ?? answer.body).size, performance.now() - sentMs)
+          this.#pace.note((asked.body ?? answer.body).size, this.#platform.monotonicMs() - sentMs)
         return answer
       }
       this.#pace = new Pace()
@@ -205,6 +214,7 @@ function stalled(why: string): ClientError {
  * if the network fails, or a proxy or a rate limit asks for another try.
  */
 async function exchange(
+  platform: Platform,
   endpoint: Endpoint,
   target: string,
   { headers, body }: Asked,
@@ -212,12 +222,12 @@ async function exchange(
   const { url, signal, token } = endpoint
   const request = new AbortController()
   const abort = () => request.abort()
-  const cancel = after(signal.aborted ? 0 : REQUEST_MS, abort)
+  const cancel = platform.after(signal.aborted ? 0 : REQUEST_MS, abort)
   // One signal serves all transfers, so listen to a child of it where the platform has those: Node warns of many listeners.
   const ended = AbortSignal.any?.([signal]) ?? signal
   ended.addEventListener('abort', abort)
   const send = async (bearer: string | undefined): Promise<Answer> => {
-    const response = await fetch(url + target, {
+    const response = await platform.fetch(url + target, {
       ...(body && { method: 'POST', body }),
       ...{ cache: 'no-store' as const, signal: request.signal },
       headers: { ...headers, ...(bearer && { authorization: `Bearer ${bearer}` }) },
@@ -249,7 +259,7 @@ async function exchange(
 }
 
 /** Parses an answer, and throws it if it is an error. */
-async function jsonOf<T>({ ok, status }: Response, body: Blob): Promise<T> {
+async function jsonOf<T>({ ok, status }: HttpResponse, body: Blob): Promise<T> {
   let parsed: unknown
   try {
     parsed = JSON.parse(await body.text())

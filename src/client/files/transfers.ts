@@ -1,6 +1,7 @@
 import { FILE_HASH, type FileReference, passiveType, SVG } from '../../core/file.ts'
 import { serial } from '../../core/serial.ts'
 import { clientError } from '../error.ts'
+import type { Platform } from '../platform.ts'
 import { nextChange, NO_FILES, type SyncStatus } from '../status.ts'
 import { toBase64 } from './base64.ts'
 import { bytesOf, FileLine, referenceTo, type Route } from './line.ts'
@@ -12,6 +13,7 @@ export interface LocalFiles {
 }
 
 export interface FilesUser {
+  readonly platform: Platform
   readonly status: SyncStatus
   readonly route: Route
   isCutOff(): boolean
@@ -29,8 +31,8 @@ export class Transfers {
 
   constructor(user: FilesUser) {
     this.#user = user
-    this.#up = new FileLine(user.route)
-    this.#down = new FileLine(user.route)
+    this.#up = new FileLine(user.platform, user.route)
+    this.#down = new FileLine(user.platform, user.route)
   }
 
   async put(blob: Blob): Promise<FileReference> {

@@ -17,13 +17,14 @@ export interface CachedAnswer {
 export function convert(answers: readonly CachedAnswer[], table: EntryTable): void {
   for (const { pattern: target, value } of [...answers].sort((a, b) => a.keptAtMs - b.keptAtMs)) {
     const selector = new Selector(target, table)
-    const versions = versionsOf(value, '')
+    const versions = versionsOf(value, '', table.nowMs())
     const last = versions.length === selector.query.limit ? versions.at(-1) : undefined
     const listed = new Set(versions.map(({ path }) => path))
     // An entry that a filtered list lacks may only have changed, so its last known version stays.
     if (selector.conditions.length === 0 && !last) {
       for (const held of table.matching(patternOf(target)))
-        if (!listed.has(held.path)) table.set(held.path, deletion(held.path, stampOf(held), ''))
+        if (!listed.has(held.path))
+          table.set(held.path, deletion(held.path, stampOf(held), '', table.nowMs()))
     }
     for (const version of versions)
       if (rankOf(version) >= rankOf(table.get(version.path))) table.set(version.path, version)

@@ -4,13 +4,11 @@ import { sharedKeys } from '../../core/path.ts'
 import { type ClientError, clientError } from '../error.ts'
 import { FileLine } from '../files/line.ts'
 import type { LocalFiles } from '../files/transfers.ts'
-import { after } from '../platform.ts'
 import type { FileProgress } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
 import { isFull, storageError } from './error.ts'
 import { awaitsWrite, type FileRow, type FileStore, isDraft } from './file-store.ts'
 import { partsOf } from './parts.ts'
-import { globals } from './platform.ts'
 import type { Room } from './room.ts'
 import { areCovered, type EntryTable } from './table.ts'
 import type { OfflineUser } from './user.ts'
@@ -197,7 +195,7 @@ export class DeviceFiles implements LocalFiles {
 
   opened(): void {
     if (this.#line) return
-    const line: FileLine = new FileLine(() => {
+    const line: FileLine = new FileLine(this.#user.platform, () => {
       if (this.#line !== line) throw clientError('CONNECTION_LOST')
       return this.#user.route()
     })
@@ -233,8 +231,8 @@ export class DeviceFiles implements LocalFiles {
         if (!this.#isUsed || !this.#line) continue
         // Let one tab work at a time, so that no byte travels twice.
         const work = () => this.#work()
-        await (globals.navigator?.locks?.request(`${this.#user.name} files`, { signal }, work) ??
-          work())
+        const locks = this.#user.platform.globals.navigator?.locks
+        await (locks?.request(`${this.#user.name} files`, { signal }, work) ?? work())
       }
     } catch (error) {
       this.#fail('', error)
@@ -324,7 +322,7 @@ export class DeviceFiles implements LocalFiles {
       const left = now.paths.filter(
         (path) => !tried.includes(path) || this.#written.get(hash)?.has(path),
       )
-      return { paths: left, isUnsent: left.length > 0, atMs: Date.now() }
+      return { paths: left, isUnsent: left.length > 0, atMs: this.#user.platform.nowMs() }
     })
     this.#received.delete(hash)
     await this.#survey()
@@ -339,13 +337,14 @@ export class DeviceFiles implements LocalFiles {
     const { keep } = this.#user
     const globs = sharedKeys(keep, this.#table.rights)
     const knowsAll = keep.length > 0 && this.#table.hasAll({ globs, conditions: [] })
+    const nowMs = this.#user.platform.nowMs()
     let ownBytes = 0
     return unkept
       .sort((a, b) => b.atMs - a.atMs)
       .filter((row) => {
-        const isOld = Date.now() - row.atMs > OWN_MS
+        const isOld = nowMs - row.atMs > OWN_MS
         if (isDraft(row)) return isOld
-        if (row.isUnsent || awaitsWrite(row)) return false
+        if (row.isUnsent || awaitsWrite(row, nowMs)) return false
         // Only a client that knows all kept entries can tell that a fetched file is needless.
         if (row.atMs === 0) return knowsAll
         return isOld || (ownBytes += row.file.size) > OWN_BYTES
@@ -370,7 +369,7 @@ export class DeviceFiles implements LocalFiles {
     this.#refused[[403, 413, 422].includes(failure.status) ? 'add' : 'delete'](hash)
     this.#publish()
     const pauseMs = backoffSpanMs(this.#retries, RETRY_MS.least, RETRY_MS.most)
-    this.#cancelRetry ??= after(pauseMs, () => {
+    this.#cancelRetry ??= this.#user.platform.after(pauseMs, () => {
       this.#retries++
       this.retry()
     })

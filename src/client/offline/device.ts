@@ -4,7 +4,7 @@ import { isFull } from './error.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
 import { isNode } from './node.ts'
 import { partsOf } from './parts.ts'
-import { globals, platform } from './platform.ts'
+import { type Platform, sleep } from '../platform.ts'
 import type { SyncState, Undone } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
 import { type MakingRoom, Storage } from './storage.ts'
@@ -36,7 +36,7 @@ export function writesAt(
 }
 
 /** Estimates the lifetime of stored data. Safari evicts it after a week unless the page is installed. */
-export function lifetimeOf(lasts: boolean): SyncState['storage'] {
+export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['storage'] {
   if (!lasts) return 'memory'
   const { navigator, matchMedia } = globals
   const isInstalled =
@@ -51,7 +51,7 @@ export function lifetimeOf(lasts: boolean): SyncState['storage'] {
 export async function takeOver(
   from: Storage,
   into: Storage,
-  { randomHex } = platform,
+  { randomHex }: Platform,
 ): Promise<number> {
   await from.open()
   await from.requeue(() => true, randomHex(32))
@@ -71,33 +71,39 @@ interface StorageSettings {
 
 /** Creates an offline storage. Without `open`, Node.js keeps it in `directory`, and browsers in IndexedDB or memory. */
 export function storageOf(
+  platform: Platform,
   name: string,
   directory: string,
   { open, makingRoom, isFirst = true }: StorageSettings = {},
 ): Storage {
-  if (open) return new Storage(async (begin) => begin(await open(name)), makingRoom)
+  if (open) return new Storage(platform, async (begin) => begin(await open(name)), makingRoom)
+  const { globals } = platform
   let wasOpen = false
-  return new Storage(async (begin) => {
-    for (let tries = 1; ; tries++) {
-      try {
-        const factory = globals.indexedDB as DatabaseFactory | undefined
-        if (!factory) break
-        const engine = await begin(await IndexedEngine.connect(factory, name))
-        wasOpen = true
-        // Without persistence, the browser may clear the storage when the disk is full.
-        globals.navigator?.storage?.persist?.().catch(() => false)
-        return engine
-      } catch (error) {
-        if (isFull(error) && (wasOpen || !isFirst)) throw error
-        // Private windows and policies refuse IndexedDB: fall back to memory.
-        if (!wasOpen) break
-        // The page was promised durable writes, so don't fall back to memory.
-        if (tries === REOPEN_TRIES) throw error
-        await new Promise<void>((resolve) => platform.after(tries * REOPEN_PAUSE_MS, resolve))
+  return new Storage(
+    platform,
+    async (begin) => {
+      for (let tries = 1; ; tries++) {
+        try {
+          const factory = globals.indexedDB as DatabaseFactory | undefined
+          if (!factory) break
+          const engine = await begin(await IndexedEngine.connect(factory, name))
+          wasOpen = true
+          // Without persistence, the browser may clear the storage when the disk is full.
+          globals.navigator?.storage?.persist?.().catch(() => false)
+          return engine
+        } catch (error) {
+          if (isFull(error) && (wasOpen || !isFirst)) throw error
+          // Private windows and policies refuse IndexedDB: fall back to memory.
+          if (!wasOpen) break
+          // The page was promised durable writes, so don't fall back to memory.
+          if (tries === REOPEN_TRIES) throw error
+          await sleep(platform, tries * REOPEN_PAUSE_MS)
+        }
       }
-    }
-    if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
-    const { diskEngine } = await import('./disk.ts')
-    return begin(await diskEngine(directory, name))
-  }, makingRoom)
+      if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
+      const { diskEngine } = await import('./disk.ts')
+      return begin(await diskEngine(directory, name))
+    },
+    makingRoom,
+  )
 }

@@ -26,7 +26,7 @@ export class Eviction {
   /** @param inUse the paths, globs and queries that this client keeps or watches */
   run(inUse: ReadonlySet<string>, isUnsent: (path: string) => boolean): void {
     const table = this.#table
-    const nowMs = Date.now()
+    const nowMs = table.nowMs()
     for (const target of inUse) {
       const coverage = table.coverages.get(target)
       if (coverage && Math.abs(nowMs - coverage.pinnedAtMs) > RENEW_PIN_MS)

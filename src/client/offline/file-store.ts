@@ -2,10 +2,9 @@ import type { FileReference } from '../../core/file.ts'
 import { clientError } from '../error.ts'
 import { fromBase64, toBase64 } from '../files/base64.ts'
 import { bytesOf } from '../files/line.ts'
-import { randomHex } from '../platform.ts'
+import type { Platform } from '../platform.ts'
 import type { Table } from './engine.ts'
 import { isFull } from './error.ts'
-import { globals } from './platform.ts'
 import type { Storage } from './storage.ts'
 
 const CHUNK_BYTES = 256 * 1024
@@ -52,13 +51,13 @@ export function isDraft({ key }: FileRow): boolean {
 }
 
 /** True if the write that refers to a file is still to come, and the device may then have to send it again. */
-export function awaitsWrite({ isUnreferenced, atMs }: FileRow): boolean {
-  return isUnreferenced === true && Date.now() - atMs < AWAITS_WRITE_MS
+export function awaitsWrite({ isUnreferenced, atMs }: FileRow, nowMs: number): boolean {
+  return isUnreferenced === true && nowMs - atMs < AWAITS_WRITE_MS
 }
 
 /** True if the file may be evicted, since a node has it or nobody needs it. */
-export function isSpare(row: FileRow): boolean {
-  return isDraft(row) && !row.isCached ? Date.now() - row.atMs > ABANDONED_MS : !row.isUnsent
+export function isSpare(row: FileRow, nowMs: number): boolean {
+  return isDraft(row) && !row.isCached ? nowMs - row.atMs > ABANDONED_MS : !row.isUnsent
 }
 
 /**
@@ -66,11 +65,13 @@ export function isSpare(row: FileRow): boolean {
  * delay no write and no start.
  */
 export class FileStore {
+  readonly #platform: Platform
   readonly #storage: Storage
   readonly #bytes: ByteStorages
   readonly #adding = new Set<FileRow>()
 
-  constructor(storage: Storage, bytes: ByteStorages) {
+  constructor(platform: Platform, storage: Storage, bytes: ByteStorages) {
+    this.#platform = platform
     this.#storage = storage
     this.#bytes = bytes
   }
@@ -99,15 +100,20 @@ export class FileStore {
 
   /** The most bytes of files that this storage takes, however much room there is. */
   get maxBytes(): number {
-    return globals.indexedDB === undefined ? MAX_LOADED_BYTES : Infinity
+    return this.#platform.globals.indexedDB === undefined ? MAX_LOADED_BYTES : Infinity
   }
 
   /** Stores a file of this device, and evicts for it what a node has. */
   async put(file: FileReference, blob: Blob): Promise<void> {
     const rows = await this.rows()
-    rows.sort((a, b) => Number(awaitsWrite(a)) - Number(awaitsWrite(b)) || a.atMs - b.atMs)
+    const nowMs = this.#platform.nowMs()
+    rows.sort(
+      (a, b) => Number(awaitsWrite(a, nowMs)) - Number(awaitsWrite(b, nowMs)) || a.atMs - b.atMs,
+    )
     let excess = rows.reduce((sum, row) => sum + row.file.size, file.size - this.maxBytes)
-    const spare = rows.filter((row) => isSpare(row) && (excess -= row.file.size) > -row.file.size)
+    const spare = rows.filter(
+      (row) => isSpare(row, nowMs) && (excess -= row.file.size) > -row.file.size,
+    )
     if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files')
     await this.evict(spare)
     await this.#storage.makingRoom(() => this.#add(file, blob, true))
@@ -119,9 +125,9 @@ export class FileStore {
   }
 
   async #add(file: FileReference, blob: Blob, isUnsent: boolean): Promise<void> {
-    const id = randomHex(32)
+    const id = this.#platform.randomHex(32)
     const draft: FileRow = {
-      ...{ key: `draft ${id}`, file, id, atMs: Date.now() },
+      ...{ key: `draft ${id}`, file, id, atMs: this.#platform.nowMs() },
       ...{ isUnsent: false, paths: [], isCached: !isUnsent },
     }
     await this.#storage.changeRecords(async (table) => table.put(draft))
@@ -247,7 +253,7 @@ export class FileStore {
 
   /** Moves another user's unsent files here. */
   async takeOver(from: Storage): Promise<void> {
-    for (const row of await new FileStore(from, this.#bytes).rows()) {
+    for (const row of await new FileStore(this.#platform, from, this.#bytes).rows()) {
       if (!row.isUnsent) continue
       await this.#storage.makingRoom(() => this.#adopt(row))
       await from.makingRoom(() => from.changeRecords(async (table) => table.delete(row.key)))

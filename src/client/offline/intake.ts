@@ -5,7 +5,7 @@ import { serial } from '../../core/serial.ts'
 import type { Hello } from '../connection.ts'
 import { stampOf } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
-import { after } from '../platform.ts'
+import type { Platform } from '../platform.ts'
 import { notedAt, ownMember, unknownAt } from './own-writes.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
@@ -18,6 +18,7 @@ const MAX_CHECKS = 100
 const RECHECK_MS = 10_000
 
 export interface IntakeUser {
+  readonly platform: Platform
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
   ask(members: string): Promise<string>
@@ -90,7 +91,8 @@ export class Intake {
     if (!isWatch) for (const path of missing) this.#ahead.delete(path)
     return this.take({
       ...{ versions, missing },
-      goneSinceMs: conditions.length === 0 && !last ? (askedAtMs ?? Date.now()) : undefined,
+      goneSinceMs:
+        conditions.length === 0 && !last ? (askedAtMs ?? this.#table.nowMs()) : undefined,
       needsDigits: isWatch ? (each) => isGlob(target) && selector.mayMisplace(each) : undefined,
       taken: () => {
         const held = last && this.#table.get(last.path)
@@ -109,7 +111,7 @@ export class Intake {
       const held = table.get(path)
       // A large delete would take a request for each entry.
       if (missing.length > MAX_CHECKS && held && held.atMs <= goneSinceMs && this.#believes(held))
-        deletions.push(deletion(path, stampOf(held), this.hello.node))
+        deletions.push(deletion(path, stampOf(held), this.hello.node, table.nowMs()))
       else if (!this.#ahead.has(path)) doubted.add(path)
     }
     for (const version of versions) {
@@ -144,13 +146,16 @@ export class Intake {
 
   /** True if another node has confirmed a write of this device, which this one's version is not known to have. */
   #mayLackOwn({ path, data }: Version): boolean {
-    return data !== null && unknownAt(this.hello.node, this.#table.get(path)).length > 0
+    return (
+      data !== null &&
+      unknownAt(this.hello.node, this.#table.get(path), this.#table.nowMs()).length > 0
+    )
   }
 
   #versionIn(path: string, members: ReadonlyMap<string, string>): Version {
     const { node } = this.hello
-    if (members.has('path')) return versionIn(members, node)
-    return deletion(path, BigInt(members.get('deleted') ?? 0), node)
+    if (members.has('path')) return versionIn(members, node, this.#table.nowMs())
+    return deletion(path, BigInt(members.get('deleted') ?? 0), node, this.#table.nowMs())
   }
 
   #takeChecks(checks: readonly Check[]): void {
@@ -164,7 +169,7 @@ export class Intake {
     const check = async (path: string): Promise<Check> => {
       this.#assertOpen()
       const before = this.#table.get(path)
-      const own = unknownAt(this.hello.node, before)
+      const own = unknownAt(this.hello.node, before, this.#table.nowMs())
       const json = await this.#user.ask(checkOf(path) + ownMember(path, own)).catch(asHidden)
       return [path, json, before, own]
     }
@@ -194,11 +199,12 @@ export class Intake {
     if (this.#believes(held) || (version.data === null && mayBeDeleted)) {
       this.#ahead.delete(path)
       if (version.data !== null) this.#table.set(path, version)
-      else if (held.data !== null) this.#table.set(path, deletion(path, stamp, node))
+      else if (held.data !== null)
+        this.#table.set(path, deletion(path, stamp, node, this.#table.nowMs()))
       return
     }
     this.#ahead.add(path)
-    this.#cancelRecheck ??= after(RECHECK_MS, () => {
+    this.#cancelRecheck ??= this.#user.platform.after(RECHECK_MS, () => {
       this.#cancelRecheck = undefined
       this.check().catch((error: unknown) => this.#user.failed(error))
     })

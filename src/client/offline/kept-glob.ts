@@ -9,7 +9,6 @@ import {
 } from '../../core/hash-tree.ts'
 import { type ClientError, errorIn } from '../error.ts'
 import type { OfflineUser } from './user.ts'
-import { after } from '../platform.ts'
 import type { Intake } from './intake.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
@@ -18,7 +17,7 @@ import { isListed, unpacked, type Version, versionsOf } from './version.ts'
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
 
-interface KeptUser extends Pick<OfflineUser, 'ask' | 'follow'> {
+interface KeptUser extends Pick<OfflineUser, 'platform' | 'ask' | 'follow'> {
   progressed(): void
   failed(error: unknown): void
 }
@@ -101,7 +100,11 @@ export class KeptGlob {
     } else {
       for (const change of JSON.parse(members.get('data')!) as (Packed | string)[]) {
         if (typeof change === 'string') this.#changes.set(change, undefined)
-        else this.#changes.set(change[0], unpacked(change, this.#intake.hello.node, Date.now()))
+        else
+          this.#changes.set(
+            change[0],
+            unpacked(change, this.#intake.hello.node, this.#table.nowMs()),
+          )
       }
     }
     void this.#work()
@@ -113,7 +116,7 @@ export class KeptGlob {
     this.isLive = this.#hasSnapshot = false
     this.failure = failure
     const waitMs = backoffSpanMs(this.#failures++, FIRST_RETRY_MS, MAX_RETRY_MS)
-    this.#stop = after(waitMs, () => (this.#stop = this.#subscribe()))
+    this.#stop = this.#user.platform.after(waitMs, () => (this.#stop = this.#subscribe()))
     if (failure) this.#user.failed(failure)
     this.#user.progressed()
   }
@@ -141,7 +144,11 @@ export class KeptGlob {
     this.#isDue = false
     this.#isComparing = true
     if (this.#whole) {
-      const versions = versionsOf(this.#whole.held!.value, this.#intake.hello.node)
+      const versions = versionsOf(
+        this.#whole.held!.value,
+        this.#intake.hello.node,
+        this.#table.nowMs(),
+      )
       this.loaded = versions.length
       await this.#intake.takeAnswer(selector, versions)
     } else if (await this.#compare()) {
@@ -162,7 +169,7 @@ export class KeptGlob {
     for (const version of held) tree.set(version.path, version)
     this.loaded = held.length
     for (const open: Question[] = [['', held.length]]; open.length > 0;) {
-      const goneSinceMs = Date.now()
+      const goneSinceMs = this.#table.nowMs()
       // Branches that the device lacks fill a page soon, so more questions would only be sent again.
       const data = open.slice(0, open[0]![1] === 0 ? 16 : MAX_QUESTIONS)
       const request = JSON.stringify({ op: 'compare', path: this.glob, data }).slice(1, -1)
@@ -193,7 +200,7 @@ export class KeptGlob {
     this.#changes.clear()
     const versions = changes.flatMap(([, version]) => version ?? [])
     const missing = changes.flatMap(([path, version]) => (version ? [] : path))
-    return this.#intake.take({ versions, missing, goneSinceMs: Date.now(), taken })
+    return this.#intake.take({ versions, missing, goneSinceMs: this.#table.nowMs(), taken })
   }
 }
 

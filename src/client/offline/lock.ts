@@ -1,5 +1,6 @@
 import { isWindows, node } from './node.ts'
-import { after } from '../platform.ts'
+import { sleep } from '../platform.ts'
+import { system } from '../system.ts'
 
 /** Number of attempts to get the file lock. After a restart, the previous process may still be exiting. */
 const TRIES = 50
@@ -40,7 +41,7 @@ export async function lock(path: string): Promise<() => Promise<void>> {
       server.unref()
       return () => new Promise((resolve) => server.close(resolve))
     }
-    if (await isHeld(socket)) await new Promise<void>((resolve) => after(PAUSE_MS, resolve))
+    if (await isHeld(socket)) await sleep(system, PAUSE_MS)
     else
       await node('node:fs')
         .promises.unlink(socket)

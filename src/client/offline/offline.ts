@@ -2,7 +2,6 @@ import type { Hello } from '../connection.ts'
 import type { Entry } from '../entry.ts'
 import { type ClientError, clientError } from '../error.ts'
 import { readOf } from '../find.ts'
-import { after } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import { delivered, type Undone } from '../status.ts'
 import {
@@ -52,7 +51,7 @@ type StorageChoice = (
 /** Offline mode: keeps entries and queues writes in an outbox on this device. Each principal has a separate storage. */
 export class Offline {
   readonly #user: OfflineUser
-  readonly #module = import('./device.ts')
+  readonly #module: Promise<typeof import('./device.ts')>
   readonly #storages = new Map<string, Storage>()
   #storageMap: StorageMap = {}
   #room: Room | undefined
@@ -88,6 +87,7 @@ export class Offline {
 
   constructor(user: OfflineUser) {
     this.#user = user
+    this.#module = user.platform.load(() => import('./device.ts'))
     const identified = new Promise<void>((resolve) => (this.#identified = resolve))
     const first: Promise<OpenStorage> = identified.then(async () => {
       if (this.#tokenKey === undefined) throw clientError('CLIENT_CLOSED')
@@ -122,7 +122,9 @@ export class Offline {
   async #greet(greeting: Hello): Promise<void> {
     const losses = this.#disconnects
     const { selectByPrincipal, withLiveClock } = await this.#module
-    const hello = await withLiveClock(greeting, () => this.#user.ask('"op":"ping","path":"time"'))
+    const hello = await withLiveClock(this.#user.platform, greeting, () =>
+      this.#user.ask('"op":"ping","path":"time"'),
+    )
     if (losses !== this.#disconnects) return
     this.#hello = hello
     const { principal: holder } = hello
@@ -152,7 +154,7 @@ export class Offline {
     let taken = 0
     for (const other of others) {
       await files.store.takeOver(await this.#storage(other))
-      taken += await takeOver(await this.#storage(other), storage)
+      taken += await takeOver(await this.#storage(other), storage, this.#user.platform)
     }
     if (taken > 0) await outbox.adopted()
     await files.load()
@@ -205,7 +207,7 @@ export class Offline {
     }
     return this.#answer(target, local, async () => {
       const { checkOf } = await this.#module
-      const askedAtMs = Date.now()
+      const askedAtMs = this.#user.platform.nowMs()
       const json = await this.#user.read(
         isGlob(target) ? readOf('list', target) : checkOf(target),
         target,
@@ -327,7 +329,7 @@ export class Offline {
     const isBehind = () => !status.state.online || status.state.pending > 0
     const waits = () => isBehind() && !this.#user.isCutOff() && !this.#closed
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
-      if (waits()) await delivered(status, waits)
+      if (waits()) await delivered(this.#user.platform, status, waits)
       if (isBehind()) throw clientError('CONDITION_UNCHECKED')
       const results = await send(copies)
       results.forEach(({ path }, at) => this.#files?.wrote(path, copies[at]!.data))
@@ -409,7 +411,7 @@ export class Offline {
     } catch (error) {
       this.#failed(error)
       if (this.#closed || this.#opening !== opening) return
-      this.#cancelReopen = after(REOPEN_MS, () => void this.#reopen())
+      this.#cancelReopen = this.#user.platform.after(REOPEN_MS, () => void this.#reopen())
     }
   }
 
@@ -471,11 +473,11 @@ export class Offline {
   /** Returns a storage by name, and creates its handle at first use. */
   async #storage(name: string): Promise<Storage> {
     const { Room, storageOf } = await this.#module
-    const { name: base, directory, status, storage: open } = this.#user
-    const room = (this.#room ??= new Room(status, () => this.#belongings()))
+    const { name: base, directory, status, platform, storage: open } = this.#user
+    const room = (this.#room ??= new Room(platform, status, () => this.#belongings()))
     const storage =
       this.#storages.get(name) ??
-      storageOf(name, directory, {
+      storageOf(platform, name, directory, {
         open,
         makingRoom: (write) => room.run(write),
         isFirst: name === base,
@@ -486,7 +488,7 @@ export class Offline {
 
   async #fileStore(storage: Storage): Promise<FileStore> {
     const { FileStore } = await this.#module
-    return new FileStore(storage, {
+    return new FileStore(this.#user.platform, storage, {
       own: await this.#storage(`${this.#user.name} bytes of files`),
       cache: await this.#storage(`${this.#user.name} bytes of fetched files`),
     })
@@ -515,7 +517,7 @@ export class Offline {
     const storage = await this.#storage(name)
     const room = this.#room!
     room.occupant = undefined
-    this.#user.status.change({ storage: lifetimeOf(await storage.open()) })
+    this.#user.status.change({ storage: lifetimeOf(this.#user.platform, await storage.open()) })
     const failed = (error: unknown) => this.#failed(error)
     const replica: Replica = new Replica(storage, {
       ...{ ...this.#user, failed, room },

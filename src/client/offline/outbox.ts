@@ -15,7 +15,7 @@ import {
 import { refusalOf, storageError } from './error.ts'
 import type { ShownWrite } from './overlay.ts'
 import { byStamp, partsOf } from './parts.ts'
-import { type Broadcast, type Platform, platform } from './platform.ts'
+import type { Broadcast, Platform } from '../platform.ts'
 import { Stamps } from './stamps.ts'
 import type { SyncStatus } from '../status.ts'
 import type { Outgoing, Storage } from './storage.ts'
@@ -43,7 +43,7 @@ const REFRESH_DELAY_MS = 100
 export interface OutboxUser {
   readonly name: string
   readonly status: SyncStatus
-  readonly platform?: Platform
+  readonly platform: Platform
   ask(members: string): Promise<string>
   /** Reconnects to the node, which makes the client correct its clock by the node's. */
   reconnect(): void
@@ -93,7 +93,7 @@ export class Outbox {
   constructor(storage: Storage, user: OutboxUser) {
     this.#storage = storage
     this.#user = user
-    this.#platform = user.platform ?? platform
+    this.#platform = user.platform
     this.#stamps = new Stamps(this.#platform)
     const { globals } = this.#platform
     this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(user.name)

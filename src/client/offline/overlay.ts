@@ -61,7 +61,8 @@ export class Overlay {
     if (counted && counted.pending) version = counted
     for (const write of writes) {
       const next =
-        written(version, { ...write, path }, '') ?? (first ? undefined : patched(version, write))
+        written(version, { ...write, path }, '', this.#table.nowMs()) ??
+        (first ? undefined : patched(version, write))
       const { refused } = write
       if (next) version = { pending: true, ...(refused && { refused }), ...next }
     }
@@ -107,16 +108,17 @@ export function written(
   held: Version | undefined,
   { kind, path, stamp, data, refused }: ShownWrite,
   node: string,
+  atMs: number,
 ): Version | undefined {
   if (held && stampOf(held) >= stamp) return undefined
   const before = held?.data ? held : undefined
   if (refused !== undefined && (before || kind !== 'set')) return undefined
-  if (kind === 'delete') return deletion(path, stamp, node)
+  if (kind === 'delete') return deletion(path, stamp, node, atMs)
   if (kind !== 'set' && !before) return undefined
   const value =
     kind === 'set' ? data : mergePatched(JSON.parse(before!.data!), data, kind === 'add')
   const [created, updated] = before ? [before.created, stamp] : [stamp, 0n]
-  return { path, created, updated, data: JSON.stringify(value), node, atMs: Date.now() }
+  return { path, created, updated, data: JSON.stringify(value), node, atMs }
 }
 
 /** Applies a merge patch (RFC 7396). If `adds` is true, numbers are added instead of replaced. */

@@ -23,8 +23,8 @@ export function ownAfter(held: Version | undefined, write: PendingWrite, node: s
 }
 
 /** Lists the remembered writes that a node is not known to have. */
-export function unknownAt(node: string, held: Version | undefined): OwnWrite[] {
-  const isRecent = (stamp: string) => Date.now() - Number(stamp) / 1e6 < MAX_AGE_MS
+export function unknownAt(node: string, held: Version | undefined, nowMs: number): OwnWrite[] {
+  const isRecent = (stamp: string) => nowMs - Number(stamp) / 1e6 < MAX_AGE_MS
   return held?.own?.filter((each) => each[3] !== node && isRecent(each[1])) ?? []
 }
 

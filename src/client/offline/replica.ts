@@ -40,9 +40,9 @@ const shownEntries = new WeakMap<Version, Entry>()
 /** One user's copy of the data on this device. All that nodes say goes into it, and all reads come out of it. */
 export class Replica {
   readonly #user: ReplicaUser
-  readonly #table = new EntryTable()
-  readonly #overlay = new Overlay(this.#table)
-  readonly #answers = new Answers(this.#table, this.#overlay)
+  readonly #table: EntryTable
+  readonly #overlay: Overlay
+  readonly #answers: Answers
   readonly #store: TableStore
   readonly #views = new Map<SharedWatch, View>()
   #intake: Intake | undefined
@@ -51,8 +51,12 @@ export class Replica {
 
   constructor(storage: Storage, user: ReplicaUser) {
     this.#user = user
+    this.#table = new EntryTable(user.platform.nowMs)
+    this.#overlay = new Overlay(this.#table)
+    this.#answers = new Answers(this.#table, this.#overlay)
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
+      platform: user.platform,
       keep: user.keep,
       saving: () => {
         const watched = [...this.#views.keys()].map(({ pattern }) => pattern)
@@ -167,7 +171,7 @@ export class Replica {
     }
     const [entries, ...about] = partsOfAnswer(target, json)
     const versions = elementsIn(entries).map((text) =>
-      versionIn(membersIn(text), intake.hello.node),
+      versionIn(membersIn(text), intake.hello.node, this.#table.nowMs()),
     )
     await intake.takeAnswer(new Selector(target, this.#table), versions, { askedAtMs })
     return this.find(target, ...about)
@@ -186,7 +190,7 @@ export class Replica {
     for (const write of writes.flatMap(partsOf)) {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
         const [held, node] = [table.get(path), this.#intake?.hello.node ?? '']
-        const version = written(held, { ...write, path }, node)
+        const version = written(held, { ...write, path }, node, table.nowMs())
         const own = this.#user.roams ? ownAfter(held, write, node) : undefined
         if (version === undefined && own === held?.own) continue
         // Keep the object if the node's version has come first, so that no watch is called again.
@@ -234,7 +238,11 @@ export class Replica {
       for (let held; shared.held && shared.held !== held;) {
         held = shared.held
         const taken = () => (view.isFresh = true)
-        await intake.takeAnswer(view.selector, versionsOf(held.value, intake.hello.node), { taken })
+        await intake.takeAnswer(
+          view.selector,
+          versionsOf(held.value, intake.hello.node, this.#table.nowMs()),
+          { taken },
+        )
       }
     } catch (error) {
       shared.forget()

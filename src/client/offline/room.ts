@@ -1,6 +1,6 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { serial } from '../../core/serial.ts'
-import { after } from '../platform.ts'
+import type { Platform } from '../platform.ts'
 import type { SyncStatus, Unfit } from '../status.ts'
 import { isFull } from './error.ts'
 import { awaitsWrite, type FileRow, type FileStore, isSpare } from './file-store.ts'
@@ -33,6 +33,7 @@ export interface Occupant {
  */
 export class Room {
   occupant: Occupant | undefined
+  readonly #platform: Platform
   readonly #status: SyncStatus
   readonly #everybody: () => Promise<Belongings[]>
   readonly #inOrder = serial()
@@ -42,7 +43,8 @@ export class Room {
   #isClosed = false
 
   /** @param everybody lists the belongings of all users of the device */
-  constructor(status: SyncStatus, everybody: () => Promise<Belongings[]>) {
+  constructor(platform: Platform, status: SyncStatus, everybody: () => Promise<Belongings[]>) {
+    this.#platform = platform
     this.#status = status
     this.#everybody = everybody
   }
@@ -68,7 +70,7 @@ export class Room {
   report(what: Unfit, isUnfit: boolean): void {
     if (this.#isClosed) return
     if (isUnfit)
-      this.#cancelRetry ??= after(
+      this.#cancelRetry ??= this.#platform.after(
         backoffSpanMs(this.#retries++, RETRY_MS.least, RETRY_MS.most),
         () => this.retry(),
       )
@@ -98,12 +100,15 @@ export class Room {
     const others = all.filter(({ storage }) => storage !== occupant?.storage)
     const own = all.filter((each) => !others.includes(each))
     await occupant?.files.settled()
+    const nowMs = this.#platform.nowMs()
     const share = Math.min(1, 2 ** tries / 8)
     const steps = [
-      ...others.map((other) => () => evictFiles(other.files, 1)),
+      ...others.map((other) => () => evictFiles(other.files, 1, nowMs)),
       ...own.map(({ files }) => async () => {
         // A log on a full disk can only be rewritten with little or nothing in it.
-        const isDone = await evictFiles(files, share).catch(() => evictFiles(files, 1))
+        const isDone = await evictFiles(files, share, nowMs).catch(() =>
+          evictFiles(files, 1, nowMs),
+        )
         if (isDone) await occupant!.files.evicted()
         return isDone
       }),
@@ -121,8 +126,10 @@ export class Room {
 }
 
 /** Removes a share of the bytes of the files that a node has. False if there are none. */
-async function evictFiles(store: FileStore, share: number): Promise<boolean> {
-  const spare = (await store.rows()).filter((row) => isSpare(row) && !awaitsWrite(row))
+async function evictFiles(store: FileStore, share: number, nowMs: number): Promise<boolean> {
+  const spare = (await store.rows()).filter(
+    (row) => isSpare(row, nowMs) && !awaitsWrite(row, nowMs),
+  )
   const bytesOf = (rows: FileRow[]) => rows.reduce((sum, { file }) => sum + file.size, 0)
   // The device's own files go first, the oldest in front: fetched ones belong to kept entries.
   spare.sort((a, b) => Number(a.atMs === 0) - Number(b.atMs === 0) || a.atMs - b.atMs)

@@ -2,7 +2,7 @@ import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../core/hlc.ts'
 import type { Hello } from '../connection.ts'
 import type { PendingWrite } from '../writes.ts'
 import { partsOf } from './parts.ts'
-import { type Platform, ticks } from './platform.ts'
+import type { Platform } from '../platform.ts'
 import type { ClientRecord } from './storage.ts'
 
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
@@ -28,8 +28,8 @@ export class Stamps {
     // A stamp from a fast clock would hide all stamps that are read from now on.
     if (Number(this.#highestStampRead - time) > maxClockDriftMs * 1e6) this.#highestStampRead = 0n
     this.#maxDriftMs = maxClockDriftMs
-    this.#nodeTimeAtZero = time - this.#platform.ticks()
-    return time - this.#platform.wallClock()
+    this.#nodeTimeAtZero = time - ticks(this.#platform)
+    return time - wallClock(this.#platform)
   }
 
   mint(record: ClientRecord): bigint {
@@ -90,8 +90,8 @@ export class Stamps {
 
   /** Estimates the node's time, even if the device's clock was set back since connecting. */
   #time(offset: bigint): bigint {
-    const { wallClock, ticks } = this.#platform
-    const [byClock, byTicks] = [wallClock() + offset, this.#nodeTimeAtZero + ticks()]
+    const byClock = wallClock(this.#platform) + offset
+    const byTicks = this.#nodeTimeAtZero + ticks(this.#platform)
     return byClock > byTicks ? byClock : byTicks
   }
 }
@@ -106,13 +106,17 @@ function leadOf({ offset }: ClientRecord): bigint {
  * correct the estimate for network latency.
  * @param ping asks the node for its time; nodes of release 0.1.0 answer `null`
  */
-export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {
-  const asked = ticks()
+export async function withLiveClock(
+  platform: Platform,
+  hello: Hello,
+  ping: () => Promise<string>,
+): Promise<Hello> {
+  const asked = ticks(platform)
   // This estimate lags by the hello's latency.
   let origin = hello.time - asked
   try {
     const answer = await ping()
-    const way = (ticks() - asked) / 2n
+    const way = (ticks(platform) - asked) / 2n
     origin = answer === 'null' ? origin + way : BigInt(answer) - way - asked
   } catch {
     // The connection is lost; the next one measures again.
@@ -120,7 +124,16 @@ export async function withLiveClock(hello: Hello, ping: () => Promise<string>): 
   return {
     ...hello,
     get time() {
-      return origin + ticks()
+      return origin + ticks(platform)
     },
   }
+}
+
+function wallClock({ nowMs }: Platform): bigint {
+  return BigInt(nowMs()) * 1_000_000n
+}
+
+/** Reads the monotonic clock in nanoseconds. */
+function ticks({ monotonicMs }: Platform): bigint {
+  return BigInt(Math.round(monotonicMs() * 1e6))
 }

@@ -5,7 +5,7 @@ import { isFull } from './error.ts'
 import { partsOf } from './parts.ts'
 import type { StorageMap } from './storage-map.ts'
 import { ClientError, clientError } from '../error.ts'
-import { randomHex } from '../platform.ts'
+import type { Platform } from '../platform.ts'
 import { keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
 export interface ClientRecord {
@@ -71,13 +71,18 @@ export class Storage {
   /** The writes that wait for the running append, and will share the next transaction. */
   #group: { mints: Mint[]; done: Promise<Promise<PendingWrite>[]> } | undefined
   #firstClient: string | undefined
-  #newRecord = newRecord
+  #newRecord: () => ClientRecord
   #opening: Promise<Engine> | undefined
   /** An in-memory copy of the undelivered writes, used to restore them if the browser wipes the database. */
   #writes: readonly PendingWrite[] = []
   #closed = false
 
-  constructor(connect: Connect, makingRoom: MakingRoom = (write) => write()) {
+  constructor(
+    { randomHex }: Platform,
+    connect: Connect,
+    makingRoom: MakingRoom = (write) => write(),
+  ) {
+    this.#newRecord = () => ({ client: randomHex(32), mark: 0n, delivered: 0n, offset: 0n })
     this.#connect = connect
     this.makingRoom = makingRoom
   }
@@ -486,10 +491,6 @@ export class Storage {
 }
 
 type RefusedRow = RefusedWrite & { readonly key: string | number }
-
-function newRecord(): ClientRecord {
-  return { client: randomHex(32), mark: 0n, delivered: 0n, offset: 0n }
-}
 
 async function recordIn(table: Table): Promise<ClientRecord> {
   return (await table.get(0)) as ClientRecord

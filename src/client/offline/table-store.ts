@@ -1,11 +1,10 @@
 import { hashOfPath, type Packed, packed } from '../../core/hash-tree.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { serial } from '../../core/serial.ts'
-import { after, randomHex } from '../platform.ts'
+import type { Broadcast, Platform } from '../platform.ts'
 import type { PendingWrite } from '../writes.ts'
 import { type CachedAnswer, convert } from './conversion.ts'
 import type { Table } from './engine.ts'
-import { type Broadcast, globals } from './platform.ts'
 import type { Storage } from './storage.ts'
 import { areCovered, type Coverage, type EntryTable } from './table.ts'
 import { rankOf, unpacked, type Version } from './version.ts'
@@ -40,6 +39,7 @@ interface Saved {
 }
 
 interface StoreUser {
+  readonly platform: Platform
   /** The option `keep`. Default none. */
   readonly keep?: readonly string[]
   /** Called before each save. */
@@ -83,6 +83,7 @@ export class TableStore {
   }
 
   async load(name: string): Promise<void> {
+    const { globals } = this.#user.platform
     this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(`${name}\nentries`)
     this.#broadcast?.addEventListener('message', ({ data }) => {
       const { generation, lines, coverages } = data as Saved
@@ -108,7 +109,7 @@ export class TableStore {
     this.#landed.push(...landed)
     this.#isDue = true
     if (this.#cancelPause !== undefined || this.#isClosed) return
-    this.#cancelPause = after(PAUSE_MS, () => {
+    this.#cancelPause = this.#user.platform.after(PAUSE_MS, () => {
       this.#cancelPause = undefined
       if (this.#isDue) this.schedule()
     })
@@ -245,7 +246,7 @@ export class TableStore {
     for (const coverage of coverages)
       copies.put({ pattern: coverageKey(coverage.target), coverage })
     const lines = await Promise.all([...blocks].map((block) => writeBlock(copies, ...block)))
-    const generation = head && !forgets ? head.generation : randomHex(16)
+    const generation = head && !forgets ? head.generation : this.#user.platform.randomHex(16)
     copies.put({ pattern: HEAD, generation, rights: table.rights })
     return { generation, lines: lines.flat(), coverages }
   }

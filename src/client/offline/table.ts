@@ -33,6 +33,12 @@ export class EntryTable {
   readonly #folders = new Map<string, Map<string, Version>>()
   /** The indexes by glob and member, the least recently used first. The first query that needs one builds it. */
   readonly #indexes = new Map<string, MemberIndex>()
+  /** Reads the clock by which versions and coverages are dated. */
+  readonly nowMs: () => number
+
+  constructor(nowMs: () => number) {
+    this.nowMs = nowMs
+  }
 
   get(path: string): Version | undefined {
     return this.#folders.get(folderOf(path))?.get(path)
@@ -98,7 +104,7 @@ export class EntryTable {
   /** Records that the table has all entries of a list, up to `last`. */
   cover({ target, globs, conditions }: Selector, last?: Version): void {
     const { pinnedAtMs = 0 } = this.coverages.get(target) ?? {}
-    this.setCoverage(target, { target, globs, conditions, last, atMs: Date.now(), pinnedAtMs })
+    this.setCoverage(target, { target, globs, conditions, last, atMs: this.nowMs(), pinnedAtMs })
   }
 
   /** True if the table has every entry that meets the conditions. */

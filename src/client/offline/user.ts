@@ -1,10 +1,12 @@
 import type { Route } from '../files/line.ts'
+import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
 import type { OpenEngine } from './engine.ts'
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineUser {
+  readonly platform: Platform
   /** The base name of the offline storage. The device's first user gets this name; later users get it numbered. */
   readonly name: string
   readonly directory: string

@@ -27,8 +27,8 @@ export function isListed({ data, isUnlisted }: Version): boolean {
   return data !== null && !isUnlisted
 }
 
-export function deletion(path: string, stamp: bigint, node: string): Version {
-  return { path, created: 0n, updated: stamp, data: null, node, atMs: Date.now() }
+export function deletion(path: string, stamp: bigint, node: string, atMs: number): Version {
+  return { path, created: 0n, updated: stamp, data: null, node, atMs }
 }
 
 export function unpacked(parts: [...Packed, ...unknown[]], node: string, atMs: number): Version {
@@ -37,21 +37,25 @@ export function unpacked(parts: [...Packed, ...unknown[]], node: string, atMs: n
 }
 
 /** Reads a version from the members of an entry's JSON. */
-export function versionIn(members: ReadonlyMap<string, string>, node: string): Version {
+export function versionIn(
+  members: ReadonlyMap<string, string>,
+  node: string,
+  atMs: number,
+): Version {
   const [path, ...rest] = ['path', 'created', 'updated', 'data'].map((name) => members.get(name))
-  return unpacked([JSON.parse(path!), ...rest] as Packed, node, Date.now())
+  return unpacked([JSON.parse(path!), ...rest] as Packed, node, atMs)
 }
 
 const converted = new WeakMap<Entry, Version>()
 
 /** Makes versions from the value of a watch. Parsing has rounded its long numbers. */
-export function versionsOf(value: Value, node: string): Version[] {
+export function versionsOf(value: Value, node: string, atMs: number): Version[] {
   return [value ?? []].flat().map((entry) => {
     const known = converted.get(entry)
     if (known?.node === node) return known
     const { path, created, updated } = entry
     const data = JSON.stringify(entry.data)
-    const version = { path, created, updated, data, node, atMs: Date.now() }
+    const version = { path, created, updated, data, node, atMs }
     converted.set(entry, version)
     return version
   })

@@ -3,7 +3,8 @@ import type { Draft } from '../../client/writes.ts'
 import { type Engine, MemoryEngine } from '../../client/offline/engine.ts'
 import { ClientError, clientError } from '../../client/error.ts'
 import { Outbox } from '../../client/offline/outbox.ts'
-import type { Platform } from '../../client/offline/platform.ts'
+import type { Platform } from '../../client/platform.ts'
+import { system } from '../../client/system.ts'
 import { SyncStatus } from '../../client/status.ts'
 import { Storage } from '../../client/offline/storage.ts'
 import { WallClock } from '../env.ts'
@@ -72,9 +73,10 @@ class Page {
     this.#person = person
     this.process = new Process(world, name)
     this.#platform = {
+      ...system,
       globals: {},
-      wallClock: () => clock.now(),
-      ticks: () => BigInt(Math.round(world.nowMs * 1e6)),
+      nowMs: () => Number(clock.now() / 1_000_000n),
+      monotonicMs: () => world.nowMs,
       after: (delayMs, callback) => this.process.at(delayMs, '', callback),
       randomHex: (length) =>
         Array.from({ length }, () => world.random.below(16).toString(16)).join(''),
@@ -157,7 +159,7 @@ class Page {
       await (turn = turn.then(() => new Promise((done) => this.process.at(delayMs, '', done))))
       return engine.change(names, step)
     }
-    const storage = new Storage((begin) =>
+    const storage = new Storage(this.#platform, (begin) =>
       begin({ lasts: true, change, read: change, close: () => undefined }),
     )
     const client = this.#platform.randomHex(32)

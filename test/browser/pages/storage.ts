@@ -1,6 +1,6 @@
 import { type DatabaseFactory, IndexedEngine } from '../../../src/client/offline/indexeddb.ts'
-import { globals } from '../../../src/client/offline/platform.ts'
 import { deviceStorageSuite } from '../../../src/testing/device-storage.ts'
+import { system } from '../../../src/client/system.ts'
 
 const runs: Promise<string>[] = []
 deviceStorageSuite({
@@ -11,6 +11,6 @@ deviceStorageSuite({
         (error) => `${name}: ${error}`,
       ),
     ),
-  storage: (name) => IndexedEngine.connect(globals.indexedDB as DatabaseFactory, name),
+  storage: (name) => IndexedEngine.connect(system.globals.indexedDB as DatabaseFactory, name),
 })
 Object.assign(globalThis, { outcomes: Promise.all(runs) })

@@ -1,13 +1,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryEngine } from '../../../src/client/offline/engine.ts'
 import { Outbox } from '../../../src/client/offline/outbox.ts'
-import { platform } from '../../../src/client/offline/platform.ts'
 import { Storage } from '../../../src/client/offline/storage.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { membersIn } from '../../../src/core/json.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
+import { system } from '../../../src/client/system.ts'
 
 class FastEnv extends ManualEnv {
   aheadNs = 3_600_000_000_000n
@@ -21,13 +21,14 @@ class FastEnv extends ManualEnv {
 async function shop() {
   const env = new FastEnv()
   const node = await runningNode({}, env)
-  const storage = new Storage((begin) => begin(new MemoryEngine()))
+  const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
   const status = new SyncStatus(() => Promise.resolve(), false)
   let outbox: Outbox | undefined
   onTestFinished(() => outbox?.close())
   const connect = async (line: 'works' | 'loses answers' = 'works', renames = true, at = node) => {
     outbox?.close()
     outbox = await Outbox.open(storage, {
+      platform: system,
       ...{ name: 'clock', status, reconnect: () => undefined, changed: () => undefined },
       async ask(members) {
         const asked = membersIn(`{${members}}`)
@@ -164,17 +165,17 @@ test('after a fast clock is set right, sales that waited offline count, and the 
 
 test('a write of a till whose clock is as fast as the node’s was replaces what that clock has dated', async () => {
   const { env, node, status, connect, dataAt } = await shop()
-  const tillNs = env.now()
-  const wallClock = vi.spyOn(platform, 'wallClock').mockReturnValue(tillNs)
+  const tillMs = Number(env.now() / 1_000_000n)
+  const wallClock = vi.spyOn(system, 'nowMs').mockReturnValue(tillMs)
   onTestFinished(() => wallClock.mockRestore())
   await node.state.set('note', 'before')
   const cut = await connect()
   cut.lost()
-  wallClock.mockReturnValue(tillNs + 1_000_000_000n)
+  wallClock.mockReturnValue(tillMs + 1000)
   await cut.write([{ op: 'set', path: 'note', data: 'till' }])
   env.aheadNs = 0n
   env.advance(600_000)
-  wallClock.mockReturnValue(tillNs + 600_000_000_000n)
+  wallClock.mockReturnValue(tillMs + 600_000)
   await connect()
   await expect.poll(() => status.state.pending).toBe(0)
   expect(await dataAt('note')).toBe('till')

@@ -13,6 +13,7 @@ import { connected, untilOnline } from '../connected.ts'
 import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { meet, PATH, shop } from '../../members/shop.ts'
+import { system } from '../../../src/client/system.ts'
 
 const SALE = { left: -1 }
 const LINE = { op: 'add', path: PATH, data: SALE } as const
@@ -171,10 +172,11 @@ test.each([1, 2])(
     await fast.take(await right.set('{"left":10}'))
     envs[0].advance(3_600_000)
     envs[1].advance(1000)
-    const storage = new Storage((begin) => begin(new MemoryEngine()))
+    const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
     for (const node of [fast, right]) {
       const outbox = await Outbox.open(storage, {
         name: `restamped-${length}`,
+        platform: system,
         status: new SyncStatus(() => Promise.resolve(), false),
         reconnect: () => undefined,
         changed: () => undefined,

@@ -4,11 +4,11 @@ import type { PendingWrite } from '../../../src/client/writes.ts'
 import { deliveriesOf } from '../../../src/client/offline/delivery.ts'
 import { MemoryEngine } from '../../../src/client/offline/engine.ts'
 import { Outbox } from '../../../src/client/offline/outbox.ts'
-import { platform } from '../../../src/client/offline/platform.ts'
 import { Stamps, withLiveClock } from '../../../src/client/offline/stamps.ts'
 import { Storage } from '../../../src/client/offline/storage.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { passTime } from '../../rules/time.ts'
+import { system } from '../../../src/client/system.ts'
 
 const WRITTEN = { outcome: 'written' }
 const refusal = (code: string, status = 400) => ({
@@ -26,7 +26,12 @@ async function outboxOf(answer: () => unknown, storage = memory()) {
   }
   const status = new SyncStatus(() => Promise.resolve(), false)
   const simulated = {
-    ...{ ...platform, globals: {}, wallClock: () => env.now(), ticks: () => 0n },
+    ...{
+      ...system,
+      globals: {},
+      nowMs: () => Number(env.now() / 1_000_000n),
+      monotonicMs: () => 0,
+    },
     after: (ms: number, run: () => void) => env.setTimer(ms, run),
   }
   const user = { name: 'o', status, platform: simulated, ask, reconnect: vi.fn(), changed: vi.fn() }
@@ -40,7 +45,7 @@ async function outboxOf(answer: () => unknown, storage = memory()) {
   return { env, outbox, storage, status, asked, connect, pass, seconds }
 }
 
-const memory = () => new Storage((begin) => begin(new MemoryEngine()))
+const memory = () => new Storage(system, (begin) => begin(new MemoryEngine()))
 
 describe('a refused write', () => {
   test.each([
@@ -209,7 +214,7 @@ describe('stamps', () => {
     onTestFinished(() => void vi.useRealTimers())
     vi.advanceTimersByTime(7)
     const greeting = { node: 'n', epoch: 'e', maxClockDriftMs: 1, time: SECOND }
-    const hello = await withLiveClock(greeting, async () => {
+    const hello = await withLiveClock(system, greeting, async () => {
       vi.advanceTimersByTime(20)
       return answer
     })
@@ -218,7 +223,7 @@ describe('stamps', () => {
   })
 
   test('are made anew by the limit of the node, one for each part of a batch', () => {
-    const stamps = new Stamps({ ...platform, wallClock: () => 50n * SECOND, ticks: () => 0n })
+    const stamps = new Stamps({ ...system, nowMs: () => 50_000, monotonicMs: () => 0 })
     const hello = { node: 'n', epoch: 'e', maxClockDriftMs: 1000, time: 100n * SECOND }
     const offset = stamps.syncWith(hello)
     const record = { client: 'c', mark: 102n * SECOND, delivered: 0n, offset }

@@ -9,6 +9,7 @@ import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
+import { system } from '../../../src/client/system.ts'
 
 /** A line to a node that is cut. */
 async function cutLine() {
@@ -137,7 +138,7 @@ async function spiedSync() {
 
 async function openOutbox() {
   const directory = scratchDir()
-  const storage = storageOf('till', directory)
+  const storage = storageOf(system, 'till', directory)
   onTestFinished(() => storage.close())
   await storage.open()
   return {

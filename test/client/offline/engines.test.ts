@@ -10,6 +10,7 @@ import { selectByToken } from '../../../src/client/offline/storage-map.ts'
 import { Storage } from '../../../src/client/offline/storage.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { system } from '../../../src/client/system.ts'
 
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
   return { kind: 'set', path, stamp, data }
@@ -88,7 +89,7 @@ describe('a database that the browser has closed and emptied', () => {
       connect.mockRestore()
       vi.unstubAllGlobals().useRealTimers()
     })
-    const storage = storageOf('till', '')
+    const storage = storageOf(system, 'till', '')
     await storage.append((record) => [record, set('a', 7n)])
     expect(persist).toHaveBeenCalledOnce()
     if (isErased) await storage.erase()
@@ -130,7 +131,7 @@ describe('a database that the browser has closed and emptied', () => {
 
 test('users get numbered storages, also if the choice can not be saved', async () => {
   const keep = vi.fn(() => Promise.resolve())
-  const storage = new Storage((begin) => begin(Object.assign(new MemoryEngine(), { keep })))
+  const storage = new Storage(system, (begin) => begin(Object.assign(new MemoryEngine(), { keep })))
   const choose = async (key: string) =>
     (await storage.updateStorageMap((map) => selectByToken(map, { base: 's', key })))['last']
   const names = []

@@ -7,6 +7,7 @@ import { scratchDir } from '../../cli/command.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
+import { system } from '../../../src/client/system.ts'
 
 const ALL = [{ verbs: ['read', 'write'] }]
 
@@ -96,7 +97,7 @@ test('erase closes a second tab, which then shows and saves nothing', async () =
 
 test('a tab that has not heard of an erase stores nothing, also once the next user is there', async () => {
   const engine = new MemoryEngine()
-  const [first, second] = [1, 2].map(() => new Storage((begin) => begin(engine))) as [
+  const [first, second] = [1, 2].map(() => new Storage(system, (begin) => begin(engine))) as [
     Storage,
     Storage,
   ]

@@ -5,6 +5,7 @@ import { Outbox } from '../../../src/client/offline/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { MemoryEngine } from '../../../src/client/offline/engine.ts'
 import { type ClientRecord, Storage } from '../../../src/client/offline/storage.ts'
+import { system } from '../../../src/client/system.ts'
 
 const NOW_MS = 1_767_602_580_000
 const NOW = BigInt(NOW_MS) * 1_000_000n
@@ -27,7 +28,7 @@ async function outboxWith(
   writes: readonly [string, bigint, unknown?][],
 ) {
   vi.useFakeTimers({ now: NOW_MS })
-  const storage = new Storage((begin) => begin(new MemoryEngine()))
+  const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
   await storage.open(() => ({ client: 'c', mark: 0n, delivered: 0n, offset: 0n, ...record }))
   for (const [path, stamp, data = 1] of writes) {
     const write = { kind: 'set', path, data, stamp } as const
@@ -48,7 +49,7 @@ async function outboxWith(
     outbox.lost()
     void outbox.opened(hello)
   }
-  const user = { name: 'o', status, ask, reconnect, changed: () => undefined }
+  const user = { name: 'o', platform: system, status, ask, reconnect, changed: () => undefined }
   const outbox = await Outbox.open(storage, user)
   onTestFinished(() => {
     outbox.close()

@@ -2,12 +2,12 @@ import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { storageOf } from '../../../src/client/offline/device.ts'
 import { Outbox } from '../../../src/client/offline/outbox.ts'
-import { platform } from '../../../src/client/offline/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
+import { system } from '../../../src/client/system.ts'
 
 const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
 
@@ -57,7 +57,7 @@ test('a failed switch to the storage of the next user is repeated', async () => 
 
 test('a long outbox on a full disk is delivered again only after growing pauses', async () => {
   const directory = scratchDir()
-  const storage = storageOf('till', directory)
+  const storage = storageOf(system, 'till', directory)
   const status = new SyncStatus(() => Promise.resolve(), false)
   const timers = new Map<number, () => void>()
   const after = (ms: number, run: () => void) => {
@@ -75,7 +75,7 @@ test('a long outbox on a full disk is delivered again only after growing pauses'
     return JSON.stringify(members.match(/"stamp"/g)!.map(() => ({ outcome: 'written' })))
   }
   const user = { name: 'till', status, ask, reconnect: vi.fn(), changed: vi.fn() }
-  const outbox = await Outbox.open(storage, { ...user, platform: { ...platform, after } })
+  const outbox = await Outbox.open(storage, { ...user, platform: { ...system, after } })
   onTestFinished(() => {
     append.mockRestore()
     outbox.close()

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { deliveriesOf, exclusively } from '../../../src/client/offline/delivery.ts'
 import { lifetimeOf, takeOver } from '../../../src/client/offline/device.ts'
 import { Outbox } from '../../../src/client/offline/outbox.ts'
-import { type Platform, platform } from '../../../src/client/offline/platform.ts'
+import type { Platform } from '../../../src/client/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { selectByPrincipal } from '../../../src/client/offline/storage-map.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
@@ -12,6 +12,7 @@ import { Storage } from '../../../src/client/offline/storage.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { Quota } from './quota.ts'
+import { system } from '../../../src/client/system.ts'
 
 const error = { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' }
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
@@ -19,7 +20,7 @@ const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
 }
 
 async function storageWith(...writes: PendingWrite[]) {
-  const storage = new Storage((begin) => begin(new MemoryEngine()))
+  const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
   for (const write of writes)
     await storage.append((held) => [{ ...held, mark: write.stamp }, write])
   return storage
@@ -47,7 +48,7 @@ describe('the storage', () => {
 
   test.each([0, 1])('keeps a batch on a full device if its part %i has to wait', async (place) => {
     const quota = new Quota(Infinity)
-    const storage = new Storage(async (begin) => begin(await quota.storage('till')))
+    const storage = new Storage(system, async (begin) => begin(await quota.storage('till')))
     const batch: PendingWrite = { ...set('a', 3n, [set('a', 0n), set('b', 0n)]), kind: 'batch' }
     for (const write of [set('c', 1n), batch]) await storage.append((held) => [held, write])
     const parts = partsOf(batch)
@@ -92,7 +93,7 @@ describe('the storage', () => {
     const { client } = await recordOf(from)
     await from.settle({ ...landed(set('a', 1n)), receipts: [{ client, path: 'c', members: {} }] })
     await from.settle(refused(set('b', 2n)))
-    expect(await takeOver(from, into)).toBe(2)
+    expect(await takeOver(from, into, system)).toBe(2)
     const { writes } = await into.outgoing()
     expect(writes).toMatchObject([{ path: 'b' }, { path: 'c', client, outbox: client }])
     expect([await recordOf(into), await into.receipts(writes)]).toMatchObject([{ mark: 9n }, [{}]])
@@ -102,9 +103,9 @@ describe('the storage', () => {
 
   test('takes over nothing while a stamp collides with one of its own', async () => {
     const [from, into] = [await storageWith(set('a', 1n)), await storageWith(set('b', 1n))]
-    expect(await takeOver(from, into)).toBe(0)
+    expect(await takeOver(from, into, system)).toBe(0)
     await into.settle(refused(set('b', 1n)))
-    expect(await takeOver(from, into)).toBe(0)
+    expect(await takeOver(from, into, system)).toBe(0)
     expect((await from.outgoing()).writes).toMatchObject([{ path: 'a' }])
   })
 })
@@ -150,14 +151,14 @@ test.each([
 ])('storage in %j, installed: %s, has the lifetime %s', (navigator, matches, lifetime) => {
   onTestFinished(() => void vi.unstubAllGlobals())
   vi.stubGlobal('navigator', navigator).stubGlobal('matchMedia', () => ({ matches }))
-  expect([lifetimeOf(true), lifetimeOf(false)]).toEqual([lifetime, 'memory'])
+  expect([lifetimeOf(system, true), lifetimeOf(system, false)]).toEqual([lifetime, 'memory'])
 })
 
 describe('tabs', () => {
   function tabPlatform(globals: Platform['globals']) {
     const env = new VirtualEnv()
     const after = (ms: number, run: () => void) => env.setTimer(ms, run)
-    return { env, platform: { ...platform, globals, after } }
+    return { env, platform: { ...system, globals, after } }
   }
 
   test('deliver without the lock after waiting 10 s for it, and never twice', async () => {
@@ -200,7 +201,12 @@ describe('tabs', () => {
       await turnEnd()
       return [other.writes.length, other.refused.length]
     }
-    const hello = { node: 'n', epoch: 'e', maxClockDriftMs: 60_000, time: platform.wallClock() }
+    const hello = {
+      node: 'n',
+      epoch: 'e',
+      maxClockDriftMs: 60_000,
+      time: BigInt(Date.now()) * 1_000_000n,
+    }
     expect(await seenAfter(one.write([{ op: 'set', path: 'a', data: 1 }]))).toEqual([1, 0])
     expect(await seenAfter(one.opened(hello))).toEqual([0, 1])
     one.lost()

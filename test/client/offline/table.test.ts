@@ -8,6 +8,7 @@ import { Storage } from '../../../src/client/offline/storage.ts'
 import { TableStore } from '../../../src/client/offline/table-store.ts'
 import { EntryTable } from '../../../src/client/offline/table.ts'
 import { entryOf } from '../../../src/client/offline/version.ts'
+import { system } from '../../../src/client/system.ts'
 
 function put(table: EntryTable, path: string, created = 5, data = '{"n":0.1,"gone":1}'): void {
   table.set(path, { path, created: BigInt(created), updated: 0n, data, node: 'n', atMs: created })
@@ -48,7 +49,7 @@ test.each<[string, boolean, Partial<ShownWrite>, object | null]>([
   ],
   ['not at another path', true, { path: 'a/2' }, held],
 ])('a pending write is shown %s', (_, isHeld, write, shown) => {
-  const table = new EntryTable()
+  const table = new EntryTable(system.nowMs)
   if (isHeld) put(table, 'a/1')
   const overlay = new Overlay(table)
   overlay.setWrites([{ kind: 'set', path: 'a/1', stamp: 6n, data: 1, ...write }])
@@ -57,7 +58,7 @@ test.each<[string, boolean, Partial<ShownWrite>, object | null]>([
 })
 
 test('waiting additions show once, whether or not a newer version has them', () => {
-  const table = new EntryTable()
+  const table = new EntryTable(system.nowMs)
   const overlay = new Overlay(table)
   const wait = (...stamps: bigint[]) =>
     overlay.setWrites(stamps.map((stamp) => ({ kind: 'add', path: 'a/1', stamp, data: { n: -1 } })))
@@ -72,7 +73,7 @@ test('waiting additions show once, whether or not a newer version has them', () 
 })
 
 test('a list that a limit has cut is complete only up to its last entry', () => {
-  const table = new EntryTable()
+  const table = new EntryTable(system.nowMs)
   const [overlay, selector] = [new Overlay(table), new Selector('a/*\n{"limit":2}', table)]
   const find = () => new Answers(table, overlay).find(selector)
   for (const n of [1, 2, 3]) put(table, `a/${n}`, n)
@@ -85,7 +86,7 @@ test('a list that a limit has cut is complete only up to its last entry', () => 
 })
 
 test('eviction spares what is in use, was lately, or is unsent, and ends the claim to a whole list', () => {
-  const table = new EntryTable()
+  const table = new EntryTable(system.nowMs)
   const eviction = new Eviction(table, 1000)
   for (const name of ['kept', 'lately', 'listed', 'unsent']) {
     put(table, `${name}/1`, 1)
@@ -101,11 +102,12 @@ test('eviction spares what is in use, was lately, or is unsent, and ends the cla
 describe('tabs on one storage', () => {
   function tabs() {
     const engine = new MemoryEngine()
-    const storage = new Storage((begin) => begin(engine))
+    const storage = new Storage(system, (begin) => begin(engine))
     // Tabs hear each other only on one channel.
     const open = async (channel: string = crypto.randomUUID()) => {
-      const table = new EntryTable()
+      const table = new EntryTable(system.nowMs)
       const store = new TableStore(storage, table, {
+        platform: system,
         saving() {},
         changed() {},
         failed: expect.unreachable,
@@ -161,7 +163,7 @@ describe('tabs on one storage', () => {
 test.each(['articles/*', 'shops/*/article'])(
   'an exact find in %s reads only the entries that it finds, and still gives hints',
   (glob) => {
-    const table = new EntryTable()
+    const table = new EntryTable(system.nowMs)
     let reads = 0
     for (let n = 0; n < 1000; n++) {
       const [path, data] = [glob.replace('*', `${n}`), `{"active":true,"barcode":"${n}"}`]
