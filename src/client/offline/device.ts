@@ -54,11 +54,9 @@ export async function takeOver(
   { randomHex }: Platform,
 ): Promise<number> {
   await from.open()
-  await from.requeue(() => true, randomHex(32))
-  const writes = await from.release(randomHex(32))
+  const writes = await from.release(() => randomHex(32))
   if (writes.length === 0 || !(await into.adopt(writes, await from.receipts(writes)))) return 0
-  const moved = new Set(writes.map(({ stamp }) => stamp))
-  await from.rewrite((record, all) => [record, all.filter(({ stamp }) => !moved.has(stamp))])
+  await from.remove(writes)
   return writes.length
 }
 

@@ -394,7 +394,9 @@ export class Offline {
   /** Runs `find` on the current offline storage. Retries if the client switched to another storage meanwhile. */
   async #read<T>(find: (opened: OpenStorage) => Promise<T>): Promise<T> {
     const opening = this.#opening
-    const found = await find(await opening)
+    const found = await find(
+      await opening.catch((error: unknown) => Promise.reject(storageError(error))),
+    )
     return opening === this.#opening ? found : this.#read(find)
   }
 

@@ -18,7 +18,7 @@ import { byStamp, partsOf } from './parts.ts'
 import type { Broadcast, Platform } from '../platform.ts'
 import { Stamps } from './stamps.ts'
 import type { SyncStatus } from '../status.ts'
-import type { Outgoing, Storage } from './storage.ts'
+import type { Outgoing, Settlement, Storage } from './storage.ts'
 import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 
 /** Limit on pending and refused writes together. */
@@ -405,7 +405,7 @@ export class Outbox {
   ): Promise<void> {
     const settled: PendingWrite[] = []
     const written = new Set<PendingWrite>()
-    const refused: RefusedWrite[] = []
+    const refused: Settlement['refused'][number][] = []
     const overruled: OverruledWrite[] = []
     let stopped: ClientError | undefined
     for (const [at, write] of batch.entries()) {
@@ -426,7 +426,8 @@ export class Outbox {
         const waiting = JSON.parse(members.get('waiting')!) as number[]
         for (const [place, part] of partsOf(write).entries()) {
           settled.push(part)
-          if (waiting.includes(place)) refused.push({ write: part, error: refusalOf(failure) })
+          if (waiting.includes(place))
+            refused.push({ write: part, error: refusalOf(failure), batch: write })
           else written.add(part)
         }
         if (partly) overruled.push({ write, partly })

@@ -2,7 +2,7 @@ import { serial } from '../../core/serial.ts'
 import { type Engine, type Step, type Table, type TableName } from './engine.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../writes.ts'
 import { isFull } from './error.ts'
-import { partsOf } from './parts.ts'
+import { byStamp, partsOf } from './parts.ts'
 import type { StorageMap } from './storage-map.ts'
 import { ClientError, clientError } from '../error.ts'
 import type { Platform } from '../platform.ts'
@@ -36,7 +36,8 @@ export interface Settlement {
   readonly receipts?: readonly ReceiptRow[] | undefined
   /** True to wait for the disk, and so to learn if it is full. */
   readonly mustSync?: boolean
-  readonly refused: readonly RefusedWrite[]
+  /** The refused writes. One that is only a part of a batch names that batch. */
+  readonly refused: readonly (RefusedWrite & { readonly batch?: PendingWrite })[]
 }
 
 /** A stored pending write. Sorting the rows by `key` puts them in timestamp order. */
@@ -175,6 +176,9 @@ export class Storage {
     const names = ['record', 'outbox', 'refused'] as const
     let hasRoom = true
     const settle: Step<void> = async ({ record, outbox, refused }) => {
+      const stored = (await Promise.all(
+        failed.map(({ write, batch = write }) => outbox.get(keyOf(batch))),
+      )) as (OutboxRow | undefined)[]
       // A refused stamp may be far ahead, and must not raise `delivered`.
       const taken = settled.filter((write) => !failed.some((each) => each.write === write))
       record.put({ ...confirmed(await recordIn(record), taken), key: 0 })
@@ -186,8 +190,12 @@ export class Storage {
         if (hasRoom && written.has(write)) outbox.put({ ...rowOf(write), landed: true })
         else outbox.delete(keyOf(write))
       }
-      for (const { write, error } of failed) {
-        refused.put({ key: keyOf(write), write: withoutRowFields(write), error })
+      for (const [at, { write, error }] of failed.entries()) {
+        // Another tab may have settled, moved or renamed the write meanwhile. A stale copy would be delivered twice.
+        const row = stored[at]
+        if (row === undefined || row.landed) continue
+        const named = { ...write, ...(row.outbox && { outbox: row.outbox }) }
+        refused.put({ key: keyOf(write), write: withoutRowFields(named), error })
       }
     }
     try {
@@ -228,20 +236,33 @@ export class Storage {
   }
 
   /**
-   * Prepares the pending writes for a move to another user's storage, and returns them. They keep their client id,
-   * while this storage switches to the new id `name`.
+   * Prepares all pending and refused writes for a move to another user's storage, and returns them. They keep their
+   * client id, while this storage switches to a new one. The refused ones become pending, as by {@link requeue}.
    *
    * Two storages must not write under one id. The server would skip the writes with lower timestamps as duplicates.
    */
-  release(name: string): Promise<readonly PendingWrite[]> {
-    return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
+  release(newId: () => string): Promise<readonly PendingWrite[]> {
+    return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
       const before = await recordIn(record)
       const { client } = before
       const rows = ((await outbox.all()) as OutboxRow[]).filter(({ landed }) => !landed)
-      const writes = rows.map((row) => ({ client, outbox: client, ...withoutRowFields(row) }))
-      if (writes.length > 0) record.put({ ...before, client: name, key: 0 })
+      const failed = (await refused.all()) as RefusedRow[]
+      const retryId = newId()
+      const writes = [...rows, ...failed.map(({ write }) => ({ ...write, client: retryId }))]
+        .sort(byStamp)
+        .map((write) => ({ client, outbox: client, ...withoutRowFields(write) }))
+      if (writes.length > 0) record.put({ ...before, client: newId(), key: 0 })
+      for (const { key } of failed) refused.delete(key)
       for (const write of writes) outbox.put(rowOf(write))
       return writes
+    })
+  }
+
+  /** Removes writes that another storage has adopted, also if a tab has had them refused meanwhile. */
+  remove(writes: readonly PendingWrite[]): Promise<void> {
+    return this.#change(['record', 'outbox', 'refused'], async ({ outbox, refused }) => {
+      for (const write of writes) outbox.delete(keyOf(write))
+      for (const part of writes.flatMap(partsOf)) refused.delete(keyOf(part))
     })
   }
 

@@ -101,6 +101,21 @@ describe('the storage', () => {
     expect((await recordOf(from)).client).not.toBe(client)
   })
 
+  test('gets no second copy of a write from a refusal that comes after a takeover', async () => {
+    const [from, into] = [await storageWith(set('a', 1n)), await storageWith()]
+    await takeOver(from, into, system)
+    await from.settle(refused(set('a', 1n)))
+    expect(await from.outgoing()).toMatchObject({ writes: [], refused: [] })
+  })
+
+  test('keeps the outbox id of a write that is refused during a takeover', async () => {
+    const storage = await storageWith(set('a', 1n))
+    const { client } = await recordOf(storage)
+    await storage.release(() => 'next')
+    await storage.settle(refused(set('a', 1n)))
+    expect((await storage.outgoing()).refused).toMatchObject([{ write: { outbox: client } }])
+  })
+
   test('takes over nothing while a stamp collides with one of its own', async () => {
     const [from, into] = [await storageWith(set('a', 1n)), await storageWith(set('b', 1n))]
     expect(await takeOver(from, into, system)).toBe(0)
