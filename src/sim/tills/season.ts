@@ -1,145 +1,164 @@
-import type { Draft } from '../../client/writes.ts'
-import type { Entry } from '../../core/entry.ts'
 import { Cluster, type ClusterPlan } from '../cluster.ts'
-import type { Node } from '../node.ts'
 import { HOUR_MS } from '../plans.ts'
 import type { Scenario } from '../scenario.ts'
 import { converge, stopAll } from '../settle.ts'
 import type { World } from '../world.ts'
+import { Sales, STOCK } from './sales.ts'
 import { Shop } from './shop.ts'
-import { DEVICE, Till } from './till.ts'
+import { KEPT, type Tab, Till, unlessRefused } from './till.ts'
+import { PEOPLE, USERS } from './users.ts'
 
 /** The number of simulated days. Each has a few sales and one fault. */
 const DAYS = 90
 
+const ARTICLES = 8
+
 /** Time limit for a till to deliver its queued writes after all faults have ended. */
 const DELIVERY_MS = 600_000
 
-/** The path of the stock counter, which some sales lower by one. */
-const STOCK = 'stock/lamp'
-
-const PEOPLE = [DEVICE, 'early shift', 'late shift']
-
-/**
- * Simulates two offline-capable tills that make sales despite refused writes, crashes and changes
- * of user.
- */
+/** Simulates two tills that sell despite refused writes, full storage, killed tabs and changes of user. */
 class Season {
   readonly #world: World
   readonly #cluster: Cluster
   readonly #shop: Shop
+  readonly #sales: Sales
   readonly #tills: readonly Till[]
-  /** The sales so far, each with the number of entries written and whether the till confirmed the sale to the user. */
-  readonly #sales: { entries: number; isKept: boolean }[] = []
   #isFilterBroken = false
 
   constructor(world: World, base: Partial<ClusterPlan>) {
     this.#world = world
-    const write = (_path: string, sale: number): void => {
-      if (this.#isFilterBroken && sale % 3 === 0) throw new Error('a typo in a filter')
+    const write = (_path: string, { number }: { number: number }): void => {
+      if (this.#isFilterBroken && number % 3 === 0) throw new Error('a typo in a filter')
     }
     const state: ClusterPlan['state'] = (options) => ({
       ...options,
       filters: { 'sales/*': { write } },
     })
     this.#cluster = new Cluster(world, { topology: 'star', size: 2, state, ...base })
-    this.#shop = new Shop(this.#cluster.nodes[1]!)
-    this.#tills = ['till-1', 'till-2'].map((name) => new Till(world, name, this.#shop))
+    const shop = (this.#shop = new Shop(this.#cluster.nodes[1]!))
+    this.#sales = new Sales(world, shop)
+    this.#tills = [new Till(world, 'shared', shop, true), new Till(world, 'personal', shop, false)]
   }
 
   async play(): Promise<void> {
     const { random } = this.#world
     this.#cluster.start()
     await this.#stockUp()
-    for (const till of this.#tills) till.signIn(random.pick(PEOPLE))
+    for (const till of this.#tills) for (const place of [0, 1]) till.open(place, random.pick(USERS))
     for (let day = 0; day < DAYS; day++) {
       const till = random.pick(this.#tills)
-      for (let sales = random.below(3); sales > 0; sales--) this.#sell(till)
+      for (let sales = random.below(3); sales > 0; sales--)
+        void this.#sales.sell(random.pick(till.tabs))
       await this.#world.run(random.within([0, 150]))
-      this.#injectFault(till)
+      this.#injectFault(random.pick(till.tabs))
+      if (random.chance(0.3)) void random.pick(till.tabs).snoop()
+      if (random.chance(0.2)) this.#changeArticle(random.below(ARTICLES), day)
       if (random.chance(0.3)) this.#isFilterBroken = !this.#isFilterBroken
       if (random.chance(0.3))
         this.#shop.forbidden = random.pick(['sales/', 'moves/', undefined, undefined])
       await this.#world.run(random.pick([20, 500, 3000]))
     }
     await this.#heal()
-    this.#check(this.#cluster.nodes[0]!)
+    this.#sales.check(this.#cluster.nodes[0]!)
     await stopAll(this.#cluster)
   }
 
-  /**
-   * Creates the stock counter. It gets a very old timestamp, since a till's increment is ignored if it is dated before
-   * the counter.
-   */
   async #stockUp(): Promise<void> {
     const { node } = this.#shop
     await this.#world.runUntil(() => node.serving, DELIVERY_MS)
+    // The counter gets a very old timestamp, since an increment that is dated before it is ignored.
     void node.state!.deliver('0'.repeat(32), [
       { kind: 'set', path: STOCK, data: '{"left":0}', stamp: 1n },
     ])
+    for (const user of USERS) void node.state!.set(`notes/${user}/pay`, `"secret of ${user}"`)
+    for (let article = 0; article < ARTICLES; article++) this.#changeArticle(article, 0)
     await this.#world.run(100)
   }
 
-  #sell(till: Till): void {
-    const data = this.#sales.length
-    const paths = this.#world.random.pick([['sales/*'], ['moves/*', 'sales/*']])
-    const drafts = paths.map((path): Draft => ({ op: 'push', path, data }))
-    if (paths.length > 1) drafts.unshift({ op: 'add', path: STOCK, data: { left: -1 } })
-    const sale = { entries: paths.length, isKept: false }
-    this.#sales.push(sale)
-    this.#world.note(`${till.name} makes sale ${data}`)
-    void till.page!.sell(drafts).then(() => (sale.isKept = true))
+  #changeArticle(article: number, day: number): void {
+    const { node, files } = this.#shop
+    const picture = files.add(`picture ${article} of day ${day}`.padEnd(1000))
+    const data = JSON.stringify({ day, picture, text: ''.padEnd(200) })
+    // The node may crash first, and the tills must then not show the change either.
+    node.state?.set(`articles/${article}`, data).catch(() => undefined)
   }
 
-  #injectFault(till: Till): void {
+  #injectFault(tab: Tab): void {
     const { random } = this.#world
     const { node } = this.#shop
+    const { till } = tab
     const dice = random.next()
-    if (dice < 0.35) till.signIn(random.pick(PEOPLE))
-    else if (dice < 0.7) void till.page!.cut(random.pick([10, 1000, 8000]))
-    else if (dice < 0.75) till.clock.step(random.pick([-24, -1, 1, 24]) * HOUR_MS)
+    if (dice < 0.25) till.open(till.tabs.indexOf(tab), random.pick(USERS))
+    else if (dice < 0.4) void tab.signIn(random.pick(PEOPLE))
+    else if (dice < 0.7) tab.network.cut(random.pick([10, 1000, 8000]))
+    else if (dice < 0.75) till.browser.clock.step(random.pick([-24, -1, 1, 24]) * HOUR_MS)
     else if (dice < 0.8) this.#cluster.isolate(node, random.chance(0.5))
     else if (dice < 0.83) {
-      node.crash(false)
-      for (const { page } of this.#tills) void page!.cut()
+      this.#shop.crash()
       this.#world.at(random.within([0, 5000]), '', () => node.start())
     }
   }
 
-  /** Ends all faults, and waits until the tills have delivered all queued writes. */
+  /** Ends all faults, and lets each user deliver what they have left at each till. */
   async #heal(): Promise<void> {
     this.#isFilterBroken = false
     this.#shop.forbidden = undefined
     this.#cluster.network.heal()
-    for (const till of this.#tills) till.signIn(DEVICE)
+    for (const { tabs } of this.#tills) for (const tab of tabs) tab.kill()
     await this.#world.run(10_000)
-    const isDone = ({ page }: Till): boolean => {
-      const { pending, refused } = page!.status.state
-      return pending + refused.length === 0
-    }
-    if (!(await this.#world.runUntil(() => this.#tills.every(isDone), DELIVERY_MS))) {
-      this.#world.fail('sales', 'a till holds writes though all is mended')
+    for (const till of this.#tills) {
+      till.databases.quotaCharacters = Infinity
+      for (const user of USERS) await this.#deliverAll(till.open(0, user))
     }
     await converge(this.#cluster)
-    for (const { page } of this.#tills) page!.process.kill()
   }
 
-  #check({ disk }: Node): void {
-    const held = [...disk.visiblePaths].map((path): Entry => disk.shown(path)!)
-    const moves = held.filter(({ path }) => path.startsWith('moves/')).length
-    const { left } = JSON.parse(disk.shown(STOCK)!.data!) as { left: number }
-    if (left !== -moves) this.#world.fail('sales', `the stock is ${left} after ${moves} moves`)
-    for (const [number, { entries, isKept }] of this.#sales.entries()) {
-      const found = held.filter(({ data }) => data === String(number))
-      if (found.length !== entries && (isKept || found.length > 0)) {
-        this.#world.fail(
-          'sales',
-          `the office has ${found.length} of ${entries} entries of sale ${number}`,
-        )
-      }
-      if (found.some(({ updated }) => updated !== 0n))
-        this.#world.fail('sales', `sale ${number} was written twice`)
-    }
+  async #deliverAll(tab: Tab): Promise<void> {
+    const { client, process, user } = tab
+    let isCaughtUp = false
+    void client.sync.caughtUp().then(() => (isCaughtUp = true))
+    await this.#until(`${process.name} holds writes or lacks files of ${user}`, () => {
+      const { pending, refused, files } = client.sync.state
+      return isCaughtUp && pending + refused.length + files.unsent + files.missing === 0
+    })
+    await this.#checkKept(tab)
+    await this.#checkErase(tab)
+  }
+
+  async #checkKept({ client, process }: Tab): Promise<void> {
+    const { disk } = this.#shop.node
+    const kept = await this.#resultOf(`${process.name} lists nothing`, client.list(KEPT))
+    const current = kept.filter(({ path, data }) => JSON.stringify(data) === disk.shown(path)?.data)
+    if (current.length !== ARTICLES)
+      this.#world.fail('kept', `${process.name} has ${current.length} current articles`)
+  }
+
+  async #checkErase(tab: Tab): Promise<void> {
+    const { client, process, till, user } = tab
+    const erased = unlessRefused(client.erase().then(() => true))
+    if (!(await this.#resultOf(`${process.name} does not sign out`, erased)))
+      this.#world.fail('sales', `${process.name} keeps writes of ${user} that it does not list`)
+    tab.kill()
+    const isLast = user === USERS.at(-1)
+    // The last sign-out also leaves no bytes of files, which all users keep in the same databases.
+    const left = till.databases.rows.find(
+      (row) => row.includes(`secret of ${user}`) || (isLast && row.includes('"text":')),
+    )
+    if (left) this.#world.fail('privacy', `${user} has signed out, and left ${left.slice(0, 100)}`)
+  }
+
+  async #resultOf<T>(failure: string, call: Promise<T>): Promise<T> {
+    let isSettled = false
+    void Promise.allSettled([call]).then(() => (isSettled = true))
+    await this.#until(failure, () => isSettled)
+    return call
+  }
+
+  async #until(failure: string, condition: () => boolean): Promise<void> {
+    if (await this.#world.runUntil(condition, DELIVERY_MS)) return
+    this.#world.fail('sales', `${failure}, though all faults have ended`)
+    // This throws the violation.
+    await this.#world.run(0)
   }
 }
 
@@ -148,7 +167,7 @@ export function tillsScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'tills',
     summary:
-      'a season of offline tills: each sale that a page showed as kept is at the office once',
+      'a season of offline tills: each accepted sale is at the office once, and users are kept apart',
     run: (world) => new Season(world, base).play(),
   }
 }

@@ -1,50 +1,156 @@
-import type { Hello } from '../../client/connection.ts'
-import { skerryError } from '../../core/errors.ts'
+import type { HttpRequest } from '../../client/platform.ts'
+import { entryJson, stampOf } from '../../core/entry.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
+import { FILES_ROUTE } from '../../core/file.ts'
+import type { Question } from '../../core/hash-tree.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import { splitMembers } from '../../core/json.ts'
+import { covers } from '../../core/path.ts'
+import type { Subscription } from '../../state/live/subscription.ts'
 import { type DeliveryItem, readDelivery, resultsJson } from '../../state/writes/client-write.ts'
 import type { Node } from '../node.ts'
+import { type HttpAnswer, ShopFiles } from './shop-files.ts'
+import { readableBy, SUPERVISOR, tokenOf, userOf } from './users.ts'
 
-/**
- * A shop's node as its point-of-sale clients (tills) see it. The WebSocket API and the permissions are simplified
- * models.
- */
+/** A shop's node as its tills see it. Data and subscriptions are real; the socket API, rights and files are models. */
 export class Shop {
   readonly node: Node
-  /** A path prefix closed to writes from the simulated checkout clients. Simulates misconfigured permissions. */
+  readonly files = new ShopFiles()
+  readonly sessions = new Set<ShopSession>()
+  /** A path prefix to which no till may write. Simulates misconfigured permissions. */
   forbidden: string | undefined
+  /** Called with each write that a user sends, before the node decides on it. */
+  onDelivery: (user: string, path: string, data: string) => void = () => undefined
 
   constructor(node: Node) {
     this.node = node
   }
 
-  /**
-   * Returns the first message that the node sends to a connecting client; undefined while the node
-   * is down.
-   */
-  hello(): Hello | undefined {
-    if (!this.node.serving) return undefined
-    const { store } = this.node
-    const limits = { maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS, batches: true, renames: true }
-    return { node: store.nodeId, epoch: store.epoch, time: store.time(), ...limits }
+  mayWrite(user: string, path: string): boolean {
+    if (path.startsWith('prices/')) return user === SUPERVISOR
+    return !this.forbidden || !path.startsWith(this.forbidden)
   }
 
-  /**
-   * Applies a batch of writes that an offline client has queued, and returns the response. Returns undefined while the
-   * node is down.
-   */
-  async deliver(name: string, request: string): Promise<string | undefined> {
-    const { node, forbidden } = this
-    const { state } = node
-    if (state === undefined) return undefined
-    const members = splitMembers(`{${request}}`)
-    const may = (_verb: string, path: string) => !forbidden || !path.startsWith(forbidden)
-    const items = readDelivery(members.get('data')!, { name, authenticated: true, may })
-    const isAllowed = (item: DeliveryItem) => [item].flat().every(({ path }) => may('write', path))
-    const client = JSON.parse(members.get('client')!) as string
-    const delivered = await state.deliver(client, items.filter(isAllowed))
-    const refusal = () => skerryError('FORBIDDEN', name, 'write', `${forbidden}*`)
-    const results = items.map((item) => (isAllowed(item) ? delivered.shift()! : refusal()))
-    return resultsJson(results)
+  /** Accepts a socket, unless its token is unknown. */
+  accept(token: string | undefined, send: (text: string) => void, end: () => void) {
+    const user = userOf(token)
+    return user === undefined ? undefined : new ShopSession(this, user, { send, end })
   }
+
+  async respond(url: URL, request: HttpRequest): Promise<HttpAnswer> {
+    if (url.pathname.startsWith(FILES_ROUTE)) return this.files.respond(url, request)
+    // This is how a node answers a client that asks why its socket failed.
+    if (url.pathname !== '/_skerry/sign-in') return { status: 400, body: '{}' }
+    const { name } = JSON.parse(request.body as string) as { name: string }
+    return { status: 200, body: JSON.stringify({ token: tokenOf(name) }) }
+  }
+
+  crash(): void {
+    this.node.crash(false)
+    for (const session of this.sessions) session.close()
+  }
+}
+
+interface Peer {
+  send(text: string): void
+  end(): void
+}
+
+/** The node's end of one socket. */
+export class ShopSession {
+  readonly #shop: Shop
+  readonly #user: string
+  readonly #peer: Peer
+  readonly #subscriptions = new Map<number, Subscription>()
+
+  constructor(shop: Shop, user: string, peer: Peer) {
+    this.#shop = shop
+    this.#user = user
+    this.#peer = peer
+    shop.sessions.add(this)
+    const { store } = shop.node
+    const hello = {
+      ...{ node: store.nodeId, epoch: store.epoch, maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS },
+      ...{ principal: user, rights: { read: readableBy(user), write: ['**'] } },
+      ...{ batches: true, renames: true, keeps: true },
+    }
+    peer.send(`0\n{"hello":${JSON.stringify(hello)},"time":${store.time()}}`)
+  }
+
+  receive(text: string): void {
+    if (this.#shop.sessions.has(this)) void this.#answer(text)
+  }
+
+  close(): void {
+    if (!this.#shop.sessions.delete(this)) return
+    for (const subscription of this.#subscriptions.values()) subscription.close()
+    this.#peer.end()
+  }
+
+  async #answer(text: string): Promise<void> {
+    const request = JSON.parse(text) as Request
+    const { id } = request
+    if (request.op === 'unwatch') return this.#subscriptions.get(id)?.close()
+    try {
+      this.#peer.send(`${id}\n{"result":${await this.#perform(request, text)}}`)
+    } catch (error) {
+      if (!(error instanceof SkerryError)) throw error
+      const { code, status, message } = error
+      this.#peer.send(`${id}\n${JSON.stringify({ error: { code, status, message } })}`)
+    }
+  }
+
+  async #perform(request: Request, text: string): Promise<string> {
+    const { op, path = '', data } = request
+    const { store } = this.#shop.node
+    const state = this.#shop.node.state!
+    if (op === 'ping') return path === 'time' ? `${store.time()}` : 'null'
+    if (op === 'deliver') return this.#deliver(request.client!, splitMembers(text).get('data')!)
+    if (!readableBy(this.#user).some((glob) => covers(glob, path)))
+      throw skerryError('FORBIDDEN', this.#user, 'read', path)
+    if (op === 'list') return `[${(await state.list(path)).map(entryJson).join()}]`
+    if (op === 'compare') return JSON.stringify((await state.compare(path, data!)) ?? null)
+    if (op !== 'get') return this.#subscribe(request, path)
+    const newest = await store.newest(path)
+    if (newest?.data) return entryJson(newest)
+    return `{"deleted":${newest ? stampOf(newest) : 0},"purged":0}`
+  }
+
+  #subscribe({ id, op, version }: Request, path: string): string {
+    const state = this.#shop.node.state!
+    const subscriber = {
+      bufferedBytes: 0,
+      frame: ({ text }: { text: string }) => this.#peer.send(`${id}\n${text}`),
+      ended: () => this.#peer.send(`${id}\n{"ended":true}`),
+    }
+    this.#subscriptions.get(id)?.close()
+    this.#subscriptions.set(
+      id,
+      op === 'keep' ? state.keep(path, subscriber) : state.watch(path, subscriber, version),
+    )
+    return 'null'
+  }
+
+  async #deliver(client: string, json: string): Promise<string> {
+    const [shop, name] = [this.#shop, this.#user]
+    const may = (_verb: string, path: string) => shop.mayWrite(name, path)
+    const items = readDelivery(json, { name, authenticated: true, may })
+    for (const { path, data } of items.flat()) shop.onDelivery(name, path, data)
+    const isAllowed = (item: DeliveryItem) => [item].flat().every(({ path }) => may('write', path))
+    const allowed = items.filter(isAllowed)
+    const delivered = await shop.node.state!.deliver(client, allowed)
+    const refusal = () => skerryError('FORBIDDEN', name, 'write', 'that path')
+    return resultsJson(
+      items.map((item) => (allowed.includes(item) ? delivered.shift()! : refusal())),
+    )
+  }
+}
+
+interface Request {
+  readonly id: number
+  readonly op: 'ping' | 'deliver' | 'get' | 'list' | 'compare' | 'watch' | 'keep' | 'unwatch'
+  readonly path?: string
+  readonly version?: string
+  readonly client?: string
+  readonly data?: Question[]
 }

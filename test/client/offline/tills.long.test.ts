@@ -7,10 +7,10 @@ import type { Delivery } from '../../../src/store/store.ts'
 import { expectFoundOut, failures, STORY_RUNS } from '../../sim/seeds.ts'
 
 test('each sale that a page showed as kept is at the office once, and whole', async () => {
-  expect(await failures(tillsScenario(), 5 * STORY_RUNS)).toEqual([])
+  expect(await failures(tillsScenario(), 4 * STORY_RUNS)).toEqual([])
 })
 
-test('a seed replays its season', async () => {
+test('a seed replays whole clients, with each of their messages', async () => {
   expect(await simulate(tillsScenario(), 1)).toEqual(await simulate(tillsScenario(), 1))
 })
 

@@ -1,0 +1,71 @@
+import type { Engine } from '../../client/offline/engine.ts'
+import { keyValueStorage } from '../../client/offline/key-value.ts'
+import type { Process } from '../process.ts'
+import type { World } from '../world.ts'
+
+/** The longest time before a transaction commits, and again before its tab hears of that. */
+const STEP_MS = 5
+
+interface Database {
+  readonly rows: Map<string, string>
+  readonly engine: Promise<Engine>
+  /** The time at which the last transaction ends. As in IndexedDB, those of all tabs take turns. */
+  busyUntilMs: number
+}
+
+/** The databases of one simulated browser. Its tabs share them, and they share a quota. */
+export class Databases {
+  quotaCharacters: number
+  readonly #world: World
+  readonly #databases = new Map<string, Database>()
+  #usedCharacters = 0
+
+  constructor(world: World, quotaCharacters: number) {
+    this.#world = world
+    this.quotaCharacters = quotaCharacters
+  }
+
+  /** All stored rows as text. */
+  get rows(): string[] {
+    return [...this.#databases.values()].flatMap(({ rows }) => [...rows.values()])
+  }
+
+  /** Opens a database for a tab. Each transaction takes time, so that the tab can be killed before or after it. */
+  async open(name: string, tab: Process): Promise<Engine> {
+    const world = this.#world
+    const database = this.#databases.get(name) ?? this.#create(name)
+    const engine = await database.engine
+    const turn = (): Promise<void> => {
+      const startMs = Math.max(database.busyUntilMs, world.nowMs)
+      database.busyUntilMs = startMs + world.random.within([0.01, STEP_MS])
+      return new Promise((resolve) => tab.at(database.busyUntilMs - world.nowMs, '', resolve))
+    }
+    const change: Engine['change'] = async (names, step) => {
+      const [begun, reported] = [turn(), turn()]
+      await begun
+      return engine.change(names, step).finally(() => reported)
+    }
+    return { lasts: true, change, read: change, close: () => undefined }
+  }
+
+  #create(name: string): Database {
+    const rows = new Map<string, string>()
+    const save = async (changes: ReadonlyMap<string, string | null>): Promise<void> => {
+      let used = this.#usedCharacters
+      for (const [key, row] of changes) used += (row?.length ?? 0) - (rows.get(key)?.length ?? 0)
+      if (used > this.quotaCharacters && [...changes.values()].some((row) => row !== null)) {
+        this.#world.note(`'${name}' is full`)
+        throw new Error('the quota is exceeded')
+      }
+      this.#usedCharacters = used
+      for (const [key, row] of changes) {
+        if (row === null) rows.delete(key)
+        else rows.set(key, row)
+      }
+    }
+    const engine = keyValueStorage({ load: async () => [], save })
+    const database = { rows, engine, busyUntilMs: 0 }
+    this.#databases.set(name, database)
+    return database
+  }
+}

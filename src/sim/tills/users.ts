@@ -1,0 +1,26 @@
+/** The name of a till's own token. */
+export const DEVICE = 'device'
+
+/** The person who may change prices. */
+export const SUPERVISOR = 'sue'
+
+export const PEOPLE = ['ada', SUPERVISOR]
+export const USERS = [DEVICE, ...PEOPLE]
+
+/** Makes a user's token. As at a real node, that of a person is a JWT. */
+export function tokenOf(user: string): string {
+  return user === DEVICE ? DEVICE : `head.${btoa(JSON.stringify({ sub: user }))}.signature`
+}
+
+export function userOf(token: string | undefined): string | undefined {
+  return USERS.find((user) => tokenOf(user) === token)
+}
+
+/** The glob that only this user may read. */
+export function notesOf(user: string): string {
+  return `notes/${user}/*`
+}
+
+export function readableBy(user: string): string[] {
+  return ['articles/*', 'stock/*', notesOf(user)]
+}
