@@ -89,7 +89,7 @@ const fromPlatform = 'The client takes time, chance and IO from its Platform.'
 /** The client needs `Blob` and `URL`, which the pure compilation lacks. So only the linter holds it to the rule. */
 const clientPurity = {
   files: ['src/client/**/*.ts'],
-  ignores: ['src/client/system.ts', 'src/client/offline/{disk,node}.ts'],
+  ignores: ['src/client/system.ts', 'src/client/offline/storage/{disk,node}.ts'],
   rules: {
     ...purity.rules,
     'no-restricted-globals': [

@@ -1,6 +1,6 @@
 import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
-import type { OpenEngine } from './offline/engine.ts'
+import type { OpenEngine } from './offline/storage/engine.ts'
 import type { Platform, SocketClass } from './platform.ts'
 import { liveUrl } from './url.ts'
 

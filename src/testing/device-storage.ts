@@ -1,4 +1,4 @@
-import type { Engine, Step, TableName } from '../client/offline/engine.ts'
+import type { Engine, Step, TableName } from '../client/offline/storage/engine.ts'
 import { exactJson } from '../core/query/target.ts'
 
 /** Options of {@link deviceStorageSuite}. */

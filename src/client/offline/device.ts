@@ -1,23 +1,23 @@
 import { matches } from '../../core/path.ts'
-import { MemoryEngine, type OpenEngine } from './engine.ts'
+import { MemoryEngine, type OpenEngine } from './storage/engine.ts'
 import { isFull } from './error.ts'
-import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
-import { isNode } from './node.ts'
+import { type DatabaseFactory, IndexedEngine } from './storage/indexeddb.ts'
+import { isNode } from './storage/node.ts'
 import { partsOf } from './parts.ts'
 import { type Platform, sleep } from '../platform.ts'
 import type { SyncState, Undone } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
-import { type MakingRoom, Storage } from './storage.ts'
+import { type MakingRoom, Storage } from './storage/storage.ts'
 
 // Code for offline mode only, loaded on demand.
-export { checkOf } from './intake.ts'
-export { DeviceFiles } from './device-files.ts'
-export { FileStore } from './file-store.ts'
-export { Replica } from './replica.ts'
-export { Room } from './room.ts'
-export { Outbox } from './outbox.ts'
-export { withLiveClock } from './stamps.ts'
-export { selectByPrincipal, selectByToken, storagesOfNobody } from './storage-map.ts'
+export { checkOf } from './replica/intake.ts'
+export { DeviceFiles } from './files/device-files.ts'
+export { FileStore } from './files/file-store.ts'
+export { Replica } from './replica/replica.ts'
+export { Room } from './storage/quota.ts'
+export { Outbox } from './outbox/outbox.ts'
+export { withLiveClock } from './outbox/stamps.ts'
+export { selectByPrincipal, selectByToken, storagesOfNobody } from './session/storage-map.ts'
 
 /** The number of attempts to reopen IndexedDB. Opening can fail while the browser is clearing the database. */
 const REOPEN_TRIES = 5
@@ -99,7 +99,7 @@ export function storageOf(
         }
       }
       if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
-      const { diskEngine } = await import('./disk.ts')
+      const { diskEngine } = await import('./storage/disk.ts')
       return begin(await diskEngine(directory, name))
     },
     makingRoom,

@@ -15,15 +15,15 @@ import {
 import type { Count, Found } from '../../core/query/options.ts'
 import { isGlob } from '../../core/path.ts'
 import { patternOf } from '../../core/query/target.ts'
-import type { DeviceFiles } from './device-files.ts'
+import type { DeviceFiles } from './files/device-files.ts'
 import { storageError } from './error.ts'
-import type { FileStore } from './file-store.ts'
-import type { Replica } from './replica.ts'
-import type { OfflineUser } from './user.ts'
-import type { Outbox } from './outbox.ts'
-import type { Belongings, Room } from './room.ts'
-import type { StorageMap, StorageUser } from './storage-map.ts'
-import type { Storage } from './storage.ts'
+import type { FileStore } from './files/file-store.ts'
+import type { Replica } from './replica/replica.ts'
+import type { OfflineUser } from './host.ts'
+import type { Outbox } from './outbox/outbox.ts'
+import type { Belongings, Room } from './storage/quota.ts'
+import type { StorageMap, StorageUser } from './session/storage-map.ts'
+import type { Storage } from './storage/storage.ts'
 
 interface OpenStorage {
   readonly name: string

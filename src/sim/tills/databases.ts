@@ -1,5 +1,5 @@
-import type { Engine } from '../../client/offline/engine.ts'
-import { keyValueStorage } from '../../client/offline/key-value.ts'
+import type { Engine } from '../../client/offline/storage/engine.ts'
+import { keyValueStorage } from '../../client/offline/storage/key-value.ts'
 import type { Process } from '../process.ts'
 import type { World } from '../world.ts'
 

@@ -1,4 +1,7 @@
-import { type DatabaseFactory, IndexedEngine } from '../../../src/client/offline/indexeddb.ts'
+import {
+  type DatabaseFactory,
+  IndexedEngine,
+} from '../../../src/client/offline/storage/indexeddb.ts'
 import { deviceStorageSuite } from '../../../src/testing/device-storage.ts'
 import { system } from '../../../src/client/system.ts'
 

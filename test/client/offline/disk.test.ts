@@ -4,7 +4,7 @@ import { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { storageOf } from '../../../src/client/offline/device.ts'
-import { lock } from '../../../src/client/offline/lock.ts'
+import { lock } from '../../../src/client/offline/storage/lock.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'

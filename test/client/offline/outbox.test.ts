@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Hello } from '../../../src/client/connection.ts'
 import { ClientError } from '../../../src/client/error.ts'
-import { Outbox } from '../../../src/client/offline/outbox.ts'
+import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
-import { MemoryEngine } from '../../../src/client/offline/engine.ts'
-import { type ClientRecord, Storage } from '../../../src/client/offline/storage.ts'
+import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
+import { type ClientRecord, Storage } from '../../../src/client/offline/storage/storage.ts'
 import { system } from '../../../src/client/system.ts'
 
 const NOW_MS = 1_767_602_580_000

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Client } from '../../../src/client.ts'
 import { PATH } from '../../../src/core/query/key.ts'
-import { Storage } from '../../../src/client/offline/storage.ts'
+import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { entry, NOW_MS, pass, scriptedClient, snapshot } from '../scripted.ts'
 
 const NOW = NOW_MS * 1e6

@@ -1,7 +1,7 @@
 import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { storageOf } from '../../../src/client/offline/device.ts'
-import { Outbox } from '../../../src/client/offline/outbox.ts'
+import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'

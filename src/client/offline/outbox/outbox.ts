@@ -1,9 +1,9 @@
-import { backoffSpanMs } from '../../core/backoff.ts'
-import { elementsIn, membersIn } from '../../core/json.ts'
-import type { Hello } from '../connection.ts'
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import { elementsIn, membersIn } from '../../../core/json.ts'
+import type { Hello } from '../../connection.ts'
 import { deliveriesOf, exclusively } from './delivery.ts'
 import { assertDrafts, stamped } from './draft.ts'
-import { ClientError, clientError, errorIn } from '../error.ts'
+import { ClientError, clientError, errorIn } from '../../error.ts'
 import {
   assertSendable,
   type Draft,
@@ -11,14 +11,14 @@ import {
   type PendingWrite,
   type RefusedWrite,
   type WriteOutcome,
-} from '../writes.ts'
-import { refusalOf, storageError } from './error.ts'
-import type { ShownWrite } from './overlay.ts'
-import { byStamp, partsOf } from './parts.ts'
-import type { Broadcast, Platform } from '../platform.ts'
+} from '../../writes.ts'
+import { refusalOf, storageError } from '../error.ts'
+import type { ShownWrite } from '../replica/overlay.ts'
+import { byStamp, partsOf } from '../parts.ts'
+import type { Broadcast, Platform } from '../../platform.ts'
 import { Stamps } from './stamps.ts'
-import type { SyncStatus } from '../status.ts'
-import type { Outgoing, Settlement, Storage } from './storage.ts'
+import type { SyncStatus } from '../../status.ts'
+import type { Outgoing, Settlement, Storage } from '../storage/storage.ts'
 import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 
 /** Limit on pending and refused writes together. */

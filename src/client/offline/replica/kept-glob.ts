@@ -1,14 +1,14 @@
-import { backoffSpanMs } from '../../core/backoff.ts'
-import { Copy } from '../../core/copy.ts'
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import { Copy } from '../../../core/copy.ts'
 import {
   type BranchAnswer,
   HashTree,
   MAX_QUESTIONS,
   type Packed,
   type Question,
-} from '../../core/hash-tree.ts'
-import { type ClientError, errorIn } from '../error.ts'
-import type { OfflineUser } from './user.ts'
+} from '../../../core/hash-tree.ts'
+import { type ClientError, errorIn } from '../../error.ts'
+import type { OfflineUser } from '../host.ts'
 import type { Intake } from './intake.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'

@@ -1,6 +1,6 @@
-import { matches } from '../../core/path.ts'
-import { fieldsOf, keysAt } from '../../core/query/fields.ts'
-import { type Key, rankOf } from '../../core/query/key.ts'
+import { matches } from '../../../core/path.ts'
+import { fieldsOf, keysAt } from '../../../core/query/fields.ts'
+import { type Key, rankOf } from '../../../core/query/key.ts'
 import type { Version } from './version.ts'
 
 /** The most values of each type that stand for all in the hints of a query. */

@@ -1,4 +1,4 @@
-import type { PendingWrite } from '../writes.ts'
+import type { PendingWrite } from '../../writes.ts'
 import type { OwnWrite, Version } from './version.ts'
 
 // Nodes merge an entry member by member, so a version with a later stamp may lack a write that another node has

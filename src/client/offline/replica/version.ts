@@ -1,7 +1,7 @@
-import type { Packed, Visible } from '../../core/hash-tree.ts'
-import { lastSegment } from '../../core/path.ts'
-import type { Value } from '../../core/value.ts'
-import { type Entry, stampOf } from '../entry.ts'
+import type { Packed, Visible } from '../../../core/hash-tree.ts'
+import { lastSegment } from '../../../core/path.ts'
+import type { Value } from '../../../core/value.ts'
+import { type Entry, stampOf } from '../../entry.ts'
 
 /** A confirmed write of this device, and the last node that was known to have it. */
 export type OwnWrite = readonly [kind: string, stamp: string, data: string, node: string]

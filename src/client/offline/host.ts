@@ -2,7 +2,7 @@ import type { Route } from '../files/line.ts'
 import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
-import type { OpenEngine } from './engine.ts'
+import type { OpenEngine } from './storage/engine.ts'
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineUser {

@@ -1,9 +1,9 @@
-import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../core/hlc.ts'
-import type { Hello } from '../connection.ts'
-import type { PendingWrite } from '../writes.ts'
-import { partsOf } from './parts.ts'
-import type { Platform } from '../platform.ts'
-import type { ClientRecord } from './storage.ts'
+import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
+import type { Hello } from '../../connection.ts'
+import type { PendingWrite } from '../../writes.ts'
+import { partsOf } from '../parts.ts'
+import type { Platform } from '../../platform.ts'
+import type { ClientRecord } from '../storage/storage.ts'
 
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
 export class Stamps {

@@ -1,6 +1,6 @@
-import { isGlob } from '../../core/path.ts'
-import { clientError } from '../error.ts'
-import type { Draft, PendingWrite } from '../writes.ts'
+import { isGlob } from '../../../core/path.ts'
+import { clientError } from '../../error.ts'
+import type { Draft, PendingWrite } from '../../writes.ts'
 
 /** The nodes' limit on the writes of one batch. */
 const MAX_BATCH_WRITES = 1000

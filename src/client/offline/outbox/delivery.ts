@@ -1,7 +1,7 @@
-import { bytesIn, type PendingWrite } from '../writes.ts'
-import { byStamp, partsOf } from './parts.ts'
-import type { Platform } from '../platform.ts'
-import type { Outgoing } from './storage.ts'
+import { bytesIn, type PendingWrite } from '../../writes.ts'
+import { byStamp, partsOf } from '../parts.ts'
+import type { Platform } from '../../platform.ts'
+import type { Outgoing } from '../storage/storage.ts'
 
 /** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100

@@ -1,9 +1,9 @@
-import { backoffSpanMs } from '../../core/backoff.ts'
-import { serial } from '../../core/serial.ts'
-import type { Platform } from '../platform.ts'
-import type { SyncStatus, Unfit } from '../status.ts'
-import { isFull } from './error.ts'
-import { awaitsWrite, type FileRow, type FileStore, isSpare } from './file-store.ts'
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import { serial } from '../../../core/serial.ts'
+import type { Platform } from '../../platform.ts'
+import type { SyncStatus, Unfit } from '../../status.ts'
+import { isFull } from '../error.ts'
+import { awaitsWrite, type FileRow, type FileStore, isSpare } from '../files/file-store.ts'
 import type { Storage } from './storage.ts'
 
 /** The pause after which what did not fit is tried again. It doubles each time, since a try may fetch much in vain. */

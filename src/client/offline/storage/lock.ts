@@ -1,6 +1,6 @@
 import { isWindows, node } from './node.ts'
-import { sleep } from '../platform.ts'
-import { system } from '../system.ts'
+import { sleep } from '../../platform.ts'
+import { system } from '../../system.ts'
 
 /** Number of attempts to get the file lock. After a restart, the previous process may still be exiting. */
 const TRIES = 50

@@ -1,12 +1,12 @@
-import { serial } from '../../core/serial.ts'
+import { serial } from '../../../core/serial.ts'
 import { type Engine, type Step, type Table, type TableName } from './engine.ts'
-import type { OverruledWrite, PendingWrite, RefusedWrite } from '../writes.ts'
-import { isFull } from './error.ts'
-import { byStamp, partsOf } from './parts.ts'
-import type { StorageMap } from './storage-map.ts'
-import { ClientError, clientError } from '../error.ts'
-import type { Platform } from '../platform.ts'
-import { keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
+import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
+import { isFull } from '../error.ts'
+import { byStamp, partsOf } from '../parts.ts'
+import type { StorageMap } from '../session/storage-map.ts'
+import { ClientError, clientError } from '../../error.ts'
+import type { Platform } from '../../platform.ts'
+import { keepReceipts, readReceipts, type ReceiptRow } from '../outbox/receipts.ts'
 
 export interface ClientRecord {
   /** The client id: 32 random hex digits that identify this device as the author of its writes. */

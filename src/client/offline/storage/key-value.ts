@@ -1,4 +1,4 @@
-import { serial } from '../../core/serial.ts'
+import { serial } from '../../../core/serial.ts'
 import { type Change, type Engine, MemoryEngine, type Step, type TableName } from './engine.ts'
 import { fromText, toText } from './text.ts'
 

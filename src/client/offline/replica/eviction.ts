@@ -1,5 +1,5 @@
-import { EVERYTHING } from '../../core/path.ts'
-import { patternOf } from '../../core/query/target.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import { patternOf } from '../../../core/query/target.ts'
 import { Selector } from './selector.ts'
 import { type Coverage, type EntryTable, sizeOf } from './table.ts'
 import type { Version } from './version.ts'

@@ -1,11 +1,11 @@
-import type { FileReference } from '../../core/file.ts'
-import { clientError } from '../error.ts'
-import { fromBase64, toBase64 } from '../files/base64.ts'
-import { bytesOf } from '../files/line.ts'
-import type { Platform } from '../platform.ts'
-import type { Table } from './engine.ts'
-import { isFull } from './error.ts'
-import type { Storage } from './storage.ts'
+import type { FileReference } from '../../../core/file.ts'
+import { clientError } from '../../error.ts'
+import { fromBase64, toBase64 } from '../../files/base64.ts'
+import { bytesOf } from '../../files/line.ts'
+import type { Platform } from '../../platform.ts'
+import type { Table } from '../storage/engine.ts'
+import { isFull } from '../error.ts'
+import type { Storage } from '../storage/storage.ts'
 
 const CHUNK_BYTES = 256 * 1024
 

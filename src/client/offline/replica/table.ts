@@ -1,6 +1,6 @@
-import { covers, EVERYTHING, isGlob, matches, sharedKeys } from '../../core/path.ts'
-import { isEquality } from '../../core/query/query.ts'
-import { MemberIndex } from './member-index.ts'
+import { covers, EVERYTHING, isGlob, matches, sharedKeys } from '../../../core/path.ts'
+import { isEquality } from '../../../core/query/query.ts'
+import { MemberIndex } from './field-index.ts'
 import type { Selector } from './selector.ts'
 import type { Version } from './version.ts'
 

@@ -1,10 +1,10 @@
-import { matches, sharedKeys } from '../../core/path.ts'
-import { fieldsOf } from '../../core/query/fields.ts'
-import { keyOf } from '../../core/query/key.ts'
-import { optionsIn, type TargetOptions } from '../../core/query/parse.ts'
-import { Query } from '../../core/query/query.ts'
-import { exactJson, patternOf } from '../../core/query/target.ts'
-import { clientError } from '../error.ts'
+import { matches, sharedKeys } from '../../../core/path.ts'
+import { fieldsOf } from '../../../core/query/fields.ts'
+import { keyOf } from '../../../core/query/key.ts'
+import { optionsIn, type TargetOptions } from '../../../core/query/parse.ts'
+import { Query } from '../../../core/query/query.ts'
+import { exactJson, patternOf } from '../../../core/query/target.ts'
+import { clientError } from '../../error.ts'
 import { isListed, type Version } from './version.ts'
 
 interface Known {

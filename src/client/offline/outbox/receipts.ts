@@ -1,5 +1,5 @@
-import type { Table } from './engine.ts'
-import type { PendingWrite } from '../writes.ts'
+import type { Table } from '../storage/engine.ts'
+import type { PendingWrite } from '../../writes.ts'
 
 // A node answers additions with receipts, and the client sends these back with its next additions.
 // So each addition counts once, whichever node takes it. The client stores receipts without reading
