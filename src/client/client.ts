@@ -14,7 +14,7 @@ import { Connection, type Hello } from './connection.ts'
 import { type Entry, stampOf } from './entry.ts'
 import { type ClientError, clientError, errorIn } from './error.ts'
 import { type ClientFiles, clientFiles } from './files/files.ts'
-import type { Endpoint } from './files/line.ts'
+import type { Endpoint } from './files/transport.ts'
 import { answerIn, explained, readOf, targetFor } from './find.ts'
 import { type Addresses, type ClientOptions, resolveClientOptions } from './options.ts'
 import type { Platform } from './platform.ts'
@@ -85,7 +85,7 @@ export class Client {
         status: this.sync,
         route,
         local,
-        isCutOff: () => !this.#hello && this.#hasTriedConnecting,
+        isUnreachable: () => !this.#hello && this.#hasTriedConnecting,
       },
       resolved.name !== undefined,
     )
@@ -105,7 +105,7 @@ export class Client {
         resubscribe: (shared) => this.#resubscribe(shared),
         follow: (members, listener) => this.#follow(members, listener),
         isConnected: () => this.#hello !== undefined,
-        isCutOff: () => this.#hello === undefined && this.#hasTriedConnecting,
+        isUnreachable: () => this.#hello === undefined && this.#hasTriedConnecting,
         read: (members, target) => this.#ask(members, target),
         ask: (members) => this.#requests.ask(members, false),
         reconnect: () => this.#connection.renew(),

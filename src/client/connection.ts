@@ -4,7 +4,7 @@ import { membersIn } from '../core/json.ts'
 import { CONNECT_TIMEOUT_MS, dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
 import { clientError, ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
-import type { Endpoint } from './files/line.ts'
+import type { Endpoint } from './files/transport.ts'
 import type { Rights } from './status.ts'
 import type { EventSource, Platform, SocketLike } from './platform.ts'
 import { httpUrlOf } from './url.ts'
@@ -57,7 +57,7 @@ export interface Hello {
   readonly time: bigint
 }
 
-export interface ConnectionUser {
+export interface ConnectionHost {
   /** Called before each connection attempt. `token` is empty if none is set, undefined if it is unavailable. */
   identified(token: string | undefined): void
   opened(hello: Hello): void
@@ -83,7 +83,7 @@ export class Connection {
   #ended: AbortController | undefined
   #target: Target
   readonly #platform: Platform
-  readonly #user: ConnectionUser
+  readonly #host: ConnectionHost
   readonly #unwatchPage: () => void
   #socket: SocketLike | undefined
   /** Ends the running try to reach a node, or the wait for a return to a preferred one. */
@@ -100,10 +100,10 @@ export class Connection {
   /** The authentication error, while the node refuses the token. */
   #refusal: ClientError | undefined
 
-  constructor(target: Target, user: ConnectionUser) {
+  constructor(target: Target, host: ConnectionHost) {
     this.#target = target
     this.#platform = target.platform
-    this.#user = user
+    this.#host = host
     this.#unwatchPage = watchLifecycle(
       target.platform,
       () => this.#freeze(),
@@ -136,9 +136,9 @@ export class Connection {
     this.#dialing = false
     this.#retries = 0
     this.#drop()
-    this.#user.lost(undefined)
+    this.#host.lost(undefined)
     // At once, so that no later write gets into the outbox of the person before.
-    this.#user.identified(tokens(this.#target.urls[0]!))
+    this.#host.identified(tokens(this.#target.urls[0]!))
     void this.#dial()
   }
 
@@ -156,13 +156,13 @@ export class Connection {
     this.#cancelTimer()
     // A person's slow token may be that of somebody else than last time, so only a device's storage opens without it.
     const cancel = this.#platform.after(TOKEN_WAIT_MS, () => {
-      if (this.#target.device) this.#user.identified(undefined)
+      if (this.#target.device) this.#host.identified(undefined)
     })
     try {
       const tokens = await target.tokens()
       // Somebody may have signed in meanwhile.
       if (target !== this.#target) return
-      this.#user.identified(tokens(target.urls[0]!) ?? '')
+      this.#host.identified(tokens(target.urls[0]!) ?? '')
       if (this.#closed || this.#frozen || this.#socket || this.#cancelDial) return
       this.#cancelDial = dial(target, tokens, (dialed) => {
         if (dialed) return this.#use(dialed, tokens)
@@ -172,7 +172,7 @@ export class Connection {
     } catch {
       if (target !== this.#target) return
       // The token callback failed: retry later.
-      this.#user.identified(undefined)
+      this.#host.identified(undefined)
       this.#reconnectLater()
     } finally {
       cancel()
@@ -206,15 +206,15 @@ export class Connection {
     if (url !== urls[0]) this.#returnLater(urls.slice(0, urls.indexOf(url)), tokens)
     // A browser shows nothing of a message before its end, so a long one would look like a dead line.
     if (hello.pieces) socket.send('{"id":0,"op":"ping","path":"pieces"}')
-    this.#user.opened({ ...hello, time: BigInt(members.get('time')!) })
+    this.#host.opened({ ...hello, time: BigInt(members.get('time')!) })
   }
 
   #returnLater(urls: readonly string[], tokens: Tokens): void {
     this.#cancelDial = this.#platform.after(RETURN_MS, () => {
       this.#cancelDial = dial({ ...this.#target, urls }, tokens, (dialed) => {
-        if (dialed && this.#user.mayMove()) {
+        if (dialed && this.#host.mayMove()) {
           this.#drop()
-          this.#user.lost(undefined)
+          this.#host.lost(undefined)
           if (!this.#closed) return this.#use(dialed, tokens)
         } else this.#returnLater(urls, tokens)
         dialed?.socket.close()
@@ -241,7 +241,7 @@ export class Connection {
       for (const text of texts) {
         const end = text.indexOf('\n')
         if (this.#socket === socket)
-          this.#user.message(Number(text.slice(0, end)), text.slice(end + 1))
+          this.#host.message(Number(text.slice(0, end)), text.slice(end + 1))
       }
     })
   }
@@ -271,7 +271,7 @@ export class Connection {
     const refusal = refused && (await unauthenticated(refused))
     if (this.#socket || this.#closed || target !== this.#target || !answers.some(Boolean)) return
     if (refusal?.message !== this.#refusal?.message) this.#refusal = refusal
-    if (this.#refusal !== undefined) this.#user.refused(this.#refusal)
+    if (this.#refusal !== undefined) this.#host.refused(this.#refusal)
   }
 
   #resetIdleTimer(): void {
@@ -311,7 +311,7 @@ export class Connection {
         () => void this.#dial(),
       )
     }
-    this.#user.lost(
+    this.#host.lost(
       this.#refusal ?? clientError('CLIENT_UNREACHED', this.#target.urls.join(' or ')),
     )
   }

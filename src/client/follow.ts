@@ -12,7 +12,7 @@ import {
 import { elementsIn, membersIn } from '../core/json.ts'
 import { readEntry } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
-import type { Endpoint } from './files/line.ts'
+import type { Endpoint } from './files/transport.ts'
 import type { Platform } from './platform.ts'
 import type { SyncStatus } from './status.ts'
 

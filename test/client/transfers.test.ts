@@ -1,6 +1,6 @@
 import { appendFileSync, openAsBlob, writeFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { type Endpoint, FileLine } from '../../src/client/files/line.ts'
+import { type Endpoint, FileTransport } from '../../src/client/files/transport.ts'
 import { scratchDir } from '../cli/command.ts'
 import { outcome, photo } from '../features/files/scene.ts'
 import { runningNode } from '../server/running.ts'
@@ -75,7 +75,7 @@ describe('in simulated time', () => {
       return respond({ at, size: (body as Blob | undefined)?.size ?? 0 }, signal!)
     })
     onTestFinished(() => void vi.useRealTimers().unstubAllGlobals())
-    const line = new FileLine(system, () => endpoint)
+    const line = new FileTransport(system, () => endpoint)
     const read = async (start: number, end: number) => blob.slice(start, end)
     const running =
       way === 'upload'

@@ -1,5 +1,5 @@
 import type { FileReference } from '../../core/file.ts'
-import type { FilesUser, Transfers } from './transfers.ts'
+import type { FilesHost, Transfers } from './transfers.ts'
 
 /** The photos and other files that entries refer to. */
 export interface ClientFiles {
@@ -19,11 +19,11 @@ export interface ClientFiles {
   url(path: string, file: FileReference): Promise<string>
 }
 
-export function clientFiles(user: FilesUser, isOffline: boolean): ClientFiles {
+export function clientFiles(host: FilesHost, isOffline: boolean): ClientFiles {
   let transfers: Transfers | undefined
   const loaded = async (): Promise<Transfers> => {
-    const { Transfers } = await user.platform.load(() => import('./transfers.ts'))
-    return (transfers ??= new Transfers(user))
+    const { Transfers } = await host.platform.load(() => import('./transfers.ts'))
+    return (transfers ??= new Transfers(host))
   }
   // Load the code while there is a network. If that fails, the first call reports it.
   if (isOffline) loaded().catch(() => undefined)

@@ -4,7 +4,7 @@ import { clientError } from '../error.ts'
 import type { Platform } from '../platform.ts'
 import { nextChange, NO_FILES, type SyncStatus } from '../status.ts'
 import { toBase64 } from './base64.ts'
-import { bytesOf, FileLine, referenceTo, type Route } from './line.ts'
+import { bytesOf, FileTransport, referenceTo, type Route } from './transport.ts'
 
 /** The files of the signed-in user on this device. */
 export interface LocalFiles {
@@ -12,33 +12,33 @@ export interface LocalFiles {
   get(file: FileReference): Promise<Blob | undefined>
 }
 
-export interface FilesUser {
+export interface FilesHost {
   readonly platform: Platform
   readonly status: SyncStatus
   readonly route: Route
-  isCutOff(): boolean
+  isUnreachable(): boolean
   /** Returns undefined without offline mode. */
   local(): Promise<LocalFiles> | undefined
 }
 
 /** Does what `client.files` is asked. Loaded on demand. */
 export class Transfers {
-  readonly #user: FilesUser
-  readonly #up: FileLine
-  readonly #down: FileLine
+  readonly #host: FilesHost
+  readonly #up: FileTransport
+  readonly #down: FileTransport
   readonly #inOrder = serial()
   readonly #unsentBytes = new Map<FileReference, number>()
 
-  constructor(user: FilesUser) {
-    this.#user = user
-    this.#up = new FileLine(user.platform, user.route)
-    this.#down = new FileLine(user.platform, user.route)
+  constructor(host: FilesHost) {
+    this.#host = host
+    this.#up = new FileTransport(host.platform, host.route)
+    this.#down = new FileTransport(host.platform, host.route)
   }
 
   async put(blob: Blob): Promise<FileReference> {
     if (!(blob instanceof Blob)) throw clientError('VALUE_INVALID', 'a file must be a Blob')
     const file = await referenceTo(blob)
-    const local = await this.#user.local()
+    const local = await this.#host.local()
     await (local ? local.put(file, blob) : this.#upload(file, blob))
     return file
   }
@@ -50,7 +50,7 @@ export class Transfers {
         'file',
         'pass the path of an entry, and a reference in it',
       )
-    const local = await this.#user.local()
+    const local = await this.#host.local()
     const kept = await local?.get(file)
     // A device says at once that it is offline, rather than wait for a connection.
     if (local && !kept) await this.#assertOnline()
@@ -66,10 +66,10 @@ export class Transfers {
   }
 
   async #assertOnline(): Promise<void> {
-    const user = this.#user
-    while (user.route() === undefined) {
-      if (user.isCutOff()) throw clientError('OFFLINE', 'the file is not on this device')
-      await nextChange(user.status)
+    const host = this.#host
+    while (host.route() === undefined) {
+      if (host.isUnreachable()) throw clientError('OFFLINE', 'the file is not on this device')
+      await nextChange(host.status)
     }
   }
 
@@ -91,7 +91,7 @@ export class Transfers {
 
   #publish(): void {
     const unsentBytes = [...this.#unsentBytes.values()].reduce((sum, bytes) => sum + bytes, 0)
-    this.#user.status.change({
+    this.#host.status.change({
       files: { ...NO_FILES, unsent: this.#unsentBytes.size, unsentBytes },
     })
   }

@@ -7,14 +7,14 @@ import { partsOf } from './parts.ts'
 import { type Platform, sleep } from '../platform.ts'
 import type { SyncState, Undone } from '../status.ts'
 import type { PendingWrite } from '../writes.ts'
-import { type MakingRoom, Storage } from './storage/storage.ts'
+import { type WithEviction, Storage } from './storage/storage.ts'
 
 // Code for offline mode only, loaded on demand.
 export { checkOf } from './replica/intake.ts'
 export { DeviceFiles } from './files/device-files.ts'
 export { FileStore } from './files/file-store.ts'
 export { Replica } from './replica/replica.ts'
-export { Room } from './storage/quota.ts'
+export { Quota } from './storage/quota.ts'
 export { Outbox } from './outbox/outbox.ts'
 export { withLiveClock } from './outbox/stamps.ts'
 export { selectByPrincipal, selectByToken, storagesOfNobody } from './session/storage-map.ts'
@@ -62,7 +62,7 @@ export async function takeOver(
 
 interface StorageSettings {
   readonly open?: OpenEngine | undefined
-  readonly makingRoom?: MakingRoom
+  readonly withEviction?: WithEviction
   /** False if the client has opened another storage before, and so has told the app how long its data lasts. */
   readonly isFirst?: boolean
 }
@@ -72,9 +72,9 @@ export function storageOf(
   platform: Platform,
   name: string,
   directory: string,
-  { open, makingRoom, isFirst = true }: StorageSettings = {},
+  { open, withEviction, isFirst = true }: StorageSettings = {},
 ): Storage {
-  if (open) return new Storage(platform, async (begin) => begin(await open(name)), makingRoom)
+  if (open) return new Storage(platform, async (begin) => begin(await open(name)), withEviction)
   const { globals } = platform
   let wasOpen = false
   return new Storage(
@@ -102,6 +102,6 @@ export function storageOf(
       const { diskEngine } = await import('./storage/disk.ts')
       return begin(await diskEngine(directory, name))
     },
-    makingRoom,
+    withEviction,
   )
 }

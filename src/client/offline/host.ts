@@ -1,11 +1,11 @@
-import type { Route } from '../files/line.ts'
+import type { Route } from '../files/transport.ts'
 import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
 import type { OpenEngine } from './storage/engine.ts'
 
 /** The options and parts of a client that its offline mode uses. */
-export interface OfflineUser {
+export interface OfflineHost {
   readonly platform: Platform
   /** The base name of the offline storage. The device's first user gets this name; later users get it numbered. */
   readonly name: string
@@ -27,7 +27,7 @@ export interface OfflineUser {
   readonly route: Route
   isConnected(): boolean
   /** True if there is no connection, and the first try to get one is over. */
-  isCutOff(): boolean
+  isUnreachable(): boolean
   /** Sends a read of `target`, which waits for a connection and is repeated after a lost one. */
   read(members: string, target: string): Promise<string>
   /** Sends a request to the node and returns the JSON result. `members` is the request's JSON without its braces. */

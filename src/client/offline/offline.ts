@@ -19,9 +19,9 @@ import type { DeviceFiles } from './files/device-files.ts'
 import { storageError } from './error.ts'
 import type { FileStore } from './files/file-store.ts'
 import type { Replica } from './replica/replica.ts'
-import type { OfflineUser } from './host.ts'
+import type { OfflineHost } from './host.ts'
 import type { Outbox } from './outbox/outbox.ts'
-import type { Belongings, Room } from './storage/quota.ts'
+import type { UserStorage, Quota } from './storage/quota.ts'
 import type { StorageMap, StorageUser } from './session/storage-map.ts'
 import type { Storage } from './storage/storage.ts'
 
@@ -50,11 +50,11 @@ type StorageChoice = (
 
 /** Offline mode: keeps entries and queues writes in an outbox on this device. Each principal has a separate storage. */
 export class Offline {
-  readonly #user: OfflineUser
+  readonly #host: OfflineHost
   readonly #module: Promise<typeof import('./device.ts')>
   readonly #storages = new Map<string, Storage>()
   #storageMap: StorageMap = {}
-  #room: Room | undefined
+  #quota: Quota | undefined
   #opening: Promise<OpenStorage>
   /** The open offline storage of the current user; undefined while it is being selected. */
   #current: OpenStorage | undefined
@@ -85,9 +85,9 @@ export class Offline {
   #isTemporary = false
   #cancelReopen: (() => void) | undefined
 
-  constructor(user: OfflineUser) {
-    this.#user = user
-    this.#module = user.platform.load(() => import('./device.ts'))
+  constructor(host: OfflineHost) {
+    this.#host = host
+    this.#module = host.platform.load(() => import('./device.ts'))
     const identified = new Promise<void>((resolve) => (this.#identified = resolve))
     const first: Promise<OpenStorage> = identified.then(async () => {
       if (this.#tokenKey === undefined) throw clientError('CLIENT_CLOSED')
@@ -122,8 +122,8 @@ export class Offline {
   async #greet(greeting: Hello): Promise<void> {
     const losses = this.#disconnects
     const { selectByPrincipal, withLiveClock } = await this.#module
-    const hello = await withLiveClock(this.#user.platform, greeting, () =>
-      this.#user.ask('"op":"ping","path":"time"'),
+    const hello = await withLiveClock(this.#host.platform, greeting, () =>
+      this.#host.ask('"op":"ping","path":"time"'),
     )
     if (losses !== this.#disconnects) return
     this.#hello = hello
@@ -137,7 +137,7 @@ export class Offline {
         return next
       })
     }
-    if (this.#user.device || holder)
+    if (this.#host.device || holder)
       await this.#takeOver().catch((error: unknown) => this.#failed(error))
   }
 
@@ -147,14 +147,14 @@ export class Offline {
     const { name, storage, outbox, files } = await this.#opening
     const storageMap = this.#storageMap
     const others = new Set(
-      this.#user.device ? Object.values(storageMap) : storagesOfNobody(storageMap),
+      this.#host.device ? Object.values(storageMap) : storagesOfNobody(storageMap),
     )
     others.delete(name)
     if (others.size === 0) return
     let taken = 0
     for (const other of others) {
       await files.store.takeOver(await this.#storage(other))
-      taken += await takeOver(await this.#storage(other), storage, this.#user.platform)
+      taken += await takeOver(await this.#storage(other), storage, this.#host.platform)
     }
     if (taken > 0) await outbox.adopted()
     await files.load()
@@ -185,7 +185,7 @@ export class Offline {
     if (report === this.#lastReport) return
     this.#lastReport = report
     // A lost report is repeated on the next connection.
-    this.#user.ask(`"op":"ping","data":${report}`).catch(() => undefined)
+    this.#host.ask(`"op":"ping","data":${report}`).catch(() => undefined)
   }
 
   lost(): void {
@@ -202,13 +202,13 @@ export class Offline {
     const local = (replica: Replica, isLastResort: boolean) => {
       const found = replica.find(target)
       const mustShow = ({ pending }: Entry) =>
-        isLastResort || (pending && !this.#user.isConnected())
+        isLastResort || (pending && !this.#host.isConnected())
       return found.complete || found.some(mustShow) ? found : undefined
     }
     return this.#answer(target, local, async () => {
       const { checkOf } = await this.#module
-      const askedAtMs = this.#user.platform.nowMs()
-      const json = await this.#user.read(
+      const askedAtMs = this.#host.platform.nowMs()
+      const json = await this.#host.read(
         isGlob(target) ? readOf('list', target) : checkOf(target),
         target,
       )
@@ -222,7 +222,7 @@ export class Offline {
 
   count(target: string): Promise<Count> {
     const remote = async () =>
-      JSON.parse(await this.#user.read(readOf('list', target), target)) as Count
+      JSON.parse(await this.#host.read(readOf('list', target), target)) as Count
     return this.#answer(target, (replica) => replica.count(target), remote)
   }
 
@@ -231,13 +231,13 @@ export class Offline {
     local: (replica: Replica, isLastResort: boolean) => T | undefined,
     remote: () => Promise<T>,
   ): Promise<T> {
-    const user = this.#user
+    const host = this.#host
     await this.#queued
-    const isLocal = (replica: Replica) => !user.isConnected() || replica.keeps(target)
+    const isLocal = (replica: Replica) => !host.isConnected() || replica.keeps(target)
     const known = await this.#read(async ({ replica }) => isLocal(replica) && local(replica, false))
     if (known) return known
     try {
-      if (!user.isCutOff()) return await remote()
+      if (!host.isUnreachable()) return await remote()
     } catch (error) {
       if (!/^SKERRY_(OFFLINE|CONNECTION_LOST)$/.test((error as ClientError).code)) throw error
     }
@@ -285,7 +285,7 @@ export class Offline {
       this.#failed(error)
     }
     // A value that arrives while the storage is being chosen would not be kept. The client subscribes afterwards.
-    if (this.#user.status.state.online) this.#user.subscribe(shared)
+    if (this.#host.status.state.online) this.#host.subscribe(shared)
   }
 
   async write(drafts: readonly Draft[], { commit }: WriteOptions): Promise<Written[]> {
@@ -325,11 +325,11 @@ export class Offline {
   ): Promise<Written[]> {
     const parsed = JSON.parse(batchJson(drafts)) as Draft[]
     const copies = drafts.map((draft, at) => ({ ...draft, data: parsed[at]!.data }))
-    const { status } = this.#user
+    const { status } = this.#host
     const isBehind = () => !status.state.online || status.state.pending > 0
-    const waits = () => isBehind() && !this.#user.isCutOff() && !this.#closed
+    const waits = () => isBehind() && !this.#host.isUnreachable() && !this.#closed
     const done = Promise.all([this.#checked, this.#queued]).then(async () => {
-      if (waits()) await delivered(this.#user.platform, status, waits)
+      if (waits()) await delivered(this.#host.platform, status, waits)
       if (isBehind()) throw clientError('CONDITION_UNCHECKED')
       const results = await send(copies)
       results.forEach(({ path }, at) => this.#files?.wrote(path, copies[at]!.data))
@@ -361,7 +361,7 @@ export class Offline {
   async decide(what: 'retry' | 'dismiss', pattern: string, only?: Undone): Promise<void> {
     const { writesAt } = await this.#module
     const { outbox, files } = await this.#opening
-    if (what === 'retry') this.#room?.retry()
+    if (what === 'retry') this.#quota?.retry()
     await outbox[what](writesAt(pattern, only))
     if (only !== 'overruled') await files[what](pattern)
   }
@@ -382,11 +382,11 @@ export class Offline {
       await files.store.erase()
       await storage.erase()
       outbox.tellTabs()
-      await (await this.#storage(this.#user.name)).unassign(name)
+      await (await this.#storage(this.#host.name)).unassign(name)
     } catch (error) {
       if (erase) throw storageError(error)
     } finally {
-      this.#room?.close()
+      this.#quota?.close()
       for (const each of this.#storages.values()) each.close()
     }
   }
@@ -413,7 +413,7 @@ export class Offline {
     } catch (error) {
       this.#failed(error)
       if (this.#closed || this.#opening !== opening) return
-      this.#cancelReopen = this.#user.platform.after(REOPEN_MS, () => void this.#reopen())
+      this.#cancelReopen = this.#host.platform.after(REOPEN_MS, () => void this.#reopen())
     }
   }
 
@@ -421,7 +421,7 @@ export class Offline {
   async #reopen(): Promise<void> {
     this.lost()
     await this.#switchStorage()
-    if (this.#current !== undefined && !this.#closed) this.#user.reconnect()
+    if (this.#current !== undefined && !this.#closed) this.#host.reconnect()
   }
 
   /** Switches to the local storage that `choose` selects. Default: the token's storage, or else a new one. */
@@ -445,7 +445,7 @@ export class Offline {
       if (this.#opening === now) this.#activate(opened)
       if ((await before) === opened) return
       // The values shown so far belong to another principal.
-      for (const shared of this.#user.watches.values()) {
+      for (const shared of this.#host.watches.values()) {
         shared.clear()
         void this.openWatch(shared)
       }
@@ -474,14 +474,14 @@ export class Offline {
 
   /** Returns a storage by name, and creates its handle at first use. */
   async #storage(name: string): Promise<Storage> {
-    const { Room, storageOf } = await this.#module
-    const { name: base, directory, status, platform, storage: open } = this.#user
-    const room = (this.#room ??= new Room(platform, status, () => this.#belongings()))
+    const { Quota, storageOf } = await this.#module
+    const { name: base, directory, status, platform, storage: open } = this.#host
+    const quota = (this.#quota ??= new Quota(platform, status, () => this.#userStorages()))
     const storage =
       this.#storages.get(name) ??
       storageOf(platform, name, directory, {
         open,
-        makingRoom: (write) => room.run(write),
+        withEviction: (write) => quota.run(write),
         isFirst: name === base,
       })
     this.#storages.set(name, storage)
@@ -490,14 +490,14 @@ export class Offline {
 
   async #fileStore(storage: Storage): Promise<FileStore> {
     const { FileStore } = await this.#module
-    return new FileStore(this.#user.platform, storage, {
-      own: await this.#storage(`${this.#user.name} bytes of files`),
-      cache: await this.#storage(`${this.#user.name} bytes of fetched files`),
+    return new FileStore(this.#host.platform, storage, {
+      own: await this.#storage(`${this.#host.name} bytes of files`),
+      cache: await this.#storage(`${this.#host.name} bytes of fetched files`),
     })
   }
 
-  #belongings(): Promise<Belongings[]> {
-    const names = new Set([this.#user.name, ...Object.values(this.#storageMap)])
+  #userStorages(): Promise<UserStorage[]> {
+    const names = new Set([this.#host.name, ...Object.values(this.#storageMap)])
     return Promise.all(
       [...names].map(async (name) => {
         const storage = await this.#storage(name)
@@ -509,7 +509,7 @@ export class Offline {
   async #updateStorageMap(
     change: (storageMap: StorageMap, user: StorageUser) => StorageMap,
   ): Promise<StorageMap> {
-    const user = { base: this.#user.name, key: this.#tokenKey! }
+    const user = { base: this.#host.name, key: this.#tokenKey! }
     const storage = await this.#storage(user.base)
     return storage.updateStorageMap((before) => (this.#storageMap = change(before, user)))
   }
@@ -517,27 +517,27 @@ export class Offline {
   async #openStorage(name: string): Promise<OpenStorage> {
     const { DeviceFiles, Outbox, Replica, lifetimeOf } = await this.#module
     const storage = await this.#storage(name)
-    const room = this.#room!
-    room.occupant = undefined
-    this.#user.status.change({ storage: lifetimeOf(this.#user.platform, await storage.open()) })
+    const quota = this.#quota!
+    quota.activeUser = undefined
+    this.#host.status.change({ storage: lifetimeOf(this.#host.platform, await storage.open()) })
     const failed = (error: unknown) => this.#failed(error)
     const replica: Replica = new Replica(storage, {
-      ...{ ...this.#user, failed, room },
+      ...{ ...this.#host, failed, quota },
       observe: (stamp) => this.#observe(stamp),
       arrived: (path) => void outbox.arrived(path).catch(failed),
     })
     const files = new DeviceFiles(await this.#fileStore(storage), replica.table, {
-      ...{ ...this.#user, name, room },
+      ...{ ...this.#host, name, quota },
       changed: () => this.#changed(),
       tellTabs: () => this.#current?.outbox.tellTabs(),
     })
     await replica.load(name)
-    room.occupant = { storage, files, entries: replica.store }
+    quota.activeUser = { storage, files, entries: replica.store }
     await files.load().catch(failed)
     const outbox = await Outbox.open(storage, {
-      ...{ ...this.#user, name },
-      landed: (writes) => replica.landed(writes),
-      surprised: (writes) => void replica.reread(writes).catch(failed),
+      ...{ ...this.#host, name },
+      onAcknowledged: (writes) => replica.onAcknowledged(writes),
+      onConflict: (writes) => void replica.reread(writes).catch(failed),
       changedElsewhere: () => files.load().catch(failed),
       changed: (writes) => {
         replica.setWrites(writes)
@@ -552,7 +552,7 @@ export class Offline {
     storage.onErased = () => {
       if (this.#replica !== replica) return
       this.#isErased = true
-      if (!this.#closed) this.#user.erased()
+      if (!this.#closed) this.#host.erased()
     }
     this.#replica = replica
     this.#files = files
@@ -572,7 +572,7 @@ export class Offline {
 
   #failed(error: unknown): void {
     if (this.#closed) return
-    this.#user.status.change({ lastError: storageError(error) })
+    this.#host.status.change({ lastError: storageError(error) })
   }
 }
 

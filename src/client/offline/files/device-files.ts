@@ -2,16 +2,16 @@ import { backoffSpanMs } from '../../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
 import { sharedKeys } from '../../../core/path.ts'
 import { type ClientError, clientError } from '../../error.ts'
-import { FileLine } from '../../files/line.ts'
+import { FileTransport } from '../../files/transport.ts'
 import type { LocalFiles } from '../../files/transfers.ts'
 import type { FileProgress } from '../../status.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileRow, type FileStore, isDraft } from './file-store.ts'
 import { partsOf } from '../parts.ts'
-import type { Room } from '../storage/quota.ts'
+import type { Quota } from '../storage/quota.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
-import type { OfflineUser } from '../host.ts'
+import type { OfflineHost } from '../host.ts'
 
 /** How long the device keeps its own files after a node has them, and how much of them. */
 const OWN_MS = 7 * 24 * 3_600_000
@@ -23,18 +23,18 @@ const RETRY_MS = { least: 1000, most: 600_000 }
 /** The most paths in one request. */
 const MAX_PATHS = 4
 
-interface FilesUser extends OfflineUser {
+interface FilesHost extends OfflineHost {
   readonly changed: () => void
   /** Makes the other tabs look again which files are unsent. */
   readonly tellTabs: () => void
-  readonly room: Room
+  readonly quota: Quota
 }
 
 /** Sends a device's files, fetches those of its kept entries, and removes the rest. */
 export class DeviceFiles implements LocalFiles {
   readonly store: FileStore
   readonly #table: EntryTable
-  readonly #user: FilesUser
+  readonly #host: FilesHost
   /** The references of the kept entries, by path. */
   readonly #kept = new Map<string, FileReference[]>()
   /** The paths of pending and refused writes, by the hash that they refer to. */
@@ -52,7 +52,7 @@ export class DeviceFiles implements LocalFiles {
   #unsent: FileRow[] = []
   #missing = new Map<string, [path: string, file: FileReference]>()
   /** Defined while the node knows the client as the user of this storage. */
-  #line: FileLine | undefined
+  #transport: FileTransport | undefined
   #noted: Promise<unknown> | undefined
   /** Resolves once the fetched file that is being stored is there, or is gone again. */
   #caching: Promise<unknown> = Promise.resolve()
@@ -67,17 +67,17 @@ export class DeviceFiles implements LocalFiles {
   #isDue = false
 
   /** Call it before the table is loaded. */
-  constructor(store: FileStore, table: EntryTable, user: FilesUser) {
+  constructor(store: FileStore, table: EntryTable, host: FilesHost) {
     this.store = store
     this.#table = table
-    this.#user = user
+    this.#host = host
     const version = (path: string): void => {
       const data = table.get(path)?.data
-      const refers = filesIn(data).length > 0 && areCovered([path], user.keep)
+      const refers = filesIn(data).length > 0 && areCovered([path], host.keep)
       if (refers) this.#kept.set(path, referencesIn(JSON.parse(data!)))
       if (refers || this.#kept.delete(path)) this.#wake()
     }
-    if (user.keep.length > 0) table.listeners.push({ version, coverage: () => undefined })
+    if (host.keep.length > 0) table.listeners.push({ version, coverage: () => undefined })
   }
 
   get unsent(): number {
@@ -114,7 +114,7 @@ export class DeviceFiles implements LocalFiles {
         return undefined
       }
       // The node may have what this device has lost.
-      if (this.#line) return undefined
+      if (this.#transport) return undefined
       throw storageError(error)
     }
   }
@@ -188,18 +188,18 @@ export class DeviceFiles implements LocalFiles {
     this.#publish()
   }
 
-  regrow(): void {
+  restore(): void {
     this.#roomBytes = Infinity
     if (this.#isUsed) this.#wake()
   }
 
   opened(): void {
-    if (this.#line) return
-    const line: FileLine = new FileLine(this.#user.platform, () => {
-      if (this.#line !== line) throw clientError('CONNECTION_LOST')
-      return this.#user.route()
+    if (this.#transport) return
+    const transport: FileTransport = new FileTransport(this.#host.platform, () => {
+      if (this.#transport !== transport) throw clientError('CONNECTION_LOST')
+      return this.#host.route()
     })
-    this.#line = line
+    this.#transport = transport
     this.#sentAhead.clear()
     this.retry()
     // Another tab may have left files behind.
@@ -207,7 +207,7 @@ export class DeviceFiles implements LocalFiles {
   }
 
   lost(): void {
-    this.#line = undefined
+    this.#transport = undefined
   }
 
   close(): void {
@@ -228,11 +228,11 @@ export class DeviceFiles implements LocalFiles {
       while (this.#isDue && !signal.aborted) {
         this.#isDue = false
         await this.#survey()
-        if (!this.#isUsed || !this.#line) continue
+        if (!this.#isUsed || !this.#transport) continue
         // Let one tab work at a time, so that no byte travels twice.
         const work = () => this.#work()
-        const locks = this.#user.platform.globals.navigator?.locks
-        await (locks?.request(`${this.#user.name} files`, { signal }, work) ?? work())
+        const locks = this.#host.platform.globals.navigator?.locks
+        await (locks?.request(`${this.#host.name} files`, { signal }, work) ?? work())
       }
     } catch (error) {
       this.#fail('', error)
@@ -243,11 +243,11 @@ export class DeviceFiles implements LocalFiles {
   async #work(): Promise<void> {
     for (const row of await this.#survey()) await this.store.remove(row)
     for (const { file } of this.#unsent)
-      await this.#try(file, (line) => this.#send(line, file.$file))
+      await this.#try(file, (transport) => this.#send(transport, file.$file))
     for (const [path, file] of this.#missing.values()) {
       if (!this.#fits(file)) continue
-      const isTried = await this.#try(file, async (line) => {
-        const blob = await line.download(path, file, false)
+      const isTried = await this.#try(file, async (transport) => {
+        const blob = await transport.download(path, file, false)
         const fetched = { ...file, size: blob.size }
         // Whoever wrote the reference chose its size, and a write may have needed the room meanwhile.
         this.#sizes.set(file.$file, blob.size)
@@ -282,27 +282,27 @@ export class DeviceFiles implements LocalFiles {
 
   async #try(
     { $file }: FileReference,
-    transfer: (line: FileLine) => Promise<void>,
+    transfer: (transport: FileTransport) => Promise<void>,
   ): Promise<boolean> {
-    const line = this.#line
-    if (line === undefined || this.#failures.has($file)) return false
+    const transport = this.#transport
+    if (transport === undefined || this.#failures.has($file)) return false
     try {
-      await transfer(line)
+      await transfer(transport)
       this.#refused.delete($file)
       this.#publish()
     } catch (error) {
-      if (this.#line === line) this.#fail($file, error)
+      if (this.#transport === transport) this.#fail($file, error)
     }
     return true
   }
 
   /** Sends a file at once, but counts it as delivered only after its writes. */
-  async #send(line: FileLine, hash: string): Promise<void> {
+  async #send(transport: FileTransport, hash: string): Promise<void> {
     const row = await this.store.row(hash)
     const isAhead = this.#written.has(hash)
     if (!row?.isUnsent || (isAhead && this.#sentAhead.has(hash))) return
     const tried = isAhead ? [] : row.paths.slice(0, MAX_PATHS)
-    const { write = ['**'] } = this.#user.status.state.rights ?? {}
+    const { write = ['**'] } = this.#host.status.state.rights ?? {}
     const progressed = (received: number): void => {
       this.#received.set(hash, received)
       this.#refused.delete(hash)
@@ -310,7 +310,7 @@ export class DeviceFiles implements LocalFiles {
     }
     // A dismissed write may have left a path that the token can't write.
     const paths = tried.filter((path) => areCovered([path], write))
-    await line.upload({
+    await transport.upload({
       file: row.file,
       paths,
       progressed,
@@ -322,7 +322,7 @@ export class DeviceFiles implements LocalFiles {
       const left = now.paths.filter(
         (path) => !tried.includes(path) || this.#written.get(hash)?.has(path),
       )
-      return { paths: left, isUnsent: left.length > 0, atMs: this.#user.platform.nowMs() }
+      return { paths: left, isUnsent: left.length > 0, atMs: this.#host.platform.nowMs() }
     })
     this.#received.delete(hash)
     await this.#survey()
@@ -334,10 +334,10 @@ export class DeviceFiles implements LocalFiles {
     await this.#noted
     const unkept = this.#take(await this.store.rows())
     this.#publish()
-    const { keep } = this.#user
+    const { keep } = this.#host
     const globs = sharedKeys(keep, this.#table.rights)
     const knowsAll = keep.length > 0 && this.#table.hasAll({ globs, conditions: [] })
-    const nowMs = this.#user.platform.nowMs()
+    const nowMs = this.#host.platform.nowMs()
     let ownBytes = 0
     return unkept
       .sort((a, b) => b.atMs - a.atMs)
@@ -369,7 +369,7 @@ export class DeviceFiles implements LocalFiles {
     this.#refused[[403, 413, 422].includes(failure.status) ? 'add' : 'delete'](hash)
     this.#publish()
     const pauseMs = backoffSpanMs(this.#retries, RETRY_MS.least, RETRY_MS.most)
-    this.#cancelRetry ??= this.#user.platform.after(pauseMs, () => {
+    this.#cancelRetry ??= this.#host.platform.after(pauseMs, () => {
       this.#retries++
       this.retry()
     })
@@ -377,9 +377,9 @@ export class DeviceFiles implements LocalFiles {
 
   #publish(): void {
     if (this.#closing.signal.aborted) return
-    const { status, changed, tellTabs, room } = this.#user
+    const { status, changed, tellTabs, quota } = this.#host
     const lacksRoom = [...this.#missing.values()].some(([, file]) => !this.#fits(file))
-    room.report('files', lacksRoom)
+    quota.report('files', lacksRoom)
     const waiting = ['', ...this.#unsent.map(({ file }) => file.$file), ...this.#missing.keys()]
     const files: FileProgress = {
       unsent: this.#unsent.length,

@@ -1,7 +1,7 @@
 import type { FileReference } from '../../../core/file.ts'
 import { clientError } from '../../error.ts'
 import { fromBase64, toBase64 } from '../../files/base64.ts'
-import { bytesOf } from '../../files/line.ts'
+import { bytesOf } from '../../files/transport.ts'
 import type { Platform } from '../../platform.ts'
 import type { Table } from '../storage/engine.ts'
 import { isFull } from '../error.ts'
@@ -89,7 +89,7 @@ export class FileStore {
 
   /** Changes the rows of these files, as far as they have one. */
   update(hashes: readonly string[], change: (row: FileRow) => Partial<FileRow>): Promise<void> {
-    return this.#storage.makingRoom(() =>
+    return this.#storage.withEviction(() =>
       this.#storage.changeRecords(async (table) => {
         const rows = await Promise.all(hashes.map((hash) => table.get(`file ${hash}`)))
         for (const row of rows as (FileRow | undefined)[])
@@ -116,7 +116,7 @@ export class FileStore {
     )
     if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files')
     await this.evict(spare)
-    await this.#storage.makingRoom(() => this.#add(file, blob, true))
+    await this.#storage.withEviction(() => this.#add(file, blob, true))
   }
 
   /** Stores a fetched file, if there is room. */
@@ -255,8 +255,8 @@ export class FileStore {
   async takeOver(from: Storage): Promise<void> {
     for (const row of await new FileStore(this.#platform, from, this.#bytes).rows()) {
       if (!row.isUnsent) continue
-      await this.#storage.makingRoom(() => this.#adopt(row))
-      await from.makingRoom(() => from.changeRecords(async (table) => table.delete(row.key)))
+      await this.#storage.withEviction(() => this.#adopt(row))
+      await from.withEviction(() => from.changeRecords(async (table) => table.delete(row.key)))
     }
   }
 

@@ -40,7 +40,7 @@ const ANSWER_TIMEOUT_MS = 5000
 /** The delay before the outbox is reread after another tab has changed it, so that one read covers many changes. */
 const REFRESH_DELAY_MS = 100
 
-export interface OutboxUser {
+export interface OutboxHost {
   readonly name: string
   readonly status: SyncStatus
   readonly platform: Platform
@@ -50,9 +50,9 @@ export interface OutboxUser {
   /** Called with all pending and refused writes, whenever they change. */
   changed(writes: readonly ShownWrite[]): void
   /** Called with confirmed writes before they leave the pending ones. May repeat a write. */
-  landed?(writes: readonly PendingWrite[]): void
+  onAcknowledged?(writes: readonly PendingWrite[]): void
   /** Called with writes that met another entry on the node than the device had. */
-  surprised?(writes: readonly PendingWrite[]): void
+  onConflict?(writes: readonly PendingWrite[]): void
   /** Called when another tab has changed the storage, before the outbox is reread. */
   changedElsewhere?(): Promise<void>
 }
@@ -63,7 +63,7 @@ export interface OutboxUser {
  */
 export class Outbox {
   readonly #storage: Storage
-  readonly #user: OutboxUser
+  readonly #host: OutboxHost
   readonly #platform: Platform
   readonly #stamps: Stamps
   readonly #waiting = new Map<bigint, (outcome: WriteOutcome | ClientError) => void>()
@@ -90,19 +90,19 @@ export class Outbox {
   #appended = 0
   #closed = false
 
-  constructor(storage: Storage, user: OutboxUser) {
+  constructor(storage: Storage, host: OutboxHost) {
     this.#storage = storage
-    this.#user = user
-    this.#platform = user.platform
+    this.#host = host
+    this.#platform = host.platform
     this.#stamps = new Stamps(this.#platform)
     const { globals } = this.#platform
-    this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(user.name)
+    this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(host.name)
     this.#broadcast?.addEventListener('message', () => this.#scheduleRefresh())
   }
 
-  static async open(storage: Storage, user: OutboxUser): Promise<Outbox> {
+  static async open(storage: Storage, host: OutboxHost): Promise<Outbox> {
     await storage.open()
-    const outbox = new Outbox(storage, user)
+    const outbox = new Outbox(storage, host)
     await outbox.refresh().catch((error: unknown) => {
       outbox.close()
       throw error
@@ -187,7 +187,7 @@ export class Outbox {
       ])
       await this.refresh()
     } catch (error) {
-      this.#user.status.change({ lastError: storageError(error) })
+      this.#host.status.change({ lastError: storageError(error) })
     }
     this.#deliverIfDue()
   }
@@ -215,7 +215,7 @@ export class Outbox {
       found = await Promise.all([this.#storage.outgoing(), this.#storage.delivered()])
     } while (appended !== this.#appended)
     const [{ writes, refused }, { landed, overruled }] = found
-    this.#user.landed?.(landed)
+    this.#host.onAcknowledged?.(landed)
     this.#overruled = overruled
     this.#refused = refused
     this.#publish(writes)
@@ -234,8 +234,8 @@ export class Outbox {
     if (this.#closed) return
     this.#writes = writes
     const [refused, overruled] = [this.#refused, this.#overruled]
-    this.#user.status.change({ pending: writes.length, refused, overruled, ready: true })
-    this.#user.changed(this.shown)
+    this.#host.status.change({ pending: writes.length, refused, overruled, ready: true })
+    this.#host.changed(this.shown)
   }
 
   /** Delivers the writes that were put into the storage past this outbox. */
@@ -284,14 +284,14 @@ export class Outbox {
     this.#cancelRefresh ??= this.#platform.after(REFRESH_DELAY_MS, () => {
       this.#cancelRefresh = undefined
       this.#followOtherTab().catch((error: unknown) => {
-        this.#user.status.change({ lastError: storageError(error) })
+        this.#host.status.change({ lastError: storageError(error) })
       })
     })
   }
 
   /** Delivers what another tab has queued, since that tab may be closed by now, or lack a valid token. */
   async #followOtherTab(): Promise<void> {
-    await this.#user.changedElsewhere?.()
+    await this.#host.changedElsewhere?.()
     await this.adopted()
   }
 
@@ -299,7 +299,7 @@ export class Outbox {
   tellTabs(): void {
     if (this.#broadcast) return this.#broadcast.postMessage('outbox')
     const { BroadcastChannel } = this.#platform.globals
-    const channel = BroadcastChannel && new BroadcastChannel(this.#user.name)
+    const channel = BroadcastChannel && new BroadcastChannel(this.#host.name)
     channel?.postMessage('outbox')
     channel?.close()
   }
@@ -322,7 +322,7 @@ export class Outbox {
       })
     } catch (error) {
       const failure = storageError(error)
-      this.#user.status.change({ lastError: failure })
+      this.#host.status.change({ lastError: failure })
       throw failure
     }
   }
@@ -340,7 +340,7 @@ export class Outbox {
     try {
       while (this.#isDeliveryDue && this.#online && !this.#closed) {
         this.#isDeliveryDue = false
-        await exclusively(this.#platform, this.#user.name, () => this.#drain())
+        await exclusively(this.#platform, this.#host.name, () => this.#drain())
       }
     } catch (error) {
       this.#backOff(error)
@@ -394,7 +394,7 @@ export class Outbox {
       return [JSON.stringify({ error: refusalOf(error as ClientError) })]
     }
     const data = `[${texts.join(',')}]${receipts}`
-    return elementsIn(await this.#user.ask(`"op":"deliver","client":"${client}","data":${data}`))
+    return elementsIn(await this.#host.ask(`"op":"deliver","client":"${client}","data":${data}`))
   }
 
   /** Removes accepted and refused writes from the outbox. Stops at the first write with a transient failure. */
@@ -446,14 +446,14 @@ export class Outbox {
     const mustSync = this.#mustSync
     await this.#storage.settle({ settled, written, refused, overruled, receipts, mustSync })
     if (settled.length > 0) this.#failures = 0
-    this.#user.landed?.([...written])
+    this.#host.onAcknowledged?.([...written])
     const lastError = refused.at(-1)?.error
-    if (lastError) this.#user.status.change({ lastError: new ClientError(lastError) })
+    if (lastError) this.#host.status.change({ lastError: new ClientError(lastError) })
     if (refused.length + overruled.length === 0) {
       const gone = new Set(settled.map(({ stamp }) => stamp))
       this.#publish(this.#writes.filter(({ stamp }) => !gone.has(stamp)))
     } else {
-      this.#user.surprised?.(
+      this.#host.onConflict?.(
         [...overruled, ...refused.filter(lacksEntry)].flatMap(({ write }) => partsOf(write)),
       )
       // Refresh first, so that callers find their write in the sync state.
@@ -479,7 +479,7 @@ export class Outbox {
     this.#resolveAsPending()
     this.#failures++
     if (this.#closed) return
-    if (this.#online) this.#user.status.change({ lastError: error })
+    if (this.#online) this.#host.status.change({ lastError: error })
     // Back off only after repeated disconnects, which the delivery itself may cause.
     else if (this.#failures === 1) return
     const waitMs = backoffSpanMs(this.#failures - 1, FIRST_RETRY_MS, MAX_RETRY_MS)
@@ -487,7 +487,7 @@ export class Outbox {
     this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined
       // The clock of the device or of the node has jumped. A new connection restamps the writes.
-      if (error.code === 'SKERRY_STAMP_AHEAD') this.#user.reconnect()
+      if (error.code === 'SKERRY_STAMP_AHEAD') this.#host.reconnect()
       void this.#deliver()
     })
   }

@@ -7,7 +7,7 @@ import type { Version } from './version.ts'
 const EXAMPLES = 20
 
 /** The paths of a glob's entries on a device, by the value of one member. */
-export class MemberIndex {
+export class FieldIndex {
   readonly #glob: string
   readonly #member: string
   /** One map for each type of value, so that examples of a rare type are found without a scan. */

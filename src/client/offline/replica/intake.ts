@@ -17,7 +17,7 @@ const MAX_CHECKS = 100
 /** The pause before a node is asked again about versions that have not reached it. */
 const RECHECK_MS = 10_000
 
-export interface IntakeUser {
+export interface IntakeHost {
   readonly platform: Platform
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
@@ -52,17 +52,17 @@ type Check = readonly [path: string, json: string, before: Version | undefined, 
 export class Intake {
   readonly hello: Hello
   readonly #table: EntryTable
-  readonly #user: IntakeUser
+  readonly #host: IntakeHost
   readonly #inOrder = serial()
   /** The paths at which the device is ahead of this node. */
   readonly #ahead = new Set<string>()
   #cancelRecheck: (() => void) | undefined
   #isEnded = false
 
-  constructor(table: EntryTable, hello: Hello, user: IntakeUser) {
+  constructor(table: EntryTable, hello: Hello, host: IntakeHost) {
     this.#table = table
     this.hello = hello
-    this.#user = user
+    this.#host = host
   }
 
   end(): void {
@@ -105,29 +105,29 @@ export class Intake {
   /** Takes news in one step, so that no watch shows half of a batch. */
   async take({ versions, missing, goneSinceMs = 0, needsDigits, taken }: News): Promise<void> {
     const table = this.#table
-    const doubted = new Set<string>()
+    const unverified = new Set<string>()
     const deletions: Version[] = []
     for (const path of missing) {
       const held = table.get(path)
       // A large delete would take a request for each entry.
       if (missing.length > MAX_CHECKS && held && held.atMs <= goneSinceMs && this.#believes(held))
         deletions.push(deletion(path, stampOf(held), this.hello.node, table.nowMs()))
-      else if (!this.#ahead.has(path)) doubted.add(path)
+      else if (!this.#ahead.has(path)) unverified.add(path)
     }
     for (const version of versions) {
       const held = table.get(version.path)
       const lead = held === version ? 0n : rankOf(version) - rankOf(held)
       const isUnclear = lead > 0n && (this.#mayLackOwn(version) || needsDigits?.(version))
-      if (lead < 0n ? !this.#ahead.has(version.path) : isUnclear) doubted.add(version.path)
+      if (lead < 0n ? !this.#ahead.has(version.path) : isUnclear) unverified.add(version.path)
     }
-    const checks = doubted.size > 0 ? await this.#ask([...doubted]) : []
+    const checks = unverified.size > 0 ? await this.#ask([...unverified]) : []
     this.#assertOpen()
     const absent = new Set(missing)
     for (const check of checks) this.#settle(check, absent.has(check[0]))
     for (const version of [...versions, ...deletions])
       if (!this.#mayLackOwn(version)) this.#offer(version, !!needsDigits)
     taken?.()
-    this.#user.changed()
+    this.#host.changed()
   }
 
   /** Asks the node for its versions of these paths. Default: those at which it was behind. */
@@ -161,7 +161,7 @@ export class Intake {
   #takeChecks(checks: readonly Check[]): void {
     this.#assertOpen()
     for (const check of checks) this.#settle(check, false)
-    this.#user.changed()
+    this.#host.changed()
   }
 
   async #ask(paths: readonly string[]): Promise<Check[]> {
@@ -170,7 +170,7 @@ export class Intake {
       this.#assertOpen()
       const before = this.#table.get(path)
       const own = unknownAt(this.hello.node, before, this.#table.nowMs())
-      const json = await this.#user.ask(checkOf(path) + ownMember(path, own)).catch(asHidden)
+      const json = await this.#host.ask(checkOf(path) + ownMember(path, own)).catch(asHidden)
       return [path, json, before, own]
     }
     for (let at = 0; at < paths.length; at += MAX_CHECKS) {
@@ -204,16 +204,16 @@ export class Intake {
       return
     }
     this.#ahead.add(path)
-    this.#cancelRecheck ??= this.#user.platform.after(RECHECK_MS, () => {
+    this.#cancelRecheck ??= this.#host.platform.after(RECHECK_MS, () => {
       this.#cancelRecheck = undefined
-      this.check().catch((error: unknown) => this.#user.failed(error))
+      this.check().catch((error: unknown) => this.#host.failed(error))
     })
   }
 
   /** True if this node can't be waiting for the version: it told of it, has no peers, or would not accept its stamp. */
   #believes(held: Version): boolean {
     const { node, alone, time, maxClockDriftMs } = this.hello
-    if (held.node === node || held.node === '' || (alone && !this.#user.roams)) return true
+    if (held.node === node || held.node === '' || (alone && !this.#host.roams)) return true
     return Number(stampOf(held) - time) > maxClockDriftMs * 1e6
   }
 
@@ -221,10 +221,10 @@ export class Intake {
     const { path } = version
     const held = this.#table.get(path)
     if (held === version || rankOf(version) < rankOf(held)) return
-    this.#user.observe(stampOf(version))
+    this.#host.observe(stampOf(version))
     if (held && isSame(held, version, isRounded)) held.atMs = version.atMs
     else this.#table.set(path, held?.own ? Object.assign(version, { own: held.own }) : version)
-    if (this.#ahead.delete(path)) this.#user.arrived(path)
+    if (this.#ahead.delete(path)) this.#host.arrived(path)
   }
 
   #assertOpen(): void {

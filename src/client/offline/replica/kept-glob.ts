@@ -8,7 +8,7 @@ import {
   type Question,
 } from '../../../core/hash-tree.ts'
 import { type ClientError, errorIn } from '../../error.ts'
-import type { OfflineUser } from '../host.ts'
+import type { OfflineHost } from '../host.ts'
 import type { Intake } from './intake.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
@@ -17,7 +17,7 @@ import { isListed, unpacked, type Version, versionsOf } from './version.ts'
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
 
-interface KeptUser extends Pick<OfflineUser, 'platform' | 'ask' | 'follow'> {
+interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
   progressed(): void
   failed(error: unknown): void
 }
@@ -36,7 +36,7 @@ export class KeptGlob {
   failure: ClientError | undefined
   readonly #table: EntryTable
   readonly #intake: Intake
-  readonly #user: KeptUser
+  readonly #host: KeptHost
   /** The changes that wait to be taken. Undefined stands for a removed entry. */
   readonly #changes = new Map<string, Version | undefined>()
   /** The list from a node of an earlier release, which can only send it whole. */
@@ -51,11 +51,11 @@ export class KeptGlob {
   #failures = 0
   #stop: () => void
 
-  constructor(glob: string, table: EntryTable, intake: Intake, user: KeptUser) {
+  constructor(glob: string, table: EntryTable, intake: Intake, host: KeptHost) {
     this.glob = glob
     this.#table = table
     this.#intake = intake
-    this.#user = user
+    this.#host = host
     this.#whole = intake.hello.keeps ? undefined : new Copy(glob)
     this.#stop = this.#subscribe()
   }
@@ -80,7 +80,7 @@ export class KeptGlob {
 
   #subscribe(): () => void {
     const request = `"op":"${this.#whole ? 'watch' : 'keep'}","path":${JSON.stringify(this.glob)}`
-    return this.#user.follow(request, (members) => {
+    return this.#host.follow(request, (members) => {
       try {
         if (members.has('error')) throw errorIn(members.get('error')!)
         if (members.has('ended')) this.#retry()
@@ -116,9 +116,9 @@ export class KeptGlob {
     this.isLive = this.#hasSnapshot = false
     this.failure = failure
     const waitMs = backoffSpanMs(this.#failures++, FIRST_RETRY_MS, MAX_RETRY_MS)
-    this.#stop = this.#user.platform.after(waitMs, () => (this.#stop = this.#subscribe()))
-    if (failure) this.#user.failed(failure)
-    this.#user.progressed()
+    this.#stop = this.#host.platform.after(waitMs, () => (this.#stop = this.#subscribe()))
+    if (failure) this.#host.failed(failure)
+    this.#host.progressed()
   }
 
   /** Takes changes and pages one after the other, so that no page brings back what a later change has removed. */
@@ -159,7 +159,7 @@ export class KeptGlob {
     this.#isComparing = false
     this.failure = undefined
     this.#failures = 0
-    this.#user.progressed()
+    this.#host.progressed()
   }
 
   /** Fetches the branches that differ. Returns false if the node is reading the glob anew. */
@@ -173,7 +173,7 @@ export class KeptGlob {
       // Branches that the device lacks fill a page soon, so more questions would only be sent again.
       const data = open.slice(0, open[0]![1] === 0 ? 16 : MAX_QUESTIONS)
       const request = JSON.stringify({ op: 'compare', path: this.glob, data }).slice(1, -1)
-      const answers = JSON.parse(await this.#user.ask(request)) as BranchAnswer[] | null
+      const answers = JSON.parse(await this.#host.ask(request)) as BranchAnswer[] | null
       if (answers === null) return false
       const [versions, missing] = [[] as Version[], new Set<string>()]
       for (const [at, [branch, count]] of open.splice(0, answers.length).entries()) {
@@ -190,7 +190,7 @@ export class KeptGlob {
       for (const { path } of versions) missing.delete(path)
       await this.#intake.take({ versions, missing: [...missing], goneSinceMs })
       if (this.#changes.size > 0) await this.#takeChanges()
-      this.#user.progressed()
+      this.#host.progressed()
     }
     return true
   }

@@ -6,25 +6,25 @@ import type { Hello } from '../../connection.ts'
 import { type Entry, stampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { partsOfAnswer } from '../../find.ts'
-import type { OfflineUser } from '../host.ts'
+import type { OfflineHost } from '../host.ts'
 import type { SharedWatch } from '../../shared-watch.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { type Answer, Answers } from './answers.ts'
 import { Eviction } from './eviction.ts'
-import { Intake, type IntakeUser } from './intake.ts'
+import { Intake, type IntakeHost } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
 import { Overlay, type ShownWrite, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
 import { partsOf } from '../parts.ts'
-import type { Room } from '../storage/quota.ts'
+import type { Quota } from '../storage/quota.ts'
 import { Selector } from './selector.ts'
 import type { Storage } from '../storage/storage.ts'
 import { TableStore } from './table-store.ts'
 import { areCovered, EntryTable } from './table.ts'
 import { entryOf, type Version, versionIn, versionsOf } from './version.ts'
 
-type ReplicaUser = OfflineUser &
-  Pick<IntakeUser, 'observe' | 'arrived' | 'failed'> & { readonly room: Room }
+type ReplicaHost = OfflineHost &
+  Pick<IntakeHost, 'observe' | 'arrived' | 'failed'> & { readonly quota: Quota }
 
 /** The state of an open watch. */
 interface View {
@@ -39,7 +39,7 @@ const shownEntries = new WeakMap<Version, Entry>()
 
 /** One user's copy of the data on this device. All that nodes say goes into it, and all reads come out of it. */
 export class Replica {
-  readonly #user: ReplicaUser
+  readonly #host: ReplicaHost
   readonly #table: EntryTable
   readonly #overlay: Overlay
   readonly #answers: Answers
@@ -49,15 +49,15 @@ export class Replica {
   #kept: KeptGlob[] = []
   #isClosed = false
 
-  constructor(storage: Storage, user: ReplicaUser) {
-    this.#user = user
-    this.#table = new EntryTable(user.platform.nowMs)
+  constructor(storage: Storage, host: ReplicaHost) {
+    this.#host = host
+    this.#table = new EntryTable(host.platform.nowMs)
     this.#overlay = new Overlay(this.#table)
     this.#answers = new Answers(this.#table, this.#overlay)
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
-      platform: user.platform,
-      keep: user.keep,
+      platform: host.platform,
+      keep: host.keep,
       saving: () => {
         const watched = [...this.#views.keys()].map(({ pattern }) => pattern)
         eviction.run(new Set([...this.#keptGlobs, ...watched]), (path) =>
@@ -65,7 +65,7 @@ export class Replica {
         )
       },
       changed: () => this.#progressed(false),
-      failed: (error) => user.failed(error),
+      failed: (error) => host.failed(error),
     })
   }
 
@@ -78,19 +78,19 @@ export class Replica {
   }
 
   async load(name: string): Promise<void> {
-    await this.#store.load(name).catch((error: unknown) => this.#user.failed(error))
+    await this.#store.load(name).catch((error: unknown) => this.#host.failed(error))
     this.#progressed()
   }
 
   opened(hello: Hello): void {
     if (this.#intake !== undefined || this.#isClosed) return
     const table = this.#table
-    const failed = (error: unknown) => void (this.#intake === intake && this.#user.failed(error))
-    const user = { ...this.#user, failed, progressed: () => this.#progressed() }
-    const intake: Intake = new Intake(table, hello, { ...user, changed: () => this.#changed() })
+    const failed = (error: unknown) => void (this.#intake === intake && this.#host.failed(error))
+    const host = { ...this.#host, failed, progressed: () => this.#progressed() }
+    const intake: Intake = new Intake(table, hello, { ...host, changed: () => this.#changed() })
     this.#intake = intake
     table.restrict(hello.rights?.read ?? [EVERYTHING])
-    this.#kept = this.#keptGlobs.map((glob) => new KeptGlob(glob, table, intake, user))
+    this.#kept = this.#keptGlobs.map((glob) => new KeptGlob(glob, table, intake, host))
     // Rights decide what `readable` selects.
     for (const shared of this.#views.keys())
       this.#views.set(shared, { selector: new Selector(shared.pattern, table) })
@@ -115,14 +115,14 @@ export class Replica {
 
   /** Resolves once all that the device knows is durable. */
   async save(): Promise<void> {
-    if (this.#lacksKept) this.#store.regrow()
+    if (this.#lacksKept) this.#store.restore()
     await this.#store.save()
     if (this.#lacksKept) throw clientError('STORAGE_FAILED', 'it has no room for the kept entries')
   }
 
   /** Saves like {@link save}, but reports a failure in the sync state instead of throwing it. */
   trySave(): Promise<void> {
-    return this.#store.save().catch((error: unknown) => this.#user.failed(error))
+    return this.#store.save().catch((error: unknown) => this.#host.failed(error))
   }
 
   /** Compares the kept globs with the node again. */
@@ -139,7 +139,7 @@ export class Replica {
 
   /** True if the read concerns only kept entries, and so needs no node. */
   keeps(target: string): boolean {
-    const { keep } = this.#user
+    const { keep } = this.#host
     if (sharedKeys(keep, [patternOf(target)]).length === 0) return false
     const { globs } = new Selector(target, this.#table)
     return globs.length > 0 && areCovered(globs, sharedKeys(keep, this.#table.rights))
@@ -183,7 +183,7 @@ export class Replica {
   }
 
   /** Puts writes that a node has confirmed into the table. */
-  landed(writes: readonly PendingWrite[]): void {
+  onAcknowledged(writes: readonly PendingWrite[]): void {
     if (writes.length === 0) return
     const table = this.#table
     const guessed: string[] = []
@@ -191,7 +191,7 @@ export class Replica {
       for (const { path } of isGlob(write.path) ? table.matching(write.path) : [write]) {
         const [held, node] = [table.get(path), this.#intake?.hello.node ?? '']
         const version = written(held, { ...write, path }, node, table.nowMs())
-        const own = this.#user.roams ? ownAfter(held, write, node) : undefined
+        const own = this.#host.roams ? ownAfter(held, write, node) : undefined
         if (version === undefined && own === held?.own) continue
         // Keep the object if the node's version has come first, so that no watch is called again.
         table.set(path, own ? Object.assign(version ?? held!, { own }) : (version ?? held))
@@ -200,7 +200,7 @@ export class Replica {
     }
     this.#store.schedule(writes)
     // The node has not shown these writes to its subscribers, so a filter or a delete may have undone them.
-    this.#check(guessed).catch((error: unknown) => this.#user.failed(error))
+    this.#check(guessed).catch((error: unknown) => this.#host.failed(error))
   }
 
   /** Fetches the entries at the paths of these writes, whose effect the device does not know. */
@@ -247,9 +247,9 @@ export class Replica {
     } catch (error) {
       shared.forget()
       if (this.#intake !== intake) return
-      this.#user.failed(error)
+      this.#host.failed(error)
       shared.setLive(false)
-      this.#user.resubscribe(shared)
+      this.#host.resubscribe(shared)
     } finally {
       shared.isTaking = false
     }
@@ -257,7 +257,7 @@ export class Replica {
 
   /** The parts of the option `keep` that the token may read. A glob without any stays, so that the node refuses it. */
   get #keptGlobs(): string[] {
-    const globs = this.#user.keep.flatMap((glob) => {
+    const globs = this.#host.keep.flatMap((glob) => {
       const parts = sharedKeys([glob], this.#table.rights)
       return parts.length > 0 ? parts : glob
     })
@@ -265,12 +265,12 @@ export class Replica {
   }
 
   get #lacksKept(): boolean {
-    return this.#store.extent === 'nothing' && this.#user.keep.length > 0
+    return this.#store.extent === 'nothing' && this.#host.keep.length > 0
   }
 
   #isLive(path: string): boolean {
     const shows = ({ answer }: View) => answer?.versions.some((each) => each.path === path)
-    return areCovered([path], this.#user.keep) || [...this.#views.values()].some(shows)
+    return areCovered([path], this.#host.keep) || [...this.#views.values()].some(shows)
   }
 
   async #check(paths: readonly string[]): Promise<void> {
@@ -294,10 +294,10 @@ export class Replica {
   /** @param isDue false to leave the sync state alone unless the copy has become complete */
   #progressed(isDue = true): void {
     this.#show()
-    const { keep, status, room } = this.#user
+    const { keep, status, quota } = this.#host
     if (this.#isClosed) return
-    room.report('entries', this.#store.extent !== 'all')
-    room.report('keep', this.#lacksKept)
+    quota.report('entries', this.#store.extent !== 'all')
+    quota.report('keep', this.#lacksKept)
     if (keep.length === 0) return
     const globs = this.#keptGlobs
     // Report a first load as complete only once a reload would find it.
@@ -334,7 +334,7 @@ export class Replica {
     const live = isKept ? kept.every(({ isLive }) => isLive) : shared.live || view.isFresh === true
     view.isFresh = false
     // Wait for the node's list rather than show a part of it first.
-    const isWorthShowing = versions.some(({ pending }) => pending || this.#user.isCutOff())
+    const isWorthShowing = versions.some(({ pending }) => pending || this.#host.isUnreachable())
     if (answer !== before && (complete || isWorthShowing || shared.value !== undefined)) {
       const entries = versions.map(
         (each) => shownEntries.get(each) ?? shownEntries.set(each, entryOf(each)).get(each)!,

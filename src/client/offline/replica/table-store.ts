@@ -38,7 +38,7 @@ interface Saved {
   readonly coverages: Coverage[]
 }
 
-interface StoreUser {
+interface StoreHost {
   readonly platform: Platform
   /** The option `keep`. Default none. */
   readonly keep?: readonly string[]
@@ -57,7 +57,7 @@ export class TableStore {
   extent: Extent = 'all'
   readonly #storage: Storage
   readonly #table: EntryTable
-  readonly #user: StoreUser
+  readonly #host: StoreHost
   readonly #inOrder = serial()
   /** The unsaved paths, each with the highest rank that this tab has replaced there. */
   #paths = new Map<string, bigint>()
@@ -72,10 +72,10 @@ export class TableStore {
   #isDue = false
   #isClosed = false
 
-  constructor(storage: Storage, table: EntryTable, user: StoreUser) {
+  constructor(storage: Storage, table: EntryTable, host: StoreHost) {
     this.#storage = storage
     this.#table = table
-    this.#user = user
+    this.#host = host
     table.listeners.push({
       version: (path, before) => this.#isAdopting || this.#note(path, rankOf(before)),
       coverage: (target) => this.#isAdopting || this.#targets.add(target),
@@ -83,13 +83,13 @@ export class TableStore {
   }
 
   async load(name: string): Promise<void> {
-    const { globals } = this.#user.platform
+    const { globals } = this.#host.platform
     this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(`${name}\nentries`)
     this.#broadcast?.addEventListener('message', ({ data }) => {
       const { generation, lines, coverages } = data as Saved
       this.#generation ??= generation
       this.#adopt(lines, generation === this.#generation ? coverages : [])
-      this.#user.changed()
+      this.#host.changed()
     })
     const rows = (await this.#storage.copies()) as Stored[]
     const head = rows.find((row) => 'generation' in row)
@@ -109,21 +109,21 @@ export class TableStore {
     this.#landed.push(...landed)
     this.#isDue = true
     if (this.#cancelPause !== undefined || this.#isClosed) return
-    this.#cancelPause = this.#user.platform.after(PAUSE_MS, () => {
+    this.#cancelPause = this.#host.platform.after(PAUSE_MS, () => {
       this.#cancelPause = undefined
       if (this.#isDue) this.schedule()
     })
-    this.save().catch((error: unknown) => this.#user.failed(error))
+    this.save().catch((error: unknown) => this.#host.failed(error))
   }
 
   /** Resolves once all changes so far are durable. */
   save(): Promise<void> {
     this.#isDue = false
-    return this.#inOrder(() => this.#storage.makingRoom(() => this.#save()))
+    return this.#inOrder(() => this.#storage.withEviction(() => this.#save()))
   }
 
   async #save(): Promise<void> {
-    this.#user.saving()
+    this.#host.saving()
     const [paths, targets, landed] = [this.#paths, this.#targets, this.#landed]
     if (paths.size + targets.size + landed.length === 0) return
     this.#landed = []
@@ -142,13 +142,13 @@ export class TableStore {
     } finally {
       this.#savingTargets = undefined
     }
-    this.#user.changed()
+    this.#host.changed()
   }
 
   /** Frees room in a full storage: first that of the entries that are not kept, then all. False if none was freed. */
-  async giveWay(): Promise<boolean> {
+  async evict(): Promise<boolean> {
     const before = this.extent
-    const isKept = ({ path }: Version) => areCovered([path], this.#user.keep ?? [])
+    const isKept = ({ path }: Version) => areCovered([path], this.#host.keep ?? [])
     const versions = before === 'all' ? this.#table.matching(EVERYTHING) : []
     this.extent = versions.some(isKept) && !versions.every(isKept) ? 'kept' : 'nothing'
     try {
@@ -163,7 +163,7 @@ export class TableStore {
   }
 
   /** Tries to save all entries again. */
-  regrow(): void {
+  restore(): void {
     if (this.extent === 'all') return
     this.extent = 'all'
     this.#saveAnew()
@@ -172,7 +172,7 @@ export class TableStore {
   #saveAnew(): void {
     this.#noteAll()
     this.schedule()
-    this.#user.changed()
+    this.#host.changed()
   }
 
   #noteAll(): void {
@@ -181,7 +181,7 @@ export class TableStore {
   }
 
   #hasRoomFor(patterns: readonly string[]): boolean {
-    return this.extent === 'all' || areCovered(patterns, this.#user.keep ?? [])
+    return this.extent === 'all' || areCovered(patterns, this.#host.keep ?? [])
   }
 
   isUnsaved(target: string): boolean {
@@ -191,7 +191,7 @@ export class TableStore {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelPause?.()
-    await this.save().catch((error: unknown) => this.#user.failed(error))
+    await this.save().catch((error: unknown) => this.#host.failed(error))
     this.#broadcast?.close()
     this.#broadcast = undefined
   }
@@ -246,7 +246,7 @@ export class TableStore {
     for (const coverage of coverages)
       copies.put({ pattern: coverageKey(coverage.target), coverage })
     const lines = await Promise.all([...blocks].map((block) => writeBlock(copies, ...block)))
-    const generation = head && !forgets ? head.generation : this.#user.platform.randomHex(16)
+    const generation = head && !forgets ? head.generation : this.#host.platform.randomHex(16)
     copies.put({ pattern: HEAD, generation, rights: table.rights })
     return { generation, lines: lines.flat(), coverages }
   }

@@ -1,6 +1,6 @@
 import { covers, EVERYTHING, isGlob, matches, sharedKeys } from '../../../core/path.ts'
 import { isEquality } from '../../../core/query/query.ts'
-import { MemberIndex } from './field-index.ts'
+import { FieldIndex } from './field-index.ts'
 import type { Selector } from './selector.ts'
 import type { Version } from './version.ts'
 
@@ -32,7 +32,7 @@ export class EntryTable {
   /** The versions by path, in one map for all paths that differ only in the last segment. */
   readonly #folders = new Map<string, Map<string, Version>>()
   /** The indexes by glob and member, the least recently used first. The first query that needs one builds it. */
-  readonly #indexes = new Map<string, MemberIndex>()
+  readonly #indexes = new Map<string, FieldIndex>()
   /** Reads the clock by which versions and coverages are dated. */
   readonly nowMs: () => number
 
@@ -81,13 +81,13 @@ export class EntryTable {
   }
 
   /** Returns the index of a glob's entries by a member; undefined while they are so few that a scan is as fast. */
-  indexOf(glob: string, member: string): MemberIndex | undefined {
+  indexOf(glob: string, member: string): FieldIndex | undefined {
     const [indexes, key] = [this.#indexes, `${glob}\n${member}`]
     let index = indexes.get(key)
     if (index === undefined) {
       const versions = this.matching(glob)
       if (versions.length < INDEXED_FROM) return undefined
-      index = new MemberIndex(glob, member, versions)
+      index = new FieldIndex(glob, member, versions)
     }
     indexes.delete(key)
     if (indexes.size === MAX_INDEXES) indexes.delete(indexes.keys().next().value!)

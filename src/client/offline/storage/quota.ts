@@ -15,27 +15,27 @@ const MAX_EVICTIONS = 20
 const UNFIT: readonly Unfit[] = ['files', 'entries', 'keep']
 
 /** What one user has stored on the device. */
-export interface Belongings {
+export interface UserStorage {
   readonly storage: Storage
   readonly files: FileStore
 }
 
 /** The signed-in user, whose entries and files would fill the room again unless they are told. */
-export interface Occupant {
+export interface ActiveUser {
   readonly storage: Storage
-  readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; regrow(): void }
-  readonly entries: { giveWay(): Promise<boolean>; regrow(): void }
+  readonly files: { settled(): Promise<unknown>; evicted(): Promise<void>; restore(): void }
+  readonly entries: { evict(): Promise<boolean>; restore(): void }
 }
 
 /**
  * Decides what stays when the storage of a device is full. Unsent writes and files always do. The rest gives way in
  * this order: files that a node has, the entries of other users, entries that were only read, and kept entries.
  */
-export class Room {
-  occupant: Occupant | undefined
+export class Quota {
+  activeUser: ActiveUser | undefined
   readonly #platform: Platform
   readonly #status: SyncStatus
-  readonly #everybody: () => Promise<Belongings[]>
+  readonly #everybody: () => Promise<UserStorage[]>
   readonly #inOrder = serial()
   #evictions = 0
   #retries = 0
@@ -43,7 +43,7 @@ export class Room {
   #isClosed = false
 
   /** @param everybody lists the belongings of all users of the device */
-  constructor(platform: Platform, status: SyncStatus, everybody: () => Promise<Belongings[]>) {
+  constructor(platform: Platform, status: SyncStatus, everybody: () => Promise<UserStorage[]>) {
     this.#platform = platform
     this.#status = status
     this.#everybody = everybody
@@ -84,8 +84,8 @@ export class Room {
   retry(): void {
     this.#cancelRetry?.()
     this.#cancelRetry = undefined
-    this.occupant?.entries.regrow()
-    this.occupant?.files.regrow()
+    this.activeUser?.entries.restore()
+    this.activeUser?.files.restore()
   }
 
   close(): void {
@@ -95,11 +95,11 @@ export class Room {
 
   /** Makes some room, and more with each try. False if nothing is left to evict. */
   async #evict(tries: number): Promise<boolean> {
-    const { occupant } = this
+    const { activeUser } = this
     const all = await this.#everybody()
-    const others = all.filter(({ storage }) => storage !== occupant?.storage)
+    const others = all.filter(({ storage }) => storage !== activeUser?.storage)
     const own = all.filter((each) => !others.includes(each))
-    await occupant?.files.settled()
+    await activeUser?.files.settled()
     const nowMs = this.#platform.nowMs()
     const share = Math.min(1, 2 ** tries / 8)
     const steps = [
@@ -109,11 +109,11 @@ export class Room {
         const isDone = await evictFiles(files, share, nowMs).catch(() =>
           evictFiles(files, 1, nowMs),
         )
-        if (isDone) await occupant!.files.evicted()
+        if (isDone) await activeUser!.files.evicted()
         return isDone
       }),
       ...others.map((other) => () => other.storage.dropCopies()),
-      async () => occupant?.entries.giveWay(),
+      async () => activeUser?.entries.evict(),
     ]
     for (const step of steps) {
       // If a step fails, the next may still help. The write reports its own error in the end.

@@ -51,7 +51,7 @@ type OutboxRow = PendingWrite & {
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
 /** Runs a write to the storage, and again after making room for it. */
-export type MakingRoom = <T>(write: () => Promise<T>) => Promise<T>
+export type WithEviction = <T>(write: () => Promise<T>) => Promise<T>
 
 /** Builds a write, and advances the client's clock. */
 type Mint = (record: ClientRecord) => [ClientRecord, PendingWrite]
@@ -66,7 +66,7 @@ const MAX_OVERRULED = 10_000
 export class Storage {
   /** Called when a transaction finds that another tab has erased the storage. */
   onErased: (() => void) | undefined
-  readonly makingRoom: MakingRoom
+  readonly withEviction: WithEviction
   readonly #connect: Connect
   readonly #inOrder = serial()
   /** The writes that wait for the running append, and will share the next transaction. */
@@ -81,17 +81,17 @@ export class Storage {
   constructor(
     { randomHex }: Platform,
     connect: Connect,
-    makingRoom: MakingRoom = (write) => write(),
+    withEviction: WithEviction = (write) => write(),
   ) {
     this.#newRecord = () => ({ client: randomHex(32), mark: 0n, delivered: 0n, offset: 0n })
     this.#connect = connect
-    this.makingRoom = makingRoom
+    this.withEviction = withEviction
   }
 
   /** Opens or creates the storage; resolves to whether it is durable. */
   async open(make = this.#newRecord): Promise<boolean> {
     this.#newRecord = make
-    return this.makingRoom(async () => {
+    return this.withEviction(async () => {
       // The storage may have been erased since its engine was opened.
       if (this.#opening !== undefined) await this.#run((engine) => this.#initialise(engine, []))
       return (await this.#engine()).lasts
@@ -393,7 +393,7 @@ export class Storage {
       if (JSON.stringify(places) !== JSON.stringify(found)) record.put({ key: 'places', places })
     }
     try {
-      await this.makingRoom(() => this.#run((engine) => engine.change(['record'], update)))
+      await this.withEviction(() => this.#run((engine) => engine.change(['record'], update)))
       return { places: places!, isSaved: true }
     } catch (error) {
       if (places === undefined) throw error
@@ -449,7 +449,7 @@ export class Storage {
   }
 
   #change<T>(names: readonly TableName[], step: Step<T>, isRepeatable = false): Promise<T> {
-    return this.makingRoom(() => this.#changeOnce(names, step, isRepeatable))
+    return this.withEviction(() => this.#changeOnce(names, step, isRepeatable))
   }
 
   #changeOnce<T>(names: readonly TableName[], step: Step<T>, isRepeatable = false): Promise<T> {

@@ -104,7 +104,7 @@ class Patience {
 }
 
 /** Moves files over HTTP beside the socket. Its pieces take up to a second, so they build no queue in front of entries. */
-export class FileLine {
+export class FileTransport {
   readonly #platform: Platform
   readonly #route: Route
   #pace = new Pace()
