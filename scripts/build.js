@@ -121,7 +121,7 @@ function bundlePage(build) {
     platform: 'browser',
     loader: { '.html': 'copy', '.svg': 'copy' },
     // Leave out the device's copy, which the client loads only for the option `offline`.
-    external: ['./src/client/offline/device.ts'],
+    external: ['./src/client/offline/session/device.ts'],
     legalComments: 'inline',
     logLevel: 'warning',
   })

@@ -102,6 +102,7 @@ export class Client {
         watches: this.#watches,
         route,
         subscribe: (shared) => this.#subscribe(shared),
+        reopenWatch: (shared) => void this.#offline!.openWatch(shared),
         resubscribe: (shared) => this.#resubscribe(shared),
         follow: (members, listener) => this.#follow(members, listener),
         isConnected: () => this.#hello !== undefined,

@@ -44,7 +44,7 @@ class Scene {
 test('the client weighs less than 19.5 kB, and offline mode is loaded only where it is used', async () => {
   const weight = await weightOf('src/client.ts')
   expect(weight).toBeLessThanOrEqual(MAX_BUNDLE_BYTES)
-  expect(await weightOf('src/client/offline/device.ts')).toBeGreaterThan(4000)
+  expect(await weightOf('src/client/offline/session/device.ts')).toBeGreaterThan(4000)
   expect(weight).toBeGreaterThan(4000)
 })
 

@@ -3,7 +3,7 @@ import { type ClientOptions, connect } from '../../src/client.ts'
 import { turnEnd } from '../../src/runtime/event-loop.ts'
 
 // The client loads this on demand, which simulated time would not wait for.
-await import('../../src/client/offline/device.ts')
+await import('../../src/client/offline/session/device.ts')
 
 export const NOW_MS = 1_767_602_580_000
 

@@ -3,9 +3,10 @@ import type { Platform } from '../platform.ts'
 import type { SharedWatch } from '../shared-watch.ts'
 import type { SyncStatus } from '../status.ts'
 import type { OpenEngine } from './storage/engine.ts'
+import type { Requester } from './node-requests.ts'
 
 /** The options and parts of a client that its offline mode uses. */
-export interface OfflineHost {
+export interface OfflineHost extends Requester {
   readonly platform: Platform
   /** The base name of the offline storage. The device's first user gets this name; later users get it numbered. */
   readonly name: string
@@ -20,6 +21,8 @@ export interface OfflineHost {
   /** The open watches, by path, glob or query. */
   readonly watches: ReadonlyMap<string, SharedWatch>
   subscribe(shared: SharedWatch): void
+  /** Shows the entries of a new user in a watch, and subscribes it again. */
+  reopenWatch(shared: SharedWatch): void
   /** Subscribes after a pause. */
   resubscribe(shared: SharedWatch): void
   /** Sends a request that has many answers. Returns a function that ends it. */
@@ -30,8 +33,7 @@ export interface OfflineHost {
   isUnreachable(): boolean
   /** Sends a read of `target`, which waits for a connection and is repeated after a lost one. */
   read(members: string, target: string): Promise<string>
-  /** Sends a request to the node and returns the JSON result. `members` is the request's JSON without its braces. */
-  ask(members: string): Promise<string>
+  /** Reconnects to the node, which makes the client correct its clock by the node's. */
   reconnect(): void
   /** Called when another tab has erased the storage in use. */
   erased(): void

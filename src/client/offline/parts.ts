@@ -1,4 +1,10 @@
+import type { Refusal } from '../error.ts'
 import type { PendingWrite } from '../writes.ts'
+
+export interface ShownWrite extends PendingWrite {
+  /** The node's error, if it refused this write. A refused write is shown only if it would create an entry. */
+  readonly refused?: Refusal
+}
 
 /**
  * Splits a batch into single writes with consecutive timestamps, ending at the batch's timestamp. If `write` is not a

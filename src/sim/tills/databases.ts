@@ -43,7 +43,11 @@ export class Databases {
     const change: Engine['change'] = async (names, step) => {
       const [begun, reported] = [turn(), turn()]
       await begun
-      return engine.change(names, step).finally(() => reported)
+      try {
+        return await engine.change(names, step)
+      } finally {
+        await reported
+      }
     }
     return { lasts: true, change, read: change, close: () => undefined }
   }

@@ -1,13 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
-import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
-import { Storage } from '../../../src/client/offline/storage/storage.ts'
+import type { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { membersIn } from '../../../src/core/json.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { system } from '../../../src/client/system.ts'
+import { openOutbox, storeOn } from './outboxes.ts'
 
 class FastEnv extends ManualEnv {
   aheadNs = 3_600_000_000_000n
@@ -21,13 +20,13 @@ class FastEnv extends ManualEnv {
 async function shop() {
   const env = new FastEnv()
   const node = await runningNode({}, env)
-  const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
+  const storage = storeOn()
   const status = new SyncStatus(() => Promise.resolve(), false)
   let outbox: Outbox | undefined
   onTestFinished(() => outbox?.close())
   const connect = async (line: 'works' | 'loses answers' = 'works', renames = true, at = node) => {
     outbox?.close()
-    outbox = await Outbox.open(storage, {
+    outbox = await openOutbox(storage, {
       platform: system,
       ...{ name: 'clock', status, reconnect: () => undefined, changed: () => undefined },
       async ask(members) {

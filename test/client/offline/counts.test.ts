@@ -1,9 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Filter } from '../../../src/index.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
-import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
-import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { membersIn } from '../../../src/core/json.ts'
 import { readDelivery, resultsJson } from '../../../src/state/writes/client-write.ts'
@@ -14,6 +11,7 @@ import { releasedBuild } from '../../released/builds.ts'
 import { runningNode } from '../../server/running.ts'
 import { meet, PATH, shop } from '../../members/shop.ts'
 import { system } from '../../../src/client/system.ts'
+import { openOutbox, storeOn } from './outboxes.ts'
 
 const SALE = { left: -1 }
 const LINE = { op: 'add', path: PATH, data: SALE } as const
@@ -172,9 +170,9 @@ test.each([1, 2])(
     await fast.take(await right.set('{"left":10}'))
     envs[0].advance(3_600_000)
     envs[1].advance(1000)
-    const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
+    const storage = storeOn()
     for (const node of [fast, right]) {
-      const outbox = await Outbox.open(storage, {
+      const outbox = await openOutbox(storage, {
         name: `restamped-${length}`,
         platform: system,
         status: new SyncStatus(() => Promise.resolve(), false),

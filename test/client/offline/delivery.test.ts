@@ -2,13 +2,11 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { SyncStatus } from '../../../src/client/status.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
 import { deliveriesOf } from '../../../src/client/offline/outbox/delivery.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
-import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { Stamps, withLiveClock } from '../../../src/client/offline/outbox/stamps.ts'
-import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { passTime } from '../../rules/time.ts'
 import { system } from '../../../src/client/system.ts'
+import { openOutbox, storeOn } from './outboxes.ts'
 
 const WRITTEN = { outcome: 'written' }
 const refusal = (code: string, status = 400) => ({
@@ -17,7 +15,7 @@ const refusal = (code: string, status = 400) => ({
 const set = (path: string, data: unknown = 1) => [{ op: 'set', path, data }] as const
 
 /** An outbox in simulated time, whose node answers each delivery by `answer`. */
-async function outboxOf(answer: () => unknown, storage = memory()) {
+async function outboxOf(answer: () => unknown, storage = storeOn()) {
   const env = new VirtualEnv()
   const asked: { atMs: number; members: string }[] = []
   const ask = async (members: string) => {
@@ -35,7 +33,7 @@ async function outboxOf(answer: () => unknown, storage = memory()) {
     after: (ms: number, run: () => void) => env.setTimer(ms, run),
   }
   const user = { name: 'o', status, platform: simulated, ask, reconnect: vi.fn(), changed: vi.fn() }
-  const outbox = await Outbox.open(storage, user)
+  const outbox = await openOutbox(storage, user)
   onTestFinished(() => outbox.close())
   const hello = { node: 'n', epoch: 'e', maxClockDriftMs: 60_000, batches: true }
   const connect = () => outbox.opened({ ...hello, time: env.now() })
@@ -44,8 +42,6 @@ async function outboxOf(answer: () => unknown, storage = memory()) {
   const seconds = () => asked.map(({ atMs }) => atMs / 1000)
   return { env, outbox, storage, status, asked, connect, pass, seconds }
 }
-
-const memory = () => new Storage(system, (begin) => begin(new MemoryEngine()))
 
 describe('a refused write', () => {
   test.each([
@@ -87,7 +83,7 @@ describe('a refused write', () => {
   })
 
   test('counts towards the 10,000 writes of an outbox', async () => {
-    const storage = memory()
+    const storage = storeOn()
     const write = { kind: 'set', path: 'a', data: 1, stamp: 1n } as const
     const refused = Array(10_000).fill({ write, ...refusal('PATH_INVALID') }) as never
     vi.spyOn(storage, 'outgoing').mockResolvedValue({ client: 'c', writes: [], refused })
@@ -122,7 +118,7 @@ describe('a delivery', () => {
     const { env, outbox, storage, pass } = await outboxOf(() => ({ outcome }))
     expect(await outbox.write(set('a'))).toEqual({ paths: ['a'], outcome })
     await pass()
-    const { landed } = await storage.delivered()
+    const { acknowledged: landed } = await storage.delivered()
     expect([landed[0]?.data, env.timers]).toEqual([data, 0])
   })
 
@@ -216,7 +212,7 @@ describe('stamps', () => {
     const greeting = { node: 'n', epoch: 'e', maxClockDriftMs: 1, time: SECOND }
     const hello = await withLiveClock(system, greeting, async () => {
       vi.advanceTimersByTime(20)
-      return answer
+      return answer === 'null' ? undefined : BigInt(answer)
     })
     vi.advanceTimersByTime(100)
     expect(hello.time / 1_000_000n).toBe(laterMs)

@@ -3,13 +3,14 @@ import { once } from 'node:events'
 import { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { storageOf } from '../../../src/client/offline/device.ts'
+import { storageOf } from '../../../src/client/offline/storage/open.ts'
 import { lock } from '../../../src/client/offline/storage/lock.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
 import { system } from '../../../src/client/system.ts'
+import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 
 /** A line to a node that is cut. */
 async function cutLine() {
@@ -141,11 +142,12 @@ async function openOutbox() {
   const storage = storageOf(system, 'till', directory)
   onTestFinished(() => storage.close())
   await storage.open()
+  const store = new OutboxStore(storage)
   return {
     directory,
     sell: (stamp: bigint, data = '') =>
-      storage.append((record) => [record, { kind: 'set', path: 'sale', data, stamp }]),
-    stamps: async () => (await storage.outgoing()).writes.map(({ stamp }) => stamp),
+      store.append((record) => [record, { kind: 'set', path: 'sale', data, stamp }]),
+    stamps: async () => (await store.outgoing()).writes.map(({ stamp }) => stamp),
   }
 }
 

@@ -1,16 +1,18 @@
 import { appendFile, readdir, readFile, stat } from 'node:fs/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { PendingWrite } from '../../../src/client/writes.ts'
-import { storageOf } from '../../../src/client/offline/device.ts'
+import { storageOf } from '../../../src/client/offline/storage/open.ts'
 import { diskEngine } from '../../../src/client/offline/storage/disk.ts'
 import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { IndexedEngine } from '../../../src/client/offline/storage/indexeddb.ts'
 import { lock } from '../../../src/client/offline/storage/lock.ts'
 import { selectByToken } from '../../../src/client/offline/session/storage-map.ts'
-import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { system } from '../../../src/client/system.ts'
+import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
+import { Storages } from '../../../src/client/offline/session/storages.ts'
+import type { OfflineHost } from '../../../src/client/offline/host.ts'
 
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
   return { kind: 'set', path, stamp, data }
@@ -89,10 +91,10 @@ describe('a database that the browser has closed and emptied', () => {
       connect.mockRestore()
       vi.unstubAllGlobals().useRealTimers()
     })
-    const storage = storageOf(system, 'till', '')
+    const storage = new OutboxStore(storageOf(system, 'till', ''))
     await storage.append((record) => [record, set('a', 7n)])
     expect(persist).toHaveBeenCalledOnce()
-    if (isErased) await storage.erase()
+    if (isErased) await storage.storage.erase()
     vi.spyOn(first, 'change').mockRejectedValue(new DOMException('closed', 'InvalidStateError'))
     connect.mockClear().mockRejectedValue(new Error('busy'))
     return { storage, connect }
@@ -118,7 +120,7 @@ describe('a database that the browser has closed and emptied', () => {
 
   test('is not opened again after the close of its storage', async () => {
     const { storage } = await closed()
-    storage.close()
+    storage.storage.close()
     await expect(storage.outgoing()).rejects.toThrow('closed')
   })
 
@@ -131,9 +133,11 @@ describe('a database that the browser has closed and emptied', () => {
 
 test('users get numbered storages, also if the choice can not be saved', async () => {
   const keep = vi.fn(() => Promise.resolve())
-  const storage = new Storage(system, (begin) => begin(Object.assign(new MemoryEngine(), { keep })))
+  const storage = async () => Object.assign(new MemoryEngine(), { keep })
+  const host = { platform: system, name: 's', storage } as unknown as OfflineHost
+  const storages = new Storages(host, (write) => write())
   const choose = async (key: string) =>
-    (await storage.updateStorageMap((map) => selectByToken(map, { base: 's', key })))['last']
+    (await storages.select((map) => selectByToken(map, { base: 's', key }))).name
   const names = []
   for (const key of ['ta', 'tb', 'tc', 'tb']) names.push(await choose(key))
   keep.mockClear().mockRejectedValue(new Error('full'))

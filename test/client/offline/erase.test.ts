@@ -8,6 +8,8 @@ import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected } from '../connected.ts'
 import { system } from '../../../src/client/system.ts'
+import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
+import { SavedEntries } from '../../../src/client/offline/replica/saved-entries.ts'
 
 const ALL = [{ verbs: ['read', 'write'] }]
 
@@ -102,7 +104,10 @@ test('a tab that has not heard of an erase stores nothing, also once the next us
     Storage,
   ]
   await Promise.all([first.open(), second.open()])
-  const save = () => second.changeCopies([], async (copies) => copies.put({ pattern: 'secret' }))
+  const save = () =>
+    new SavedEntries(second).save([], async ({ blocks }) =>
+      blocks.put({ pattern: 'secret', lines: '[]' }),
+    )
   const change = engine.change.bind(engine)
   // The erase comes between the check and the save.
   vi.spyOn(engine, 'change').mockImplementationOnce(async (...given) => {
@@ -112,10 +117,14 @@ test('a tab that has not heard of an erase stores nothing, also once the next us
   })
   await expect(save()).rejects.toMatchObject({ code: 'SKERRY_CLIENT_ERASED' })
   await first.open()
-  const write = () => second.append((record) => [record, { kind: 'set', path: 'a', stamp: 1n }])
+  const write = () =>
+    new OutboxStore(second).append((record) => [record, { kind: 'set', path: 'a', stamp: 1n }])
   for (const step of [save, write])
     await expect(step()).rejects.toMatchObject({ code: 'SKERRY_CLIENT_ERASED' })
-  expect([await first.copies(), (await first.outgoing()).writes]).toEqual([[], []])
+  expect([
+    await new SavedEntries(first).rows(),
+    (await new OutboxStore(first).outgoing()).writes,
+  ]).toEqual([[], []])
 })
 
 test('a purge without room for a copy brings no deleted row back, and loses no other', async () => {

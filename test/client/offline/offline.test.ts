@@ -2,13 +2,13 @@ import { writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { stampOrigin } from '../../../src/core/members/entries.ts'
 import type { Client, Entry } from '../../../src/client.ts'
-import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import type { Server } from '../../../src/index.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { directory } from '../../server/directory.ts'
 import { runningNode } from '../../server/running.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { connected, untilOnline } from '../connected.ts'
+import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 
 interface Scene {
   readonly server: Server
@@ -321,7 +321,7 @@ test('where the browser refuses IndexedDB, reads and writes go on in memory, onl
 
 test('a storage that fails stays the last error once there is a connection, and nothing is said of what waits', async () => {
   const { server } = await scene()
-  const failing = vi.spyOn(Storage.prototype, 'outgoing')
+  const failing = vi.spyOn(OutboxStore.prototype, 'outgoing')
   onTestFinished(() => failing.mockRestore())
   failing.mockRejectedValue(new DOMException('the disk is gone', 'UnknownError'))
   const client = connected(server.url, { offline: true })

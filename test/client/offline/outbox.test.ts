@@ -1,11 +1,10 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Hello } from '../../../src/client/connection.ts'
 import { ClientError } from '../../../src/client/error.ts'
-import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
-import { type ClientRecord, Storage } from '../../../src/client/offline/storage/storage.ts'
+import { type ClientRecord } from '../../../src/client/offline/storage/schema.ts'
 import { system } from '../../../src/client/system.ts'
+import { openOutbox, storeOn } from './outboxes.ts'
 
 const NOW_MS = 1_767_602_580_000
 const NOW = BigInt(NOW_MS) * 1_000_000n
@@ -28,8 +27,8 @@ async function outboxWith(
   writes: readonly [string, bigint, unknown?][],
 ) {
   vi.useFakeTimers({ now: NOW_MS })
-  const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
-  await storage.open(() => ({ client: 'c', mark: 0n, delivered: 0n, offset: 0n, ...record }))
+  const storage = storeOn()
+  await storage.rewrite((held, none) => [{ ...held, client: 'c', ...record }, none])
   for (const [path, stamp, data = 1] of writes) {
     const write = { kind: 'set', path, data, stamp } as const
     await storage.append((held) => [{ ...held, mark: stamp }, write])
@@ -50,7 +49,7 @@ async function outboxWith(
     void outbox.opened(hello)
   }
   const user = { name: 'o', platform: system, status, ask, reconnect, changed: () => undefined }
-  const outbox = await Outbox.open(storage, user)
+  const outbox = await openOutbox(storage, user)
   onTestFinished(() => {
     outbox.close()
     vi.useRealTimers()

@@ -3,6 +3,8 @@ import type { Client } from '../../../src/client.ts'
 import { PATH } from '../../../src/core/query/key.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { entry, NOW_MS, pass, scriptedClient, snapshot } from '../scripted.ts'
+import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
+import { SavedEntries } from '../../../src/client/offline/replica/saved-entries.ts'
 
 const NOW = NOW_MS * 1e6
 
@@ -263,14 +265,16 @@ describe('the storage of a user', () => {
 describe('a storage that fails', () => {
   const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
 
-  function fail(step: 'changeCopies' | 'outgoing' | 'erase') {
-    const spy = vi.spyOn(Storage.prototype, step).mockRejectedValue(new Error('gone'))
+  function fail(step: 'save' | 'outgoing' | 'erase') {
+    const owners = { save: SavedEntries, outgoing: OutboxStore, erase: Storage }
+    const prototype = owners[step].prototype as unknown as Record<typeof step, () => Promise<void>>
+    const spy = vi.spyOn(prototype, step).mockRejectedValue(new Error('gone'))
     onTestFinished(() => spy.mockRestore())
   }
 
   test.each([
-    ['changeCopies', 'watch'],
-    ['changeCopies', 'get'],
+    ['save', 'watch'],
+    ['save', 'get'],
   ] as const)('at %s is the last error, and a %s has its value all the same', async (step, op) => {
     const { client, answer } = await online()
     fail(step)

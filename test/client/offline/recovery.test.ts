@@ -1,13 +1,14 @@
 import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { storageOf } from '../../../src/client/offline/device.ts'
-import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
+import { storageOf } from '../../../src/client/offline/storage/open.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
 import { system } from '../../../src/client/system.ts'
+import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
+import { openOutbox } from './outboxes.ts'
 
 const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
 
@@ -57,7 +58,7 @@ test('a failed switch to the storage of the next user is repeated', async () => 
 
 test('a long outbox on a full disk is delivered again only after growing pauses', async () => {
   const directory = scratchDir()
-  const storage = storageOf(system, 'till', directory)
+  const storage = new OutboxStore(storageOf(system, 'till', directory))
   const status = new SyncStatus(() => Promise.resolve(), false)
   const timers = new Map<number, () => void>()
   const after = (ms: number, run: () => void) => {
@@ -75,11 +76,11 @@ test('a long outbox on a full disk is delivered again only after growing pauses'
     return JSON.stringify(members.match(/"stamp"/g)!.map(() => ({ outcome: 'written' })))
   }
   const user = { name: 'till', status, ask, reconnect: vi.fn(), changed: vi.fn() }
-  const outbox = await Outbox.open(storage, { ...user, platform: { ...system, after } })
+  const outbox = await openOutbox(storage, { ...user, platform: { ...system, after } })
   onTestFinished(() => {
     append.mockRestore()
     outbox.close()
-    storage.close()
+    storage.storage.close()
   })
   await Promise.all(
     Array.from({ length: 150 }, (_, n) => outbox.write([{ op: 'set', path: `s/${n}`, data: n }])),

@@ -1,18 +1,19 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { deliveriesOf, exclusively } from '../../../src/client/offline/outbox/delivery.ts'
-import { lifetimeOf, takeOver } from '../../../src/client/offline/device.ts'
-import { Outbox } from '../../../src/client/offline/outbox/outbox.ts'
+import { lifetimeOf } from '../../../src/client/offline/storage/open.ts'
 import type { Platform } from '../../../src/client/platform.ts'
 import { SyncStatus } from '../../../src/client/status.ts'
 import { selectByPrincipal } from '../../../src/client/offline/session/storage-map.ts'
 import type { PendingWrite } from '../../../src/client/writes.ts'
-import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { partsOf } from '../../../src/client/offline/parts.ts'
-import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { Quota } from './quota.ts'
 import { system } from '../../../src/client/system.ts'
+import { takeOver } from '../../../src/client/offline/session/takeover.ts'
+import type { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
+import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
+import { openOutbox, storeOn } from './outboxes.ts'
 
 const error = { code: 'SKERRY_FORBIDDEN', status: 403, message: 'no' }
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
@@ -20,21 +21,31 @@ const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
 }
 
 async function storageWith(...writes: PendingWrite[]) {
-  const storage = new Storage(system, (begin) => begin(new MemoryEngine()))
+  const storage = storeOn()
   for (const write of writes)
     await storage.append((held) => [{ ...held, mark: write.stamp }, write])
   return storage
 }
 
-async function recordOf(storage: Storage) {
+async function recordOf(storage: OutboxStore) {
   let found = {}
   await storage.rewrite((record, writes) => [(found = record), writes])
   return found as { client: string; mark: bigint; delivered: bigint }
 }
 
-const landed = (...settled: PendingWrite[]) => ({ settled, written: new Set(settled), refused: [] })
+const landed = (...settled: PendingWrite[]) => ({
+  settled,
+  written: new Set(settled),
+  refused: [],
+  overruled: [],
+})
 const refused = (write: PendingWrite) => {
-  return { settled: [write], written: new Set<PendingWrite>(), refused: [{ write, error }] }
+  return {
+    settled: [write],
+    written: new Set<PendingWrite>(),
+    refused: [{ write, error }],
+    overruled: [],
+  }
 }
 
 describe('the storage', () => {
@@ -48,7 +59,7 @@ describe('the storage', () => {
 
   test.each([0, 1])('keeps a batch on a full device if its part %i has to wait', async (place) => {
     const quota = new Quota(Infinity)
-    const storage = new Storage(system, async (begin) => begin(await quota.storage('till')))
+    const storage = storeOn(await quota.storage('till'))
     const batch: PendingWrite = { ...set('a', 3n, [set('a', 0n), set('b', 0n)]), kind: 'batch' }
     for (const write of [set('c', 1n), batch]) await storage.append((held) => [held, write])
     const parts = partsOf(batch)
@@ -56,21 +67,28 @@ describe('the storage', () => {
     const written = new Set(settled.filter((part) => part !== parts[place]))
     quota.bytes = 0
     await expect(
-      storage.settle({ settled, written, refused: [{ write: parts[place]!, error }] }),
+      storage.settle({
+        settled,
+        written,
+        refused: [{ write: parts[place]!, error }],
+        overruled: [],
+      }),
     ).rejects.toThrow('full')
     expect((await storage.outgoing()).writes).toEqual([batch])
   })
 
-  test.each(['erase', 'forget'] as const)('holds no copy and no refusal after %s', async (end) => {
+  test.each(['erase', 'recycle'] as const)('holds no copy and no refusal after %s', async (end) => {
     const storage = await storageWith(set('a', 1n), set('b', 2n))
-    await storage.changeCopies([], async (copies) => copies.put({ pattern: 'c' }))
+    const bytes = { own: storeOn().storage, cache: storeOn().storage }
+    const user = new UserStorage(system, 'till', storage.storage, bytes)
+    await user.entries.save([], async ({ blocks }) => blocks.put({ pattern: 'c', lines: '[]' }))
     await storage.settle({ ...landed(), overruled: [{ write: set('c', 3n), partly: false }] })
     await storage.settle(refused(set('a', 1n)))
-    await storage[end]()
-    await storage.open()
+    await user[end]()
+    await storage.storage.open()
     const writes = end === 'erase' ? [] : [{ path: 'b' }]
     expect(await storage.outgoing()).toMatchObject({ writes, refused: [] })
-    expect([await storage.copies(), (await storage.delivered()).overruled]).toEqual([[], []])
+    expect([await user.entries.rows(), (await storage.delivered()).overruled]).toEqual([[], []])
   })
 
   test('merges the receipts of a path, and erases them together with its client id', async () => {
@@ -81,8 +99,8 @@ describe('the storage', () => {
       await storage.settle({ ...landed(), receipts: [{ client, path: 'a', members }] })
     expect(await storage.receipts(add, client)).toMatchObject([{ members: { x: 1, y: 2 } }])
     expect(await storage.receipts([set('a', 1n)], client)).toEqual([])
-    await storage.erase()
-    await storage.open()
+    await storage.storage.erase()
+    await storage.storage.open()
     expect(await storage.receipts(add, client)).toEqual([])
     expect((await recordOf(storage)).client).not.toBe(client)
   })
@@ -207,7 +225,7 @@ describe('tabs', () => {
     const tab = () => {
       const status = new SyncStatus(() => Promise.resolve(), false)
       const user = { name: 'o', status, platform, ask, reconnect: vi.fn(), changed: vi.fn() }
-      return Outbox.open(storage, user)
+      return openOutbox(storage, user)
     }
     const [one, other] = [await tab(), await tab()]
     const seenAfter = async (step: Promise<unknown>) => {

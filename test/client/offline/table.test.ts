@@ -2,13 +2,14 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Answers } from '../../../src/client/offline/replica/answers.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Eviction } from '../../../src/client/offline/replica/eviction.ts'
-import { Overlay, type ShownWrite } from '../../../src/client/offline/replica/overlay.ts'
+import { Overlay } from '../../../src/client/offline/replica/overlay.ts'
 import { Selector } from '../../../src/client/offline/replica/selector.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
 import { TableStore } from '../../../src/client/offline/replica/table-store.ts'
 import { EntryTable } from '../../../src/client/offline/replica/table.ts'
 import { entryOf } from '../../../src/client/offline/replica/version.ts'
 import { system } from '../../../src/client/system.ts'
+import type { ShownWrite } from '../../../src/client/offline/parts.ts'
 
 function put(table: EntryTable, path: string, created = 5, data = '{"n":0.1,"gone":1}'): void {
   table.set(path, { path, created: BigInt(created), updated: 0n, data, node: 'n', atMs: created })

@@ -7,11 +7,12 @@ import type { LocalFiles } from '../../files/transfers.ts'
 import type { FileProgress } from '../../status.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { isFull, storageError } from '../error.ts'
-import { awaitsWrite, type FileRow, type FileStore, isDraft } from './file-store.ts'
+import { awaitsWrite, type FileStore, isDraft } from './file-store.ts'
 import { partsOf } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
 import type { OfflineHost } from '../host.ts'
+import type { FileRow } from '../storage/schema.ts'
 
 /** How long the device keeps its own files after a node has them, and how much of them. */
 const OWN_MS = 7 * 24 * 3_600_000

@@ -3,9 +3,11 @@ import { clientError } from '../../error.ts'
 import { fromBase64, toBase64 } from '../../files/base64.ts'
 import { bytesOf } from '../../files/transport.ts'
 import type { Platform } from '../../platform.ts'
-import type { Table } from '../storage/engine.ts'
+import type { ChunkRow, FileRow, Tables } from '../storage/schema.ts'
 import { isFull } from '../error.ts'
 import type { Storage } from '../storage/storage.ts'
+
+const RECORD = ['record'] as const
 
 const CHUNK_BYTES = 256 * 1024
 
@@ -17,28 +19,6 @@ const ABANDONED_MS = 3_600_000
 
 /** How long a file that a node has waits on the device for its first write. That write may go to another node. */
 const AWAITS_WRITE_MS = 3_600_000
-
-/** A file on this device. */
-export interface FileRow {
-  /** `file HASH`, or `draft ID` while its bytes are being written or removed. */
-  readonly key: string
-  readonly file: FileReference
-  /** The name of its chunks. */
-  readonly id: string
-  /** The time at which it was put or delivered; 0 if it was fetched. */
-  readonly atMs: number
-  /** True until a node has the file, and has attached it to `paths`. */
-  readonly isUnsent: boolean
-  /** The paths at which this device has written references to it. */
-  readonly paths: readonly string[]
-  /** True from a put until a write refers to the file. */
-  readonly isUnreferenced?: boolean
-  /** True if its chunks are in the storage of fetched files. */
-  readonly isCached?: boolean
-}
-
-/** A part of a file. */
-type Chunk = { readonly key: string } & ({ readonly text: string } | { readonly blob: Blob })
 
 /** The storages with the bytes of all users. The fetched ones have their own, since a full disk can only empty a log. */
 export interface ByteStorages {
@@ -56,7 +36,7 @@ export function awaitsWrite({ isUnreferenced, atMs }: FileRow, nowMs: number): b
 }
 
 /** True if the file may be evicted, since a node has it or nobody needs it. */
-export function isSpare(row: FileRow, nowMs: number): boolean {
+function isSpare(row: FileRow, nowMs: number): boolean {
   return isDraft(row) && !row.isCached ? nowMs - row.atMs > ABANDONED_MS : !row.isUnsent
 }
 
@@ -76,26 +56,20 @@ export class FileStore {
     this.#bytes = bytes
   }
 
-  async rows(): Promise<FileRow[]> {
-    const rows = await this.#storage.readRecords((table) => table.all())
-    return (rows as FileRow[]).filter((row) => 'file' in row)
+  rows(): Promise<FileRow[]> {
+    return this.#storage.read(RECORD, ({ files }) => files.all())
   }
 
   row(hash: string): Promise<FileRow | undefined> {
-    return this.#storage.readRecords(
-      (table) => table.get(`file ${hash}`) as Promise<FileRow | undefined>,
-    )
+    return this.#storage.read(RECORD, ({ files }) => files.get(`file ${hash}`))
   }
 
   /** Changes the rows of these files, as far as they have one. */
   update(hashes: readonly string[], change: (row: FileRow) => Partial<FileRow>): Promise<void> {
-    return this.#storage.withEviction(() =>
-      this.#storage.changeRecords(async (table) => {
-        const rows = await Promise.all(hashes.map((hash) => table.get(`file ${hash}`)))
-        for (const row of rows as (FileRow | undefined)[])
-          if (row) table.put({ ...row, ...change(row) })
-      }),
-    )
+    return this.#storage.change(RECORD, async ({ files }) => {
+      const rows = await Promise.all(hashes.map((hash) => files.get(`file ${hash}`)))
+      for (const row of rows) if (row) files.put({ ...row, ...change(row) })
+    })
   }
 
   /** The most bytes of files that this storage takes, however much room there is. */
@@ -130,7 +104,7 @@ export class FileStore {
       ...{ key: `draft ${id}`, file, id, atMs: this.#platform.nowMs() },
       ...{ isUnsent: false, paths: [], isCached: !isUnsent },
     }
-    await this.#storage.changeRecords(async (table) => table.put(draft))
+    await this.#storage.changeIfRoom(RECORD, async ({ files }) => files.put(draft))
     this.#adding.add(draft)
     try {
       for (let at = 0; at < file.size; at += CHUNK_BYTES) {
@@ -138,7 +112,7 @@ export class FileStore {
         await this.#putChunk(draft, `${id} ${at}`, bytes)
       }
       // Another tab may have evicted the draft.
-      if (!(await this.#storage.readRecords((table) => table.get(draft.key))))
+      if (!(await this.#storage.read(RECORD, ({ files }) => files.get(draft.key))))
         throw new Error('the storage became full while the file was written')
       const atMs = isUnsent ? draft.atMs : 0
       await this.#adopt({
@@ -160,8 +134,8 @@ export class FileStore {
     const first = start - (start % CHUNK_BYTES)
     const parts: Blob[] = []
     for (let at = first; at < end; at += CHUNK_BYTES) {
-      const chunk = await this.#chunksOf(row).readRecords(
-        (table) => table.get(`${row.id} ${at}`) as Promise<Chunk | undefined>,
+      const chunk = await this.#chunksOf(row).read(RECORD, ({ chunks }) =>
+        chunks.get(`${row.id} ${at}`),
       )
       if (chunk === undefined) throw clientError('FILE_DAMAGED', row.file.$file)
       // Copy a stored Blob: it would keep its room while the app holds it, or vanish with its row.
@@ -176,17 +150,17 @@ export class FileStore {
   async remove(row: FileRow): Promise<void> {
     const draft = draftOf(row)
     try {
-      const isSame = await this.#storage.changeRecords(async (table) => {
-        if (JSON.stringify(await table.get(row.key)) !== JSON.stringify(row)) return false
-        table.delete(row.key)
-        table.put(draft)
+      const isSame = await this.#storage.changeIfRoom(RECORD, async ({ files }) => {
+        if (JSON.stringify(await files.get(row.key)) !== JSON.stringify(row)) return false
+        files.delete(row.key)
+        files.put(draft)
         return true
       })
       if (!isSame) return
-      await this.#chunksOf(row).changeRecords(async (table) => {
-        for (const key of chunkKeys(row)) table.delete(key)
+      await this.#chunksOf(row).changeIfRoom(RECORD, async ({ chunks }) => {
+        for (const key of chunkKeys(row)) chunks.delete(key)
       })
-      await this.#storage.changeRecords(async (table) => table.delete(draft.key))
+      await this.#storage.changeIfRoom(RECORD, async ({ files }) => files.delete(draft.key))
     } catch (error) {
       if (!isFull(error)) throw error
       await this.evict([row, draft])
@@ -198,29 +172,45 @@ export class FileStore {
     if (rows.length === 0) return
     for (const chunks of new Set(rows.map((row) => this.#chunksOf(row))))
       await this.#purgeChunks(chunks, rows)
-    const remove = async (table: Table): Promise<void> => {
-      const now = (await Promise.all(rows.map(({ key }) => table.get(key)))) as FileRow[]
+    const remove = async ({ files }: Tables): Promise<void> => {
+      const now = await Promise.all(rows.map(({ key }) => files.get(key)))
       // The file may have been put anew meanwhile.
-      for (const [at, { key, id }] of rows.entries()) if (now[at]?.id === id) table.delete(key)
+      for (const [at, { key, id }] of rows.entries()) if (now[at]?.id === id) files.delete(key)
     }
     // A purge reads a whole log, so try the cheap way first.
-    await this.#storage.changeRecords(remove).catch(() => this.#storage.purgeRecords(remove))
+    await this.#storage
+      .changeIfRoom(RECORD, remove)
+      .catch(() => this.#storage.purge(RECORD, remove))
   }
 
-  #purgeChunks(chunks: Storage, rows: readonly FileRow[]): Promise<void> {
-    const keys = rows.filter((row) => this.#chunksOf(row) === chunks).flatMap(chunkKeys)
-    return chunks.purgeRecords(async (table) => keys.forEach((key) => table.delete(key)))
+  /** Evicts a share of the bytes of the files that a node has. False if there are none. */
+  async evictShare(share: number): Promise<boolean> {
+    const nowMs = this.#platform.nowMs()
+    const spare = (await this.rows()).filter(
+      (row) => isSpare(row, nowMs) && !awaitsWrite(row, nowMs),
+    )
+    // The device's own files go first, the oldest in front: fetched ones belong to kept entries.
+    spare.sort((a, b) => Number(a.atMs === 0) - Number(b.atMs === 0) || a.atMs - b.atMs)
+    let left = share * spare.reduce((sum, { file }) => sum + file.size, 0)
+    const chosen = spare.filter(({ file }) => (left -= file.size) + file.size > 0)
+    await this.evict(chosen)
+    return chosen.length > 0
+  }
+
+  #purgeChunks(bytes: Storage, rows: readonly FileRow[]): Promise<void> {
+    const keys = rows.filter((row) => this.#chunksOf(row) === bytes).flatMap(chunkKeys)
+    return bytes.purge(RECORD, async ({ chunks }) => keys.forEach((key) => chunks.delete(key)))
   }
 
   /** Stores a Blob where that is possible: Chromium frees its room at once, and that of a text only much later. */
   async #putChunk(draft: FileRow, key: string, blob: Blob): Promise<void> {
-    const chunks = this.#chunksOf(draft)
-    const put = async (chunk: Chunk): Promise<void> => {
+    const bytes = this.#chunksOf(draft)
+    const put = async (chunk: ChunkRow): Promise<void> => {
       if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
-      await chunks.changeRecords(async (table) => table.put(chunk))
+      await bytes.changeIfRoom(RECORD, async ({ chunks }) => chunks.put(chunk))
     }
     try {
-      if (await chunks.holdsBlobs()) return await put({ key, blob })
+      if (await bytes.holdsBlobs()) return await put({ key, blob })
     } catch (error) {
       // The private windows of Safari refuse Blobs.
       if (isFull(error)) throw error
@@ -248,25 +238,27 @@ export class FileStore {
   /** Removes the bytes before the rows, so that a crash leaves no bytes unknown. */
   async #purge(rows: readonly FileRow[]): Promise<void> {
     for (const chunks of [this.#bytes.own, this.#bytes.cache]) await this.#purgeChunks(chunks, rows)
-    await this.#storage.purgeRecords(async (table) => rows.forEach(({ key }) => table.delete(key)))
+    await this.#storage.purge(RECORD, async ({ files }) =>
+      rows.forEach(({ key }) => files.delete(key)),
+    )
   }
 
   /** Moves another user's unsent files here. */
-  async takeOver(from: Storage): Promise<void> {
-    for (const row of await new FileStore(this.#platform, from, this.#bytes).rows()) {
+  async takeOver(from: FileStore): Promise<void> {
+    for (const row of await from.rows()) {
       if (!row.isUnsent) continue
       await this.#storage.withEviction(() => this.#adopt(row))
-      await from.withEviction(() => from.changeRecords(async (table) => table.delete(row.key)))
+      await from.#storage.change(RECORD, async ({ files }) => files.delete(row.key))
     }
   }
 
   /** Saves a row in place of any other of its file, and keeps that one's duties. */
   #adopt(row: FileRow): Promise<void> {
-    return this.#storage.changeRecords(async (table) => {
-      const known = ((await table.get(row.key)) ?? row) as FileRow
-      if (known.id !== row.id) table.put(draftOf(known))
-      table.delete(`draft ${row.id}`)
-      table.put({
+    return this.#storage.changeIfRoom(RECORD, async ({ files }) => {
+      const known = (await files.get(row.key)) ?? row
+      if (known.id !== row.id) files.put(draftOf(known))
+      files.delete(`draft ${row.id}`)
+      files.put({
         ...row,
         isUnsent: row.isUnsent || known.isUnsent,
         paths: [...new Set([...row.paths, ...known.paths])],

@@ -1,7 +1,8 @@
 import { bytesIn, type PendingWrite } from '../../writes.ts'
 import { byStamp, partsOf } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
-import type { Outgoing } from '../storage/storage.ts'
+import type { Outgoing } from './outbox-store.ts'
+import { writeJson } from '../node-requests.ts'
 
 /** The maximum number of writes in one message to the node. A larger atomic batch gets a message of its own. */
 const MAX_DELIVERED = 100
@@ -29,7 +30,7 @@ export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Gener
     const after = previous.get(outbox) ?? 0n
     previous.set(outbox, write.stamp)
     if (held.has(write)) continue
-    const text = writeJson(write, `,"outbox":"${outbox}","after":${after}`)
+    const text = writeJson(write, { outbox, after })
     const size = [bytesIn(text), partsOf(write).length] as const
     bytes += size[0]
     count += size[1]
@@ -42,15 +43,6 @@ export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Gener
     delivery.texts.push(text)
   }
   if (delivery !== undefined) yield delivery
-}
-
-function writeJson(write: PendingWrite, more = ''): string {
-  const { kind, path, data, stamp, setBack } = write
-  const parts = kind === 'batch' && partsOf(write).map((part) => writeJson(part))
-  const json = parts ? `[${parts.join()}]` : JSON.stringify(data)
-  const value = data === undefined ? '' : `,"data":${json}`
-  const moved = setBack ? `,"setBack":${setBack}` : ''
-  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${more}}`
 }
 
 /**

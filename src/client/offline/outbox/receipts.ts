@@ -1,46 +1,32 @@
-import type { Table } from '../storage/engine.ts'
 import type { PendingWrite } from '../../writes.ts'
+import { partsOf } from '../parts.ts'
+import type { Receipt, Tables } from '../storage/schema.ts'
 
-// A node answers additions with receipts, and the client sends these back with its next additions.
-// So each addition counts once, whichever node takes it. The client stores receipts without reading
-// them.
+// Only older nodes send receipts. They answer additions with them, and need them back with the next additions to count
+// each one once. The client stores receipts without reading them.
 
-/** The server's confirmations of this client's applied counter increments, by path and then by JSON field. */
-type Receipts = Readonly<Record<string, object>>
-
-export interface ReceiptRow {
-  readonly client: string
-  readonly path: string
-  readonly members: object
+/**
+ * Lists the keys of the receipts for the additions among these writes.
+ * @param own the client id for writes that carry none
+ */
+export function receiptKeys(writes: readonly PendingWrite[], own?: string): string[] {
+  const additions = writes.flatMap(partsOf).filter(({ kind }) => kind === 'add')
+  return [...new Set(additions.map(({ client = own, path }) => `${client} ${path}`))]
 }
 
 export async function readReceipts(
-  record: Table,
-  additions: readonly PendingWrite[],
-  own?: string,
-): Promise<ReceiptRow[]> {
-  const keys = new Set(additions.map(({ client = own, path }) => `${client} ${path}`))
-  const rows = await Promise.all([...keys].map((key) => record.get(key)))
-  return rows.filter(Boolean) as ReceiptRow[]
+  { receipts }: Tables,
+  keys: readonly string[],
+): Promise<Receipt[]> {
+  const rows = await Promise.all(keys.map((key) => receipts.get(key)))
+  return rows.filter((row) => row !== undefined)
 }
 
-/** Saves a node's confirmations of this client's counter increments, merging them with those already saved. */
-export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
-  for (const row of rows) {
-    const key = `${row.client} ${row.path}`
-    const before = (await record.get(key)) as ReceiptRow | undefined
-    record.put({ ...row, key, members: { ...before?.members, ...row.members } })
+/** Merges new receipts with the saved ones. */
+export async function saveReceipts({ receipts }: Tables, fresh: readonly Receipt[]): Promise<void> {
+  for (const receipt of fresh) {
+    const key = `${receipt.client} ${receipt.path}`
+    const before = await receipts.get(key)
+    receipts.put({ ...receipt, key, members: { ...before?.members, ...receipt.members } })
   }
-}
-
-/** Formats the saved confirmations of counter increments as a request field: `,"receipts":{…}`. Empty if none. */
-export function receiptsMember(rows: readonly ReceiptRow[]): string {
-  const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))
-  return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`
-}
-
-/** Parses the `receipts` field of a node's response: the node's records of this client's counter increments. */
-export function receiptsIn(client: string, json = '{}'): ReceiptRow[] {
-  const { receipts = {} } = JSON.parse(json) as { receipts?: Receipts }
-  return Object.entries(receipts).map(([path, members]) => ({ client, path, members }))
 }

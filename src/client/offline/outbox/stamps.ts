@@ -3,7 +3,7 @@ import type { Hello } from '../../connection.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { partsOf } from '../parts.ts'
 import type { Platform } from '../../platform.ts'
-import type { ClientRecord } from '../storage/storage.ts'
+import type { ClientRecord } from '../storage/schema.ts'
 
 /** Issues timestamps for a client's writes. Uses the device's clock plus its last known offset from the server. */
 export class Stamps {
@@ -104,12 +104,12 @@ function leadOf({ offset }: ClientRecord): bigint {
 /**
  * Returns a copy of a node's greeting whose `time` is a getter for the node's estimated current time. Sends one ping to
  * correct the estimate for network latency.
- * @param ping asks the node for its time; nodes of release 0.1.0 answer `null`
+ * @param ping asks the node for its time, which nodes of release 0.1.0 don't tell
  */
 export async function withLiveClock(
   platform: Platform,
   hello: Hello,
-  ping: () => Promise<string>,
+  ping: () => Promise<bigint | undefined>,
 ): Promise<Hello> {
   const asked = ticks(platform)
   // This estimate lags by the hello's latency.
@@ -117,7 +117,7 @@ export async function withLiveClock(
   try {
     const answer = await ping()
     const way = (ticks(platform) - asked) / 2n
-    origin = answer === 'null' ? origin + way : BigInt(answer) - way - asked
+    origin = answer === undefined ? origin + way : answer - way - asked
   } catch {
     // The connection is lost; the next one measures again.
   }

@@ -1,20 +1,13 @@
 import { isGlob } from '../../../core/path.ts'
 import { patternOf } from '../../../core/query/target.ts'
-import type { Value } from '../../../core/value.ts'
 import { stampOf } from '../../entry.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { deletion, rankOf, versionsOf } from './version.ts'
-
-/** A node's answer to one read, as earlier releases stored it. */
-export interface CachedAnswer {
-  readonly pattern: string
-  readonly value: Value
-  readonly keptAtMs: number
-}
+import type { CachedAnswerRow } from '../storage/schema.ts'
 
 /** Puts the answers that an earlier release has cached into the table. Where they disagree, the newest counts. */
-export function convert(answers: readonly CachedAnswer[], table: EntryTable): void {
+export function convert(answers: readonly CachedAnswerRow[], table: EntryTable): void {
   for (const { pattern: target, value } of [...answers].sort((a, b) => a.keptAtMs - b.keptAtMs)) {
     const selector = new Selector(target, table)
     const versions = versionsOf(value, '', table.nowMs())

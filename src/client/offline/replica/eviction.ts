@@ -1,8 +1,9 @@
 import { EVERYTHING } from '../../../core/path.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import { Selector } from './selector.ts'
-import { type Coverage, type EntryTable, sizeOf } from './table.ts'
+import { type EntryTable, sizeOf } from './table.ts'
 import type { Version } from './version.ts'
+import type { Coverage } from '../storage/schema.ts'
 
 /** The most characters of entries that are neither kept, nor watched, nor changed by an unsent write. */
 const MAX_CHARACTERS = 32 * 1024 * 1024

@@ -1,4 +1,3 @@
-import { membersIn } from '../../../core/json.ts'
 import { isGlob } from '../../../core/path.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import { serial } from '../../../core/serial.ts'
@@ -6,10 +5,11 @@ import type { Hello } from '../../connection.ts'
 import { stampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
-import { notedAt, ownMember, unknownAt } from './own-writes.ts'
+import { notedAt, unknownAt } from './own-writes.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { deletion, type OwnWrite, rankOf, type Version, versionIn } from './version.ts'
+import { type CheckAnswer, checkAnswerIn, checkRequest, type Requester } from '../node-requests.ts'
 
 /** The most paths that are checked at a time. */
 const MAX_CHECKS = 100
@@ -17,11 +17,10 @@ const MAX_CHECKS = 100
 /** The pause before a node is asked again about versions that have not reached it. */
 const RECHECK_MS = 10_000
 
-export interface IntakeHost {
+export interface IntakeHost extends Requester {
   readonly platform: Platform
   /** True if the client has the addresses of several nodes. */
   readonly roams: boolean
-  ask(members: string): Promise<string>
   observe(stamp: bigint): void
   changed(): void
   /** Called when a node that was behind has received an entry. */
@@ -42,8 +41,13 @@ interface News {
   readonly taken?: () => void
 }
 
-/** A node's answer to {@link checkOf}, the version that the device had when it asked, and the writes that it asked about. */
-type Check = readonly [path: string, json: string, before: Version | undefined, own?: OwnWrite[]]
+/** A node's answer to {@link checkRequest}, the version that the device had when it asked, and the writes that it asked about. */
+type Check = readonly [
+  path: string,
+  answer: CheckAnswer,
+  before: Version | undefined,
+  own?: OwnWrite[],
+]
 
 /**
  * Puts what a node says during one connection into the table. A newer version simply counts. An older or a missing
@@ -135,13 +139,14 @@ export class Intake {
     if (paths.length > 0) this.#takeChecks(await this.#ask(paths))
   }
 
-  /** Takes a node's answer to {@link checkOf}, which was asked at an unknown time. */
+  /** Takes a node's answer to {@link checkRequest}, which was asked at an unknown time. */
   async takeEntry(path: string, json: string): Promise<void> {
     const held = this.#table.get(path)
-    const version = this.#versionIn(path, membersIn(json === 'null' ? '{}' : json))
+    const answer = checkAnswerIn(json)
+    const version = this.#versionIn(path, answer)
     const isOlder = rankOf(version) < rankOf(held) && (version.data ?? held!.data) !== null
     if (isOlder || this.#mayLackOwn(version)) await this.check([path])
-    else this.#takeChecks([[path, json, undefined]])
+    else this.#takeChecks([[path, answer, undefined]])
   }
 
   /** True if another node has confirmed a write of this device, which this one's version is not known to have. */
@@ -152,10 +157,10 @@ export class Intake {
     )
   }
 
-  #versionIn(path: string, members: ReadonlyMap<string, string>): Version {
+  #versionIn(path: string, { entry, deleted }: CheckAnswer): Version {
     const { node } = this.hello
-    if (members.has('path')) return versionIn(members, node, this.#table.nowMs())
-    return deletion(path, BigInt(members.get('deleted') ?? 0), node, this.#table.nowMs())
+    if (entry) return versionIn(entry, node, this.#table.nowMs())
+    return deletion(path, deleted, node, this.#table.nowMs())
   }
 
   #takeChecks(checks: readonly Check[]): void {
@@ -170,8 +175,8 @@ export class Intake {
       this.#assertOpen()
       const before = this.#table.get(path)
       const own = unknownAt(this.hello.node, before, this.#table.nowMs())
-      const json = await this.#host.ask(checkOf(path) + ownMember(path, own)).catch(asHidden)
-      return [path, json, before, own]
+      const json = await this.#host.ask(checkRequest(path, own)).catch(asHidden)
+      return [path, checkAnswerIn(json), before, own]
     }
     for (let at = 0; at < paths.length; at += MAX_CHECKS) {
       const some = paths.slice(at, at + MAX_CHECKS)
@@ -180,22 +185,21 @@ export class Intake {
     return checks
   }
 
-  #settle([path, json, before, own = []]: Check, isMissing: boolean): void {
+  #settle([path, answer, before, own = []]: Check, isMissing: boolean): void {
     const { node } = this.hello
     const held = this.#table.get(path)
-    const members = membersIn(json === 'null' ? '{}' : json)
-    let version = this.#versionIn(path, members)
-    if (members.has('listFiltered') && (isMissing || !held?.data || held.isUnlisted))
+    let version = this.#versionIn(path, answer)
+    if (answer.isListFiltered && (isMissing || !held?.data || held.isUnlisted))
       version = { isUnlisted: true, ...version }
     if (held?.own && own.length > 0 && version.data !== null) {
-      held.own = notedAt(node, held, own, JSON.parse(members.get('lacks') ?? '[]') as number[])
-      if (members.has('lacks')) version = { ...version, data: members.get('withOwn') ?? null }
+      held.own = notedAt(node, held, own, answer.lacks ?? [])
+      if (answer.lacks) version = { ...version, data: answer.withOwn }
     }
     if (held === undefined || rankOf(version) >= rankOf(held)) return this.#offer(version, false)
     // News that came meanwhile are later than this answer.
     if (held !== before) return
     const stamp = stampOf(held)
-    const mayBeDeleted = held.data === null || BigInt(members.get('purged') ?? stamp) >= stamp
+    const mayBeDeleted = held.data === null || (answer.purged ?? stamp) >= stamp
     if (this.#believes(held) || (version.data === null && mayBeDeleted)) {
       this.#ahead.delete(path)
       if (version.data !== null) this.#table.set(path, version)
@@ -230,11 +234,6 @@ export class Intake {
   #assertOpen(): void {
     if (this.#isEnded) throw clientError('CONNECTION_LOST')
   }
-}
-
-/** Makes a `get` that also asks why an entry is missing. Nodes of earlier releases answer it as any `get`. */
-export function checkOf(path: string): string {
-  return `"op":"get","path":${JSON.stringify(path)},"version":"any"`
 }
 
 /** Takes an entry that rights or filters refuse for a missing one. */

@@ -1,18 +1,13 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { Copy } from '../../../core/copy.ts'
-import {
-  type BranchAnswer,
-  HashTree,
-  MAX_QUESTIONS,
-  type Packed,
-  type Question,
-} from '../../../core/hash-tree.ts'
+import { HashTree, MAX_QUESTIONS, type Packed, type Question } from '../../../core/hash-tree.ts'
 import { type ClientError, errorIn } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
 import type { Intake } from './intake.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { isListed, unpacked, type Version, versionsOf } from './version.ts'
+import { compare, subscriptionRequest } from '../node-requests.ts'
 
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
@@ -79,7 +74,7 @@ export class KeptGlob {
   }
 
   #subscribe(): () => void {
-    const request = `"op":"${this.#whole ? 'watch' : 'keep'}","path":${JSON.stringify(this.glob)}`
+    const request = subscriptionRequest(this.#whole ? 'watch' : 'keep', this.glob)
     return this.#host.follow(request, (members) => {
       try {
         if (members.has('error')) throw errorIn(members.get('error')!)
@@ -172,8 +167,7 @@ export class KeptGlob {
       const goneSinceMs = this.#table.nowMs()
       // Branches that the device lacks fill a page soon, so more questions would only be sent again.
       const data = open.slice(0, open[0]![1] === 0 ? 16 : MAX_QUESTIONS)
-      const request = JSON.stringify({ op: 'compare', path: this.glob, data }).slice(1, -1)
-      const answers = JSON.parse(await this.#host.ask(request)) as BranchAnswer[] | null
+      const answers = await compare(this.#host, this.glob, data)
       if (answers === null) return false
       const [versions, missing] = [[] as Version[], new Set<string>()]
       for (const [at, [branch, count]] of open.splice(0, answers.length).entries()) {

@@ -1,16 +1,9 @@
 import { isGlob, matches } from '../../../core/path.ts'
 import { stampOf } from '../../entry.ts'
-import type { Refusal } from '../../error.ts'
-import type { PendingWrite } from '../../writes.ts'
-import { byStamp } from '../parts.ts'
+import { byStamp, type ShownWrite } from '../parts.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { deletion, type Version } from './version.ts'
-
-export interface ShownWrite extends PendingWrite {
-  /** The node's error, if it refused this write. A refused write is shown only if it would create an entry. */
-  readonly refused?: Refusal
-}
 
 /** A device's table as the app sees it: with the writes of the outbox on top. */
 export class Overlay {

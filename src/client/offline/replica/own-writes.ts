@@ -28,17 +28,13 @@ export function unknownAt(node: string, held: Version | undefined, nowMs: number
   return held?.own?.filter((each) => each[3] !== node && isRecent(each[1])) ?? []
 }
 
-/** Formats writes as the member `data` of a `get`; empty if there are none. */
-export function ownMember(path: string, writes: readonly OwnWrite[]): string {
-  const texts = writes.map(
-    ([kind, stamp, data]) =>
-      `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)},"data":${data}}`,
-  )
-  return writes.length === 0 ? '' : `,"data":[${texts.join()}]`
-}
-
 /** Notes that a node has the writes that it was asked about, apart from those at the places `lacks`. */
-export function notedAt(node: string, held: Version, asked: readonly OwnWrite[], lacks: number[]) {
+export function notedAt(
+  node: string,
+  held: Version,
+  asked: readonly OwnWrite[],
+  lacks: readonly number[],
+) {
   const arrived = new Set(asked.flatMap((each, at) => (lacks.includes(at) ? [] : each[1])))
   return held.own?.map((each): OwnWrite =>
     arrived.has(each[1]) ? [each[0], each[1], each[2], node] : each,

@@ -3,33 +3,22 @@ import { EVERYTHING } from '../../../core/path.ts'
 import { serial } from '../../../core/serial.ts'
 import type { Broadcast, Platform } from '../../platform.ts'
 import type { PendingWrite } from '../../writes.ts'
-import { type CachedAnswer, convert } from './conversion.ts'
-import type { Table } from '../storage/engine.ts'
+import { convert } from './conversion.ts'
+import { type Coverage, HEAD_KEY, type Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
-import { areCovered, type Coverage, type EntryTable } from './table.ts'
+import { areCovered, type EntryTable } from './table.ts'
 import { rankOf, unpacked, type Version } from './version.ts'
+import { SavedEntries } from './saved-entries.ts'
 
 /** The pause after a save, in which further changes gather. */
 const PAUSE_MS = 250
 
-// The keys of rows begin with a line feed, which those of earlier releases never do.
-const HEAD = '\nhead'
 const coverageKey = (target: string): string => `\nlist ${target}`
 
 /** Names one of 1,024 rows. IndexedDB takes far longer for many small rows than for a few large ones. */
 const blockKey = (path: string): string => `\nblock ${hashOfPath(path) >>> 20}`
 
 type Line = [...Packed, node: string, atMs: number, isUnlisted?: 0 | 1, own?: Version['own']]
-
-interface Head {
-  /** Changes whenever versions are forgotten. A tab that finds another generation saves all that it has. */
-  readonly generation: string
-  readonly rights: readonly string[]
-}
-
-type Stored = { readonly pattern: string } & (
-  Head | CachedAnswer | { readonly lines: string } | { readonly coverage: Coverage }
-)
 
 /** What a tab has saved, as it tells the other tabs. */
 interface Saved {
@@ -56,6 +45,7 @@ export type Extent = 'all' | 'kept' | 'nothing'
 export class TableStore {
   extent: Extent = 'all'
   readonly #storage: Storage
+  readonly #saved: SavedEntries
   readonly #table: EntryTable
   readonly #host: StoreHost
   readonly #inOrder = serial()
@@ -63,7 +53,7 @@ export class TableStore {
   #paths = new Map<string, bigint>()
   #targets = new Set<string>()
   #savingTargets: ReadonlySet<string> | undefined
-  #landed: PendingWrite[] = []
+  #acknowledged: PendingWrite[] = []
   #converted: string[] = []
   #generation: string | undefined
   #broadcast: Broadcast | undefined
@@ -74,6 +64,7 @@ export class TableStore {
 
   constructor(storage: Storage, table: EntryTable, host: StoreHost) {
     this.#storage = storage
+    this.#saved = new SavedEntries(storage)
     this.#table = table
     this.#host = host
     table.listeners.push({
@@ -91,7 +82,7 @@ export class TableStore {
       this.#adopt(lines, generation === this.#generation ? coverages : [])
       this.#host.changed()
     })
-    const rows = (await this.#storage.copies()) as Stored[]
+    const rows = await this.#saved.rows()
     const head = rows.find((row) => 'generation' in row)
     for (const row of rows) {
       if ('lines' in row) this.#adopt(JSON.parse(row.lines) as Line[], [])
@@ -104,9 +95,9 @@ export class TableStore {
     convert(answers, this.#table)
   }
 
-  /** Saves now, or after the pause. The save also takes `landed` out of the outbox, since the table has them. */
-  schedule(landed: readonly PendingWrite[] = []): void {
-    this.#landed.push(...landed)
+  /** Saves now, or after the pause. The save also takes `acknowledged` out of the outbox, since the table has them. */
+  schedule(acknowledged: readonly PendingWrite[] = []): void {
+    this.#acknowledged.push(...acknowledged)
     this.#isDue = true
     if (this.#cancelPause !== undefined || this.#isClosed) return
     this.#cancelPause = this.#host.platform.after(PAUSE_MS, () => {
@@ -124,12 +115,12 @@ export class TableStore {
 
   async #save(): Promise<void> {
     this.#host.saving()
-    const [paths, targets, landed] = [this.#paths, this.#targets, this.#landed]
-    if (paths.size + targets.size + landed.length === 0) return
-    this.#landed = []
+    const [paths, targets, acknowledged] = [this.#paths, this.#targets, this.#acknowledged]
+    if (paths.size + targets.size + acknowledged.length === 0) return
+    this.#acknowledged = []
     this.#savingTargets = targets
     try {
-      const saved = await this.#storage.changeCopies(landed, (copies) => this.#write(copies))
+      const saved = await this.#saved.save(acknowledged, (tables) => this.#write(tables))
       if (saved === undefined) return
       this.#generation = saved.generation
       this.#converted = []
@@ -137,7 +128,7 @@ export class TableStore {
     } catch (error) {
       for (const [path, rank] of paths) this.#note(path, rank)
       for (const target of targets) this.#targets.add(target)
-      this.#landed.push(...landed)
+      this.#acknowledged.push(...acknowledged)
       throw error
     } finally {
       this.#savingTargets = undefined
@@ -153,7 +144,7 @@ export class TableStore {
     this.extent = versions.some(isKept) && !versions.every(isKept) ? 'kept' : 'nothing'
     try {
       // Drop all and save the rest again, since a full storage takes not even a row that has shrunk.
-      const isFreed = await this.#storage.dropCopies()
+      const isFreed = await this.#saved.evict()
       this.#saveAnew()
       return isFreed || this.extent !== before
     } catch (error) {
@@ -216,9 +207,9 @@ export class TableStore {
     this.#isAdopting = false
   }
 
-  async #write(copies: Table): Promise<Saved | undefined> {
+  async #write(tables: Tables): Promise<Saved | undefined> {
     const table = this.#table
-    const head = (await copies.get(HEAD)) as Head | undefined
+    const head = await tables.head.get(HEAD_KEY)
     if (this.extent === 'nothing') {
       ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
       return undefined
@@ -240,14 +231,14 @@ export class TableStore {
       .filter(({ globs }) => this.#hasRoomFor(globs))
     ;[this.#paths, this.#targets] = [new Map<string, bigint>(), new Set<string>()]
     // The lists of other tabs may have lost entries too.
-    const all = forgets || !head ? ((await copies.all()) as Stored[]) : []
-    for (const row of all) if ('coverage' in row) copies.delete(row.pattern)
-    for (const key of [...this.#converted, ...targets.map(coverageKey)]) copies.delete(key)
+    const stale = forgets || !head ? await tables.coverages.all() : []
+    for (const { pattern } of stale) tables.coverages.delete(pattern)
+    for (const key of [...this.#converted, ...targets.map(coverageKey)]) tables.copies.delete(key)
     for (const coverage of coverages)
-      copies.put({ pattern: coverageKey(coverage.target), coverage })
-    const lines = await Promise.all([...blocks].map((block) => writeBlock(copies, ...block)))
+      tables.coverages.put({ pattern: coverageKey(coverage.target), coverage })
+    const lines = await Promise.all([...blocks].map((block) => writeBlock(tables, ...block)))
     const generation = head && !forgets ? head.generation : this.#host.platform.randomHex(16)
-    copies.put({ pattern: HEAD, generation, rights: table.rights })
+    tables.head.put({ pattern: HEAD_KEY, generation, rights: table.rights })
     return { generation, lines: lines.flat(), coverages }
   }
 }
@@ -259,8 +250,8 @@ interface Unsaved {
 }
 
 /** Changes one row, except where another tab has saved a newer version. Returns the written lines. */
-async function writeBlock(copies: Table, key: string, changes: Unsaved[]): Promise<Line[]> {
-  const { lines = '[]' } = ((await copies.get(key)) ?? {}) as { lines?: string }
+async function writeBlock({ blocks }: Tables, key: string, changes: Unsaved[]): Promise<Line[]> {
+  const lines = (await blocks.get(key))?.lines ?? '[]'
   const block = new Map((JSON.parse(lines) as Line[]).map((line) => [line[0], line]))
   const written: Line[] = []
   for (const { path, version, replaced } of changes) {
@@ -269,8 +260,8 @@ async function writeBlock(copies: Table, key: string, changes: Unsaved[]): Promi
     else if (stored <= replaced || stored <= rankOf(version)) written.push(lineOf(version))
   }
   for (const line of written) block.set(line[0], line)
-  if (block.size === 0) copies.delete(key)
-  else copies.put({ pattern: key, lines: JSON.stringify([...block.values()]) })
+  if (block.size === 0) blocks.delete(key)
+  else blocks.put({ pattern: key, lines: JSON.stringify([...block.values()]) })
   return written
 }
 

@@ -3,19 +3,11 @@ import { isEquality } from '../../../core/query/query.ts'
 import { FieldIndex } from './field-index.ts'
 import type { Selector } from './selector.ts'
 import type { Version } from './version.ts'
+import type { Coverage } from '../storage/schema.ts'
 
 /** The number of entries from which a glob gets an index for a member that is searched by its value. */
 const INDEXED_FROM = 256
 const MAX_INDEXES = 16
-
-/** A record that the device has all entries of a list. */
-export interface Coverage extends Pick<Selector, 'target' | 'globs' | 'conditions'> {
-  /** The last entry, if a limit cut the list short. The record says nothing of what sorts after it. */
-  readonly last?: Version | undefined
-  readonly atMs: number
-  /** The time at which some tab last watched or kept the list; 0 if none did. */
-  readonly pinnedAtMs: number
-}
 
 export interface TableListener {
   version(path: string, before: Version | undefined): void

@@ -1,8 +1,4 @@
-/**
- * Maps each user of this device to the name of their offline storage. A key starts with `t` for a token, `j` for a JWT
- * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage.
- */
-export type StorageMap = Readonly<Record<string, string>>
+import type { StorageMap } from '../storage/schema.ts'
 
 export interface StorageUser {
   /** The name of the device's first offline database. Further users' databases get this name with a number. */
@@ -71,4 +67,20 @@ function unused(storageMap: StorageMap, base: string): string {
   let name = base
   for (let n = 2; names.includes(name); n++) name = `${base} ${n}`
   return name
+}
+
+/**
+ * Derives a lookup key from an access token, so that the token itself is not stored. JWTs of one subject share a key.
+ */
+export function tokenKey(token: string): string {
+  try {
+    const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))
+    const { sub } = JSON.parse(claims) as { sub?: string }
+    if (sub) return `j${sub}`
+  } catch {
+    // It is no JWT.
+  }
+  let hash = 0
+  for (const char of token) hash = Math.imul(hash ^ char.codePointAt(0)!, 16_777_619)
+  return `t${hash}`
 }

@@ -1,39 +1,14 @@
-import { matches } from '../../core/path.ts'
-import { MemoryEngine, type OpenEngine } from './storage/engine.ts'
-import { isFull } from './error.ts'
-import { type DatabaseFactory, IndexedEngine } from './storage/indexeddb.ts'
-import { isNode } from './storage/node.ts'
-import { partsOf } from './parts.ts'
-import { type Platform, sleep } from '../platform.ts'
-import type { SyncState, Undone } from '../status.ts'
-import type { PendingWrite } from '../writes.ts'
-import { type WithEviction, Storage } from './storage/storage.ts'
-
-// Code for offline mode only, loaded on demand.
-export { checkOf } from './replica/intake.ts'
-export { DeviceFiles } from './files/device-files.ts'
-export { FileStore } from './files/file-store.ts'
-export { Replica } from './replica/replica.ts'
-export { Quota } from './storage/quota.ts'
-export { Outbox } from './outbox/outbox.ts'
-export { withLiveClock } from './outbox/stamps.ts'
-export { selectByPrincipal, selectByToken, storagesOfNobody } from './session/storage-map.ts'
+import { type Platform, sleep } from '../../platform.ts'
+import type { SyncState } from '../../status.ts'
+import { isFull } from '../error.ts'
+import { MemoryEngine, type OpenEngine } from './engine.ts'
+import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
+import { isNode } from './node.ts'
+import { Storage, type WithEviction } from './storage.ts'
 
 /** The number of attempts to reopen IndexedDB. Opening can fail while the browser is clearing the database. */
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
-
-/**
- * Returns a predicate that selects the writes to `pattern`. A batch is selected if any of its paths matches.
- */
-export function writesAt(
-  pattern: string,
-  only?: Undone,
-): (kept: { readonly write: PendingWrite }) => boolean {
-  return (kept) =>
-    (!only || only === ('error' in kept ? 'refused' : 'overruled')) &&
-    partsOf(kept.write).some(({ path }) => matches(pattern, path))
-}
 
 /** Estimates the lifetime of stored data. Safari evicts it after a week unless the page is installed. */
 export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['storage'] {
@@ -42,22 +17,6 @@ export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['st
   const isInstalled =
     navigator?.standalone === true || matchMedia?.('(display-mode: standalone)').matches === true
   return navigator?.vendor?.startsWith('Apple') && !isInstalled ? 'week' : 'lasting'
-}
-
-/**
- * Moves unsent writes from one user's offline storage to another's, and returns their number. The writes keep their
- * client id, so the server detects a duplicate if both storages send one.
- */
-export async function takeOver(
-  from: Storage,
-  into: Storage,
-  { randomHex }: Platform,
-): Promise<number> {
-  await from.open()
-  const writes = await from.release(() => randomHex(32))
-  if (writes.length === 0 || !(await into.adopt(writes, await from.receipts(writes)))) return 0
-  await from.remove(writes)
-  return writes.length
 }
 
 interface StorageSettings {
@@ -99,7 +58,7 @@ export function storageOf(
         }
       }
       if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
-      const { diskEngine } = await import('./storage/disk.ts')
+      const { diskEngine } = await import('./disk.ts')
       return begin(await diskEngine(directory, name))
     },
     withEviction,

@@ -1,0 +1,152 @@
+import type { BranchAnswer, Question } from '../../core/hash-tree.ts'
+import { elementsIn, membersIn } from '../../core/json.ts'
+import { type ClientError, errorIn } from '../error.ts'
+import type { PendingWrite, WriteOutcome } from '../writes.ts'
+import { partsOf } from './parts.ts'
+import type { Receipt } from './storage/schema.ts'
+
+// The requests that only offline mode sends, and their answers. `../PROTOCOL.md` describes them. They are built and
+// split as text, since `JSON.parse` would round stamps and long numbers.
+
+export interface Requester {
+  /** Sends a request to the node and returns the JSON result. `members` is the request's JSON without its braces. */
+  ask(members: string): Promise<string>
+}
+
+/** Asks for the node's clock in nanoseconds. Nodes of release 0.1.0 don't tell it. */
+export async function askTime(node: Requester): Promise<bigint | undefined> {
+  const answer = await node.ask('"op":"ping","path":"time"')
+  return answer === 'null' ? undefined : BigInt(answer)
+}
+
+/** The number of a client's refused writes, with the path and the error code of the oldest. */
+export interface RefusalReport {
+  readonly count: number
+  readonly path: string
+  readonly code: string
+}
+
+export async function reportRefusals(node: Requester, report: RefusalReport): Promise<void> {
+  await node.ask(`"op":"ping","data":${JSON.stringify(report)}`)
+}
+
+/** The position of a write in its outbox, by which a node recognises it under any client id. */
+export interface Position {
+  readonly outbox: string
+  /** The stamp of the pending or refused write before it, or 0. */
+  readonly after: bigint
+}
+
+export function writeJson(write: PendingWrite, position?: Position): string {
+  const { kind, path, data, stamp, setBack } = write
+  const parts = kind === 'batch' && partsOf(write).map((part) => writeJson(part))
+  const json = parts ? `[${parts.join()}]` : JSON.stringify(data)
+  const value = data === undefined ? '' : `,"data":${json}`
+  const moved = setBack ? `,"setBack":${setBack}` : ''
+  const placed = position ? `,"outbox":"${position.outbox}","after":${position.after}` : ''
+  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${moved}${placed}}`
+}
+
+/** A node's answer to one delivered write. A valid one has an outcome or an error. */
+export interface WriteResult {
+  readonly outcome?: Exclude<WriteOutcome, 'pending'> | undefined
+  readonly error?: ClientError | undefined
+  /** True if newer writes have overruled a part of it. */
+  readonly partly?: boolean
+  /** With an error of a batch: the positions of the additions that lack their entry. The rest is written. */
+  readonly waiting?: readonly number[] | undefined
+}
+
+export interface DeliveryAnswer {
+  readonly results: readonly WriteResult[]
+  readonly receipts: readonly Receipt[]
+}
+
+/** @param texts the writes, each made by {@link writeJson} */
+export async function deliver(
+  node: Requester,
+  client: string,
+  texts: readonly string[],
+  receipts: readonly Receipt[],
+): Promise<DeliveryAnswer> {
+  const byPath = Object.fromEntries(receipts.map(({ path, members }) => [path, members]))
+  const kept = receipts.length === 0 ? '' : `,"receipts":${JSON.stringify(byPath)}`
+  const request = `"op":"deliver","client":"${client}","data":[${texts.join()}]${kept}`
+  const answers = elementsIn(await node.ask(request))
+  const last = JSON.parse(answers[texts.length] ?? '{}') as { receipts?: Record<string, object> }
+  return {
+    results: answers.slice(0, texts.length).map(writeResultIn),
+    receipts: Object.entries(last.receipts ?? {}).map(([path, members]) => ({
+      client,
+      path,
+      members,
+    })),
+  }
+}
+
+function writeResultIn(json: string): WriteResult {
+  const error = membersIn(json).get('error')
+  return {
+    ...(JSON.parse(json) as WriteResult),
+    error: error === undefined ? undefined : errorIn(error),
+  }
+}
+
+/** A write that another node has acknowledged, with its data as JSON text. */
+export type AcknowledgedWrite = readonly [kind: string, stamp: string, data: string, ...unknown[]]
+
+/**
+ * Makes a `get` that also asks why an entry is missing, and which of the writes `own` it lacks. Nodes of earlier
+ * releases answer it as any `get`.
+ */
+export function checkRequest(path: string, own: readonly AcknowledgedWrite[] = []): string {
+  const quoted = JSON.stringify(path)
+  const texts = own.map(
+    ([kind, stamp, data]) => `{"kind":"${kind}","stamp":${stamp},"path":${quoted},"data":${data}}`,
+  )
+  const writes = own.length === 0 ? '' : `,"data":[${texts.join()}]`
+  return `"op":"get","path":${quoted},"version":"any"${writes}`
+}
+
+/** A node's answer to {@link checkRequest}. */
+export interface CheckAnswer {
+  /** The fields of the entry as JSON texts; undefined if the node has none. */
+  readonly entry: ReadonlyMap<string, string> | undefined
+  /** The stamp of the path's tombstone, or 0. */
+  readonly deleted: bigint
+  /** The stamp of the newest purged tombstone; undefined if the node does not tell. */
+  readonly purged: bigint | undefined
+  /** True if a `readList` filter applies to the entry. */
+  readonly isListFiltered: boolean
+  /** The positions of the writes that the entry lacks; undefined if it has all. */
+  readonly lacks: readonly number[] | undefined
+  /** The data that the entry will have with those writes; null if they delete it. */
+  readonly withOwn: string | null
+}
+
+export function checkAnswerIn(json: string): CheckAnswer {
+  const members = membersIn(json === 'null' ? '{}' : json)
+  const [purged, lacks] = [members.get('purged'), members.get('lacks')]
+  return {
+    entry: members.has('path') ? members : undefined,
+    deleted: BigInt(members.get('deleted') ?? 0),
+    purged: purged === undefined ? undefined : BigInt(purged),
+    isListFiltered: members.has('listFiltered'),
+    lacks: lacks === undefined ? undefined : (JSON.parse(lacks) as number[]),
+    withOwn: members.get('withOwn') ?? null,
+  }
+}
+
+export function subscriptionRequest(op: 'keep' | 'watch', glob: string): string {
+  return `"op":"${op}","path":${JSON.stringify(glob)}`
+}
+
+/** Compares branches of a kept glob's hash tree. Resolves to null while the node is reading the glob. */
+export async function compare(
+  node: Requester,
+  glob: string,
+  questions: readonly Question[],
+): Promise<BranchAnswer[] | null> {
+  const request = JSON.stringify({ op: 'compare', path: glob, data: questions }).slice(1, -1)
+  return JSON.parse(await node.ask(request)) as BranchAnswer[] | null
+}

@@ -1,0 +1,286 @@
+import { serial } from '../../../core/serial.ts'
+import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
+import { isFull } from '../error.ts'
+import { byStamp, partsOf } from '../parts.ts'
+import {
+  CLIENT_KEY,
+  type ClientRecord,
+  keyOf,
+  type OutboxRow,
+  outboxRowOf,
+  type Receipt,
+  type Tables,
+  withoutRowFields,
+} from '../storage/schema.ts'
+import type { Storage } from '../storage/storage.ts'
+import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
+import type { Settlement } from './settlement.ts'
+
+/** Limit on the overruled writes that wait to be dismissed. An app that never looks must not fill the disk. */
+const MAX_OVERRULED = 10_000
+
+const WRITE_TABLES = ['record', 'outbox', 'refused'] as const
+
+export interface Outgoing {
+  readonly client: string
+  readonly writes: readonly PendingWrite[]
+  /** The refused writes, oldest first. */
+  readonly refused: readonly RefusedWrite[]
+}
+
+interface StoredSettlement extends Settlement {
+  readonly receipts?: readonly Receipt[]
+  /** True to wait for the disk, and so to learn if it is full. */
+  readonly mustSync?: boolean
+}
+
+/** Builds a write, and advances the client's clock. */
+type Mint = (record: ClientRecord) => [ClientRecord, PendingWrite]
+
+/** The transactions on one user's pending, refused and overruled writes. */
+export class OutboxStore {
+  readonly storage: Storage
+  readonly #inOrder = serial()
+  /** The writes that wait for the running append, and will share the next transaction. */
+  #group: { mints: Mint[]; done: Promise<Promise<PendingWrite>[]> } | undefined
+
+  constructor(storage: Storage) {
+    this.storage = storage
+  }
+
+  /**
+   * Adds a write to the outbox, together with the client's clock. Appends take turns, so that none overtakes one that
+   * waits for room. Those that wait share a transaction.
+   */
+  async append(mint: Mint): Promise<PendingWrite> {
+    if (this.#group === undefined) {
+      const mints: Mint[] = []
+      this.#group = { mints, done: this.#inOrder(() => this.#appendGroup(mints)) }
+    }
+    const { mints, done } = this.#group
+    const at = mints.push(mint) - 1
+    return (await done)[at]!
+  }
+
+  async #appendGroup(mints: readonly Mint[]): Promise<Promise<PendingWrite>[]> {
+    this.#group = undefined
+    try {
+      return (await this.#appendAll(mints)).map((write) => Promise.resolve(write))
+    } catch (error) {
+      if (mints.length === 1) throw error
+    }
+    // One write that is too large must not fail the others.
+    const inOrder = serial()
+    const each = mints.map((mint) => inOrder(async () => (await this.#appendAll([mint]))[0]!))
+    await Promise.allSettled(each)
+    return each
+  }
+
+  async #appendAll(mints: readonly Mint[]): Promise<PendingWrite[]> {
+    const writes = await this.storage.change(['record', 'outbox'], async (tables) => {
+      let next = await recordIn(tables)
+      const made = mints.map((mint) => {
+        const minted = mint(next)
+        next = minted[0]
+        return minted[1]
+      })
+      putRecord(tables, next)
+      for (const write of made) tables.outbox.put(outboxRowOf(write))
+      return made
+    })
+    this.storage.backup = [...this.storage.backup, ...writes]
+    return writes
+  }
+
+  /** Updates the client record and the pending writes in one transaction. */
+  rewrite(
+    change: (
+      record: ClientRecord,
+      writes: readonly PendingWrite[],
+    ) => [ClientRecord, readonly PendingWrite[]],
+  ): Promise<void> {
+    return this.storage.change(['record', 'outbox'], async (tables) => {
+      const [before, found] = [await recordIn(tables), await pendingIn(tables)]
+      const [next, writes] = change(before, found)
+      putRecord(tables, next)
+      if (writes === found) return
+      for (const { key } of found) tables.outbox.delete(key)
+      for (const write of writes) tables.outbox.put(outboxRowOf(write))
+    })
+  }
+
+  /** Takes answered writes out of the outbox. That works on a full device too, or it could never get room again. */
+  async settle(settlement: StoredSettlement): Promise<void> {
+    const { storage } = this
+    const { written, refused, overruled, mustSync = false } = settlement
+    try {
+      // Safe to lose in a crash, since nodes recognise redelivered writes. They remember only the latest losses.
+      const isRepeatable = overruled.length === 0 && !mustSync
+      await storage.change(WRITE_TABLES, (tables) => apply(tables, settlement), isRepeatable)
+    } catch (error) {
+      if (!isFull(error)) throw error
+      // The saved entries were evicted, so acknowledged writes need not be kept for them.
+      const undone = [...refused, ...overruled].map(({ write }) => write.stamp)
+      await storage.purge(['outbox'], async ({ outbox }) => {
+        const rows = await Promise.all([...written].map((write) => outbox.get(keyOf(write))))
+        // A batch has one row, which is the only copy of a part that waits.
+        for (const row of rows)
+          if (row && !partsOf(row).some(({ stamp }) => undone.includes(stamp)))
+            outbox.delete(row.key)
+      })
+      await storage
+        .changeIfRoom(WRITE_TABLES, (tables) =>
+          apply(tables, { ...settlement, written: new Set() }),
+        )
+        .catch((again: unknown) => {
+          // Only a write that did not take effect needs a row.
+          if (undone.length > 0 || !isFull(again)) throw again
+        })
+    }
+  }
+
+  /**
+   * Moves the chosen refused writes back into the outbox, under the new client id `client`. Under the old id, the node
+   * would skip them as duplicates, since it has already seen later timestamps from that id.
+   */
+  requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
+    return this.storage.change(['outbox', 'refused'], async ({ outbox, refused }) => {
+      const found = (await refused.all()).filter(chosen)
+      for (const { key, write } of found) {
+        outbox.put(outboxRowOf({ ...write, client }))
+        refused.delete(key)
+      }
+      return found.length
+    })
+  }
+
+  /**
+   * Prepares all pending and refused writes for a move to another user's storage, and returns them. They keep their
+   * client id, while this storage switches to a new one. The refused ones become pending, as by {@link requeue}.
+   *
+   * Two storages must not write under one id. The server would skip the writes with lower timestamps as duplicates.
+   */
+  release(newId: () => string): Promise<readonly PendingWrite[]> {
+    return this.storage.change(WRITE_TABLES, async (tables) => {
+      const before = await recordIn(tables)
+      const { client } = before
+      const [rows, failed] = [await pendingIn(tables), await tables.refused.all()]
+      const retryId = newId()
+      const writes = [...rows, ...failed.map(({ write }) => ({ ...write, client: retryId }))]
+        .sort(byStamp)
+        .map((write) => ({ client, outbox: client, ...withoutRowFields(write) }))
+      if (writes.length > 0) putRecord(tables, { ...before, client: newId() })
+      for (const { key } of failed) tables.refused.delete(key)
+      for (const write of writes) tables.outbox.put(outboxRowOf(write))
+      return writes
+    })
+  }
+
+  /** Removes writes that another storage has adopted, also if a tab has had them refused meanwhile. */
+  remove(writes: readonly PendingWrite[]): Promise<void> {
+    return this.storage.change(WRITE_TABLES, async ({ outbox, refused }) => {
+      for (const write of writes) outbox.delete(keyOf(write))
+      for (const part of writes.flatMap(partsOf)) refused.delete(keyOf(part))
+    })
+  }
+
+  /**
+   * Atomically adds another user's pending writes to this user's queue. Returns false and adds nothing if a different
+   * queued or refused write has the same timestamp as one of them.
+   */
+  adopt(writes: readonly PendingWrite[], receipts: readonly Receipt[]): Promise<boolean> {
+    return this.storage.change(WRITE_TABLES, async (tables) => {
+      const before = await recordIn(tables)
+      const rows = await tables.outbox.all()
+      const failed = (await tables.refused.all()).map(({ write }) => write)
+      const held = new Map([...rows, ...failed].map((write) => [write.stamp, write.outbox]))
+      const fresh = writes.filter((write) => held.get(write.stamp) !== write.outbox)
+      if (fresh.some(({ stamp }) => held.has(stamp))) return false
+      if (fresh.length > 0) await saveReceipts(tables, receipts)
+      for (const write of fresh) tables.outbox.put(outboxRowOf(write))
+      const mark = fresh.at(-1)?.stamp ?? 0n
+      if (mark > before.mark) putRecord(tables, { ...before, mark })
+      return true
+    })
+  }
+
+  /**
+   * Reads the receipts for the additions among these writes.
+   * @param client the client id for writes that carry none
+   */
+  async receipts(writes: readonly PendingWrite[], client?: string): Promise<Receipt[]> {
+    const keys = receiptKeys(writes, client)
+    if (keys.length === 0) return []
+    return this.storage.read(['record'], (tables) => readReceipts(tables, keys))
+  }
+
+  dismiss(chosen: (kept: RefusedWrite | OverruledWrite) => boolean): Promise<void> {
+    return this.storage.change(['record', 'refused'], async ({ overruled, refused }) => {
+      for (const row of await overruled.all()) if (chosen(row)) overruled.delete(row.key)
+      for (const row of await refused.all()) if (chosen(row)) refused.delete(row.key)
+    })
+  }
+
+  async outgoing(): Promise<Outgoing> {
+    const found = await this.storage.read(WRITE_TABLES, async (tables) => {
+      const [{ client }, rows, failed] = await Promise.all([
+        this.storage.clientIn(tables),
+        pendingIn(tables),
+        tables.refused.all(),
+      ])
+      const refused = failed.map(({ write, error }) => ({ write, error }))
+      return { client, writes: rows.map(withoutRowFields), refused }
+    })
+    this.storage.backup = found.writes
+    return found
+  }
+
+  /** Reads the delivered writes that are still of use: those that the saved entries lack, and those that lost. */
+  delivered(): Promise<{ acknowledged: PendingWrite[]; overruled: OverruledWrite[] }> {
+    return this.storage.read(['record', 'outbox'], async ({ outbox, overruled }) => ({
+      acknowledged: (await outbox.all()).filter(({ landed }) => landed),
+      overruled: (await overruled.all()).map(({ write, partly }) => ({ write, partly })),
+    }))
+  }
+}
+
+async function apply(tables: Tables, settlement: StoredSettlement): Promise<void> {
+  const { settled, written, refused, overruled, receipts = [] } = settlement
+  const stored = await Promise.all(
+    refused.map(({ write, batch = write }) => tables.outbox.get(keyOf(batch))),
+  )
+  // A refused stamp may be far ahead, and must not raise `delivered`.
+  const taken = settled.filter((write) => !refused.some((each) => each.write === write))
+  const [record, last] = [await recordIn(tables), taken.at(-1)?.stamp ?? 0n]
+  putRecord(tables, last > record.delivered ? { ...record, delivered: last } : record)
+  await saveReceipts(tables, receipts)
+  const earlier = overruled.length > 0 ? await tables.overruled.all() : []
+  for (const { key } of earlier.slice(0, overruled.length - MAX_OVERRULED))
+    tables.overruled.delete(key)
+  for (const lost of overruled)
+    tables.overruled.put({ key: `overruled ${keyOf(lost.write)}`, ...lost })
+  for (const write of settled) {
+    if (written.has(write)) tables.outbox.put({ ...outboxRowOf(write), landed: true })
+    else tables.outbox.delete(keyOf(write))
+  }
+  for (const [at, { write, error }] of refused.entries()) {
+    // Another tab may have settled, moved or renamed the write meanwhile. A stale copy would be delivered twice.
+    const row = stored[at]
+    if (row === undefined || row.landed) continue
+    const named = { ...write, ...(row.outbox && { outbox: row.outbox }) }
+    tables.refused.put({ key: keyOf(write), write: withoutRowFields(named), error })
+  }
+}
+
+/** Reads the client record. {@link Storage.change} has checked that it exists. */
+async function recordIn({ client }: Tables): Promise<ClientRecord> {
+  return (await client.get(CLIENT_KEY))!
+}
+
+function putRecord({ client }: Tables, record: ClientRecord): void {
+  client.put({ ...record, key: CLIENT_KEY })
+}
+
+async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {
+  return (await outbox.all()).filter(({ landed }) => !landed)
+}

@@ -1,0 +1,64 @@
+import type { ClientError } from '../../error.ts'
+import type { Platform } from '../../platform.ts'
+import type { WriteOutcome } from '../../writes.ts'
+
+/** The time that a write waits for the node's answer. It is then reported as pending, since the connection may have died. */
+const ANSWER_TIMEOUT_MS = 5000
+
+export type Outcome = WriteOutcome | ClientError
+
+/** Passes the outcome of each write to the caller who waits for it. Writes are named by their stamps. */
+export class Outcomes {
+  readonly #platform: Platform
+  readonly #waiting = new Map<bigint, (outcome: Outcome) => void>()
+  /** Outcomes that came while writes were being stored. A delivery can be faster than the answer of the storage. */
+  readonly #early = new Map<bigint, Outcome>()
+  #storing = 0
+
+  constructor(platform: Platform) {
+    this.#platform = platform
+  }
+
+  get awaited(): bigint[] {
+    return [...this.#waiting.keys()]
+  }
+
+  /** Buffers outcomes while a write is being stored, since its stamp is not known before. */
+  whileStoring<T>(storing: Promise<T>): Promise<T> {
+    this.#storing++
+    return storing.finally(() => this.#storing--)
+  }
+
+  takeEarly(stamp: bigint): Outcome | undefined {
+    const outcome = this.#early.get(stamp)
+    this.#early.delete(stamp)
+    return outcome
+  }
+
+  dropUnclaimed(): void {
+    if (this.#storing === 0) this.#early.clear()
+  }
+
+  /** Resolves with the outcome of a write, or with `pending` after a timeout. */
+  wait(stamp: bigint): Promise<Outcome> {
+    return new Promise((resolve) => {
+      const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () => this.resolve(stamp, 'pending'))
+      this.#waiting.set(stamp, (outcome) => {
+        cancel()
+        resolve(outcome)
+      })
+    })
+  }
+
+  resolve(stamp: bigint, outcome: Outcome): void {
+    const resolve = this.#waiting.get(stamp)
+    this.#waiting.delete(stamp)
+    if (resolve !== undefined) resolve(outcome)
+    else if (this.#storing > 0 && !this.#early.has(stamp)) this.#early.set(stamp, outcome)
+  }
+
+  resolveAllAsPending(): void {
+    for (const resolve of this.#waiting.values()) resolve('pending')
+    this.#waiting.clear()
+  }
+}

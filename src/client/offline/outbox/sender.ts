@@ -1,0 +1,168 @@
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import type { Hello } from '../../connection.ts'
+import { type ClientError, clientError } from '../../error.ts'
+import { assertSendable, type PendingWrite } from '../../writes.ts'
+import { storageError } from '../error.ts'
+import type { OfflineHost } from '../host.ts'
+import { deliver, type DeliveryAnswer } from '../node-requests.ts'
+import type { Receipt } from '../storage/schema.ts'
+import { Timer } from '../timer.ts'
+import { deliveriesOf, type Delivery, exclusively } from './delivery.ts'
+import type { OutboxStore } from './outbox-store.ts'
+import type { Outcomes } from './outcomes.ts'
+import { type Settlement, settlementOf } from './settlement.ts'
+
+const FIRST_RETRY_MS = 2000
+const MAX_RETRY_MS = 120_000
+
+export interface SenderHost extends Pick<
+  OfflineHost,
+  'name' | 'platform' | 'status' | 'ask' | 'reconnect'
+> {
+  /** Called once the storage has the result of a delivery. */
+  onSettled(settlement: Settlement): Promise<void>
+}
+
+/** Sends the pending writes in order while there is a connection, and backs off after a failure. */
+export class Sender {
+  readonly #store: OutboxStore
+  readonly #outcomes: Outcomes
+  readonly #host: SenderHost
+  readonly #backoff: Timer
+  /** Defined while the node knows the client as the user of this outbox. */
+  #hello: Hello | undefined
+  /** `again` means that a write has come since the running round began. */
+  #state: 'idle' | 'sending' | 'again' = 'idle'
+  /** The number of failed deliveries since the last success. A new connection does not reset it. */
+  #failures = 0
+  #isClosed = false
+
+  constructor(store: OutboxStore, outcomes: Outcomes, host: SenderHost) {
+    this.#store = store
+    this.#outcomes = outcomes
+    this.#host = host
+    this.#backoff = new Timer(host.platform)
+  }
+
+  get isOnline(): boolean {
+    return this.#hello !== undefined
+  }
+
+  /** True if a new write would be sent without delay. */
+  get isReady(): boolean {
+    return this.isOnline && !this.#backoff.isSet
+  }
+
+  opened(hello: Hello): void {
+    if (!this.#isClosed) this.#hello = hello
+  }
+
+  lost(): void {
+    this.#hello = undefined
+    this.#outcomes.resolveAllAsPending()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#backoff.cancel()
+    this.lost()
+  }
+
+  /** Starts sending, unless a backoff is running. */
+  wake(): void {
+    if (this.#backoff.isSet) return
+    if (this.#state === 'idle') void this.#run()
+    else this.#state = 'again'
+  }
+
+  backOff(thrown: unknown): void {
+    const error = storageError(thrown)
+    this.#outcomes.resolveAllAsPending()
+    this.#failures++
+    if (this.#isClosed) return
+    if (this.isOnline) this.#host.status.change({ lastError: error })
+    // Back off only after repeated disconnects, which the delivery itself may cause.
+    else if (this.#failures === 1) return
+    // The timer runs while offline too, so that a brief connection can be used at once.
+    this.#backoff.set(backoffSpanMs(this.#failures - 1, FIRST_RETRY_MS, MAX_RETRY_MS), () => {
+      // The clock of the device or of the node has jumped. A new connection restamps the writes.
+      if (error.code === 'SKERRY_STAMP_AHEAD') this.#host.reconnect()
+      this.wake()
+    })
+  }
+
+  /** Sends until the outbox is empty. A lock lets only one tab send at a time. */
+  async #run(): Promise<void> {
+    const { platform, name } = this.#host
+    try {
+      for (this.#state = 'again'; this.#state === 'again' && this.isOnline;) {
+        this.#state = 'sending'
+        await exclusively(platform, name, () => this.#drain())
+      }
+    } catch (error) {
+      this.backOff(error)
+    } finally {
+      this.#state = 'idle'
+    }
+  }
+
+  async #drain(): Promise<void> {
+    const failures = this.#failures
+    const sent = new Set<string>()
+    let mustSync = false
+    for (;;) {
+      // One read serves many deliveries: writes made meanwhile, by any page, have later stamps.
+      const outgoing = await this.#store.outgoing()
+      if (outgoing.writes.length === 0 || this.#hello === undefined) return
+      // An older node would refuse a whole message with a batch or an addition, and so block all other writes.
+      const unsupported = this.#hello.batches ? [] : outgoing.writes.filter(needsBatches)
+      if (unsupported.length > 0) {
+        const results = unsupported.map(() => ({ error: clientError('BATCH_UNSUPPORTED') }))
+        await this.#settle(unsupported, { results, receipts: [] }, mustSync)
+        continue
+      }
+      for (const delivery of deliveriesOf(outgoing)) {
+        const { client, writes } = delivery
+        // A full disk undoes settlements without an error, unless they wait for the sync.
+        const id = `${client} ${writes[0]!.stamp}`
+        if (sent.has(id)) {
+          this.#failures = failures
+          if (mustSync) throw new Error('delivered writes could not be removed from the outbox')
+          mustSync = true
+          sent.clear()
+        }
+        sent.add(id)
+        const receipts = await this.#store.receipts(writes, client)
+        if (!this.isOnline) return
+        await this.#settle(writes, await this.#send(delivery, receipts), mustSync)
+      }
+    }
+  }
+
+  async #send({ client, texts }: Delivery, receipts: readonly Receipt[]): Promise<DeliveryAnswer> {
+    try {
+      // Earlier releases may have stored an oversized write. Refuse it here, since a node would only disconnect.
+      assertSendable(texts[0]!)
+    } catch (error) {
+      return { results: [{ error: error as ClientError }], receipts: [] }
+    }
+    return deliver(this.#host, client, texts, receipts)
+  }
+
+  async #settle(
+    writes: readonly PendingWrite[],
+    { results, receipts }: DeliveryAnswer,
+    mustSync: boolean,
+  ): Promise<void> {
+    const { outcomes, transient, ...settlement } = settlementOf(writes, results)
+    for (const [stamp, outcome] of outcomes) this.#outcomes.resolve(stamp, outcome)
+    await this.#store.settle({ ...settlement, receipts, mustSync })
+    if (settlement.settled.length > 0) this.#failures = 0
+    await this.#host.onSettled(settlement)
+    if (transient !== undefined) throw transient
+  }
+}
+
+function needsBatches({ kind }: PendingWrite): boolean {
+  return kind === 'batch' || kind === 'add'
+}

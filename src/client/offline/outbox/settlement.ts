@@ -1,0 +1,67 @@
+import { type ClientError, clientError } from '../../error.ts'
+import type { OverruledWrite, PendingWrite, RefusedWrite, WriteOutcome } from '../../writes.ts'
+import { refusalOf } from '../error.ts'
+import type { WriteResult } from '../node-requests.ts'
+import { partsOf } from '../parts.ts'
+
+/** What becomes of the writes of one delivery. */
+export interface Settlement {
+  /** The writes that are no longer pending. */
+  readonly settled: PendingWrite[]
+  /** Those that the node has accepted. They stay in the outbox until the saved entries have them. */
+  readonly written: Set<PendingWrite>
+  /** Those that it has refused. One that is only a part of a batch names that batch. */
+  readonly refused: (RefusedWrite & { readonly batch?: PendingWrite })[]
+  readonly overruled: OverruledWrite[]
+}
+
+interface Verdict extends Settlement {
+  /** The outcomes that callers may learn at once, by stamp. The others wait until the sync state lists their write. */
+  readonly outcomes: Map<bigint, WriteOutcome>
+  /** The error of the first write that failed only for now. That write and all later ones stay pending. */
+  readonly transient?: ClientError
+}
+
+/** @throws SKERRY_ANSWER_INVALID */
+export function settlementOf(
+  writes: readonly PendingWrite[],
+  results: readonly WriteResult[],
+): Verdict {
+  const verdict: Verdict = {
+    settled: [],
+    written: new Set(),
+    refused: [],
+    overruled: [],
+    outcomes: new Map(),
+  }
+  const { settled, written, refused, overruled, outcomes } = verdict
+  for (const [at, write] of writes.entries()) {
+    const { outcome, error, partly = false, waiting } = results[at] ?? {}
+    if (error === undefined) {
+      if (outcome === undefined)
+        throw clientError('ANSWER_INVALID', 'a delivery was not answered in full')
+      settled.push(write)
+      if (outcome !== 'overruled') written.add(write)
+      if (partly || outcome === 'overruled') overruled.push({ write, partly })
+      else outcomes.set(write.stamp, outcome)
+    } else if (isTransient(error)) return { ...verdict, transient: error }
+    else if (waiting === undefined) {
+      settled.push(write)
+      refused.push({ write, error: refusalOf(error) })
+    } else {
+      // Keep only the additions that wait for their entry. The last part takes the batch's row along.
+      for (const [place, part] of partsOf(write).entries()) {
+        settled.push(part)
+        if (!waiting.includes(place)) written.add(part)
+        else refused.push({ write: part, error: refusalOf(error), batch: write })
+      }
+      if (partly) overruled.push({ write, partly })
+      outcomes.set(write.stamp, 'written')
+    }
+  }
+  return verdict
+}
+
+function isTransient({ status, code }: ClientError): boolean {
+  return status >= 500 || status === 429 || status === 408 || code === 'SKERRY_STAMP_AHEAD'
+}

@@ -1,0 +1,54 @@
+import { ClientError } from '../../error.ts'
+import type { PendingWrite } from '../../writes.ts'
+import { type CopyRow, keyOf } from '../storage/schema.ts'
+import type { Storage, Transaction } from '../storage/storage.ts'
+
+/** The transactions on the rows in which one user's entries are saved. */
+export class SavedEntries {
+  readonly #storage: Storage
+
+  constructor(storage: Storage) {
+    this.#storage = storage
+  }
+
+  rows(): Promise<CopyRow[]> {
+    return this.#storage.read(['copies'], ({ copies }) => copies.all())
+  }
+
+  /** Changes the rows, and takes the writes that they now include out of the outbox. Evicts nothing for itself. */
+  async save<T>(acknowledged: readonly PendingWrite[], change: Transaction<T>): Promise<T> {
+    const storage = this.#storage
+    // Leave the record and the outbox free if possible, so that no write waits for a large load. The checks for an
+    // erase are therefore transactions of their own, and the second takes back a save that came just after one.
+    const check = () => storage.read(['record'], (tables) => storage.clientIn(tables))
+    await check()
+    const result = await storage.changeIfRoom(
+      acknowledged.length > 0 ? ['copies', 'outbox'] : ['copies'],
+      (tables) => {
+        for (const write of acknowledged) tables.outbox.delete(keyOf(write))
+        return change(tables)
+      },
+    )
+    await check().catch(async (error: unknown) => {
+      if (error instanceof ClientError) await this.clear()
+      throw error
+    })
+    return result
+  }
+
+  /** Frees the room of the entries, and of the acknowledged writes that they lack. False if there were none. */
+  async evict(): Promise<boolean> {
+    let hadAny = false
+    await this.#storage.purge(['copies', 'outbox'], async ({ copies, outbox, clear }) => {
+      const acknowledged = (await outbox.all()).filter(({ landed }) => landed)
+      hadAny = acknowledged.length + (await copies.all()).length > 0
+      for (const { key } of acknowledged) outbox.delete(key)
+      clear('copies')
+    })
+    return hadAny
+  }
+
+  clear(): Promise<void> {
+    return this.#storage.purge(['copies'], async ({ clear }) => clear('copies'))
+  }
+}

@@ -1,0 +1,280 @@
+import { isGlob } from '../../../core/path.ts'
+import type { Found } from '../../../core/query/options.ts'
+import type { Hello } from '../../connection.ts'
+import type { Entry } from '../../entry.ts'
+import { clientError } from '../../error.ts'
+import { readOf } from '../../find.ts'
+import { storageError } from '../error.ts'
+import type { OfflineHost } from '../host.ts'
+import { checkRequest } from '../node-requests.ts'
+import { Quota } from '../storage/quota.ts'
+import type { StorageMap } from '../storage/schema.ts'
+import { Timer } from '../timer.ts'
+import {
+  selectByPrincipal,
+  selectByToken,
+  storagesOfNobody,
+  type StorageUser,
+  tokenKey,
+} from './storage-map.ts'
+import { Storages } from './storages.ts'
+import { SyncSession, type Users } from './sync-session.ts'
+import { takeOver } from './takeover.ts'
+import { UserSession } from './user-session.ts'
+import type { UserStorage } from './user-storage.ts'
+
+const REOPEN_MS = 1000
+
+/**
+ * Chooses the storage to open next, and returns the map with its name under the key `last`. `before` describes the
+ * storage in use, and `before.busy` is true if that has unsent writes or files.
+ */
+type Choice = (
+  map: StorageMap,
+  user: StorageUser,
+  before: { name: string; busy: boolean },
+) => StorageMap
+
+/**
+ * Chooses whose storage is open, and owns what all users share. It lasts as long as its client. This file and all that
+ * it imports are loaded on demand.
+ */
+export class Device implements Users {
+  readonly #host: OfflineHost
+  readonly #storages: Storages
+  readonly #quota: Quota
+  readonly #reopenTimer: Timer
+  /** Identifies the user of the newest token. */
+  #tokenKey: string
+  /** The end of the chain of all switches so far. */
+  #opening: Promise<UserSession>
+  /** The session that was opened last. It stays while the user is checked again. */
+  #latest: UserSession | undefined
+  /** The same, but undefined while a switch is under way. */
+  #current: UserSession | undefined
+  #sync: SyncSession | undefined
+  #highestStampRead = 0n
+  #isClosed = false
+
+  /** @param token undefined while it is unavailable, to open the storage that was used last */
+  constructor(host: OfflineHost, token: string | undefined) {
+    this.#host = host
+    this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
+    this.#storages = new Storages(host, (write) => this.#quota.run(write))
+    this.#reopenTimer = new Timer(host.platform)
+    this.#tokenKey = token === undefined ? 'last' : tokenKey(token)
+    this.#opening = this.#openForToken()
+    void this.#activate(this.#opening)
+  }
+
+  get latest(): UserSession | undefined {
+    return this.#latest
+  }
+
+  session(): Promise<UserSession> {
+    return this.#opening
+  }
+
+  /** Runs `use` on the current session. Runs it again if the device has switched to another meanwhile. */
+  async withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {
+    const opening = this.#opening
+    const result = await use(
+      await opening.catch((error: unknown) => Promise.reject(storageError(error))),
+    )
+    return opening === this.#opening ? result : this.withSession(use)
+  }
+
+  /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
+  identify(token: string | undefined): void {
+    if (this.#isClosed || token === undefined || tokenKey(token) === this.#tokenKey) return
+    this.#tokenKey = tokenKey(token)
+    void this.#switch(selectByToken)
+  }
+
+  /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
+  connect(greeting: Hello): Promise<void> {
+    this.#sync = new SyncSession(this.#host, this, greeting)
+    return this.#sync.started
+  }
+
+  disconnect(): void {
+    this.#sync?.end()
+    this.#sync = undefined
+    this.#latest?.disconnect()
+  }
+
+  async switchTo(holder: string | undefined): Promise<void> {
+    await this.#switch((map, user, before) =>
+      // Nodes of release 0.1.0 name no principal.
+      holder === undefined
+        ? selectByToken(map, user)
+        : selectByPrincipal(map, user, { holder, ...before }),
+    )
+    if (this.#host.device || holder)
+      await this.#takeOver().catch((error: unknown) => this.failed(error))
+  }
+
+  isDraining(principal: string): boolean {
+    return this.#storages.map['last'] !== this.#storages.map[`h${principal}`]
+  }
+
+  /** Reads from the node, and answers from the entries of the connection's user once they have taken that in. */
+  async fetch(target: string): Promise<Found<Entry>> {
+    const askedAtMs = this.#host.platform.nowMs()
+    const request = isGlob(target) ? readOf('list', target) : checkRequest(target)
+    const json = await this.#host.read(request, target)
+    if (this.#sync === undefined) throw clientError('CONNECTION_LOST')
+    const { replica } = await this.#sync.ready()
+    return replica.take(target, json, askedAtMs)
+  }
+
+  /**
+   * Delivers all writes, compares the kept globs with the node, and saves them. Returns false if the connection ends
+   * or the user changes first.
+   * @param queued resolves once the outbox has all writes so far
+   * @param changed resolves at the next change of the sync state
+   */
+  async catchUp(
+    queued: Promise<unknown> | undefined,
+    changed: () => Promise<void>,
+  ): Promise<boolean> {
+    const [sync, opening] = [this.#sync, this.#opening]
+    const lasts = () => sync === this.#sync && opening === this.#opening
+    try {
+      const { replica, outbox } = await opening
+      await Promise.all([queued, sync?.requeued])
+      while (lasts() && outbox.writes.length > 0) await changed()
+      await replica.refresh()
+      while (lasts() && !replica.isCaughtUp()) await changed()
+      if (lasts()) await replica.save()
+    } catch (error) {
+      if (lasts()) throw storageError(error)
+    }
+    return lasts()
+  }
+
+  async close(erase: boolean): Promise<void> {
+    this.#isClosed = true
+    this.#sync?.end()
+    this.#reopenTimer.cancel()
+    try {
+      const session = this.#current ?? (await this.#opening)
+      await session.close()
+      if (!erase) return
+      await session.stored.erase()
+      session.outbox.tellTabs()
+      await this.#storages.unassign(session.stored.name)
+    } finally {
+      this.#quota.close()
+      this.#storages.close()
+    }
+  }
+
+  /** Reports a failure in the sync state. */
+  failed(error: unknown): void {
+    if (!this.#isClosed) this.#host.status.change({ lastError: storageError(error) })
+  }
+
+  /** Switches to the storage that `choose` selects, once all earlier switches have ended. */
+  async #switch(choose: Choice): Promise<void> {
+    const before = this.#opening.catch(() => undefined)
+    this.#current = undefined
+    this.#opening = before.then(async (open) =>
+      this.#openChosen(open ?? (await this.#openForToken()), choose),
+    )
+    const session = await this.#activate(this.#opening)
+    if (session === undefined || session === (await before)) return
+    // The values shown so far belong to another user.
+    for (const shared of this.#host.watches.values()) {
+      shared.clear()
+      this.#host.reopenWatch(shared)
+    }
+  }
+
+  /** Makes a session the current one once it is open, unless another switch has begun. Tries again after a failure. */
+  async #activate(opening: Promise<UserSession>): Promise<UserSession | undefined> {
+    this.#reopenTimer.cancel()
+    try {
+      const session = await opening
+      if (opening !== this.#opening) return session
+      this.#current = session
+      session.outbox.observe(this.#highestStampRead)
+      if (!this.#isClosed) this.#sync?.attach(session)
+      return session
+    } catch (error) {
+      this.failed(error)
+      if (!this.#isClosed && opening === this.#opening)
+        this.#reopenTimer.set(REOPEN_MS, () => void this.#reopen())
+      return undefined
+    }
+  }
+
+  /** Reopens the user's storage after a failure. Then reconnects, to learn the user and the node's time. */
+  async #reopen(): Promise<void> {
+    this.disconnect()
+    await this.#switch(selectByToken)
+    if (this.#current !== undefined && !this.#isClosed) this.#host.reconnect()
+  }
+
+  async #openForToken(): Promise<UserSession> {
+    return this.#open(await this.#storages.select((map) => selectByToken(map, this.#user)))
+  }
+
+  async #openChosen(open: UserSession, choose: Choice): Promise<UserSession> {
+    const { stored } = open
+    try {
+      const busy = (await stored.writes.outgoing()).writes.length + open.files.unsent > 0
+      const next = await this.#storages.select((map) =>
+        choose(map, this.#user, { name: stored.name, busy }),
+      )
+      if (next === stored) return open
+      await open.close()
+      if (!Object.values(this.#storages.map).includes(stored.name)) await stored.recycle()
+      return await this.#open(next)
+    } catch (error) {
+      this.#latest = undefined
+      await open.close()
+      throw error
+    }
+  }
+
+  async #open(stored: UserStorage): Promise<UserSession> {
+    const session = new UserSession(stored, {
+      ...this.#host,
+      quota: this.#quota,
+      observe: (stamp) => this.#observe(stamp),
+      changed: () => this.#current && this.#sync?.changed(this.#current),
+      failed: (error) => this.failed(error),
+      erased: () => this.#isClosed || this.#host.erased(),
+    })
+    await session.load()
+    return (this.#latest = session)
+  }
+
+  get #user(): StorageUser {
+    return { base: this.#host.name, key: this.#tokenKey }
+  }
+
+  /** Advances the client's logical clock past a stamp that was read, so that later writes win over it. */
+  #observe(stamp: bigint): void {
+    if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
+    this.#current?.outbox.observe(stamp)
+  }
+
+  /** Takes the unsent work that was made while nobody was signed in, and with `device` that of all other users. */
+  async #takeOver(): Promise<void> {
+    const { stored, outbox, files } = await this.#opening
+    const { map } = this.#storages
+    const names = new Set(this.#host.device ? Object.values(map) : storagesOfNobody(map))
+    names.delete(stored.name)
+    if (names.size === 0) return
+    let taken = 0
+    for (const name of names) {
+      const other = this.#storages.named(name)
+      await stored.files.takeOver(other.files)
+      taken += await takeOver(other.writes, stored.writes, this.#host.platform)
+    }
+    if (taken > 0) await outbox.adopted()
+    await files.load()
+  }
+}

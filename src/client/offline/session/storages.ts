@@ -1,0 +1,97 @@
+import type { OfflineHost } from '../host.ts'
+import { storageOf } from '../storage/open.ts'
+import { STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
+import type { Storage, WithEviction } from '../storage/storage.ts'
+import { UserStorage } from './user-storage.ts'
+
+/** The databases of a device, and the stored map that tells whose they are. Each is opened at its first use. */
+export class Storages {
+  readonly #host: OfflineHost
+  readonly #withEviction: WithEviction
+  readonly #databases = new Map<string, Storage>()
+  readonly #users = new Map<string, UserStorage>()
+  #map: StorageMap = {}
+
+  constructor(host: OfflineHost, withEviction: WithEviction) {
+    this.#host = host
+    this.#withEviction = withEviction
+  }
+
+  /** The map as of its last update by this client. */
+  get map(): StorageMap {
+    return this.#map
+  }
+
+  get all(): UserStorage[] {
+    return [...new Set([this.#host.name, ...Object.values(this.#map)])].map((name) =>
+      this.named(name),
+    )
+  }
+
+  named(name: string): UserStorage {
+    const { platform, name: base } = this.#host
+    const stored =
+      this.#users.get(name) ??
+      new UserStorage(platform, name, this.#database(name), {
+        own: this.#database(`${base} bytes of files`),
+        cache: this.#database(`${base} bytes of fetched files`),
+      })
+    this.#users.set(name, stored)
+    return stored
+  }
+
+  /** Updates the map, and returns the storage that it names under `last`. If the save fails, the choice still applies. */
+  async select(change: (map: StorageMap) => StorageMap): Promise<UserStorage> {
+    await this.#update((before) => (this.#map = change(before)))
+    return this.named(this.#map['last']!)
+  }
+
+  /** Takes the names of a storage's user out of the map. On a full device that others use too, they stay. */
+  async unassign(name: string): Promise<void> {
+    const base = this.#database(this.#host.name)
+    const others = (map: StorageMap): StorageMap =>
+      Object.fromEntries(Object.entries(map).filter(([, each]) => each !== name))
+    let isShared = false
+    await base.purge(['record'], async (tables) => {
+      isShared = Object.keys(others(await mapIn(tables))).length > 0
+      if (!isShared) tables.storageMap.delete(STORAGE_MAP_KEY)
+    })
+    // A purge wipes the replaced row from the disk.
+    if (isShared && (await this.#update(others)))
+      await base.purge(['record'], () => Promise.resolve())
+  }
+
+  close(): void {
+    for (const database of this.#databases.values()) database.close()
+  }
+
+  /** Resolves to false if the map was read and changed, but could not be saved. */
+  async #update(change: (map: StorageMap) => StorageMap): Promise<boolean> {
+    let isRead = false
+    try {
+      await this.#database(this.#host.name).changeShared(async (tables) => {
+        const before = await mapIn(tables)
+        const places = change(before)
+        isRead = true
+        if (JSON.stringify(places) !== JSON.stringify(before))
+          tables.storageMap.put({ key: STORAGE_MAP_KEY, places })
+      })
+      return true
+    } catch (error) {
+      if (!isRead) throw error
+      return false
+    }
+  }
+
+  #database(name: string): Storage {
+    const { platform, directory, storage: open, name: base } = this.#host
+    const settings = { open, withEviction: this.#withEviction, isFirst: name === base }
+    const database = this.#databases.get(name) ?? storageOf(platform, name, directory, settings)
+    this.#databases.set(name, database)
+    return database
+  }
+}
+
+async function mapIn({ storageMap }: Tables): Promise<StorageMap> {
+  return (await storageMap.get(STORAGE_MAP_KEY))?.places ?? {}
+}

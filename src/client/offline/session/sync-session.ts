@@ -1,0 +1,106 @@
+import type { Hello } from '../../connection.ts'
+import { clientError } from '../../error.ts'
+import type { OfflineHost } from '../host.ts'
+import { askTime, type RefusalReport, reportRefusals } from '../node-requests.ts'
+import type { Outbox } from '../outbox/outbox.ts'
+import { withLiveClock } from '../outbox/stamps.ts'
+import type { UserSession } from './user-session.ts'
+
+/** The part of a device that a connection uses. */
+export interface Users {
+  /** Switches to the storage of the user whom the node has authenticated. */
+  switchTo(principal: string | undefined): Promise<void>
+  /** Resolves to the session that is open, or being opened. */
+  session(): Promise<UserSession>
+  /** True if the open storage is not this user's, and stays open only until its writes are delivered. */
+  isDraining(principal: string): boolean
+}
+
+/** The state of offline mode that lasts for one connection. */
+export class SyncSession {
+  readonly #host: OfflineHost
+  readonly #users: Users
+  readonly #ended = new AbortController()
+  /** The node's greeting; undefined until its clock is measured, and while the user is chosen anew. */
+  #hello: Hello | undefined
+  #started: Promise<void>
+  #requeued: Promise<void> | undefined
+  /** The last report of refused writes, as JSON. A node assumes none on each new connection. */
+  #reported = JSON.stringify(reportOf([]))
+
+  constructor(host: OfflineHost, users: Users, greeting: Hello) {
+    this.#host = host
+    this.#users = users
+    this.#started = this.#start(greeting)
+  }
+
+  /** Aborts when the connection ends. */
+  get signal(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  /** Resolves once the user is chosen, or the connection has ended. */
+  get started(): Promise<void> {
+    return this.#started
+  }
+
+  /** Resolves once the refused writes that this connection tries again are pending. */
+  get requeued(): Promise<void> | undefined {
+    return this.#requeued
+  }
+
+  /**
+   * Resolves to the session of this connection's user.
+   * @throws SKERRY_CONNECTION_LOST
+   */
+  async ready(): Promise<UserSession> {
+    await this.#started
+    const session = await this.#users.session()
+    if (this.signal.aborted) throw clientError('CONNECTION_LOST')
+    return session
+  }
+
+  /** Lets a session that has just become the current one sync over this connection. */
+  attach(session: UserSession): void {
+    if (this.#hello) this.#requeued = session.connect(this.#hello)
+  }
+
+  /** Follows a change of the unsent writes or files. */
+  changed({ outbox, files }: UserSession): void {
+    const hello = this.#hello
+    if (hello === undefined) return
+    this.#report(outbox)
+    const isEmpty = outbox.writes.length + files.unsent === 0
+    if (!isEmpty || hello.principal === undefined || !this.#users.isDraining(hello.principal))
+      return
+    this.#hello = undefined
+    this.#started = this.#start(hello)
+  }
+
+  end(): void {
+    this.#hello = undefined
+    this.#ended.abort()
+  }
+
+  async #start(greeting: Hello): Promise<void> {
+    const hello = await withLiveClock(this.#host.platform, greeting, () => askTime(this.#host))
+    if (this.signal.aborted) return
+    this.#hello = hello
+    await this.#users.switchTo(hello.principal)
+  }
+
+  /** Zero is reported only once no write is pending, since a pending write may be a retry of a refused one. */
+  #report({ writes, refused }: Outbox): void {
+    if (writes.length > 0 && refused.length === 0) return
+    const report = reportOf(refused)
+    if (JSON.stringify(report) === this.#reported) return
+    this.#reported = JSON.stringify(report)
+    // A lost report is repeated on the next connection.
+    reportRefusals(this.#host, report).catch(() => undefined)
+  }
+}
+
+function reportOf(refused: Outbox['refused']): RefusalReport {
+  const [oldest] = refused
+  return { count: refused.length, path: oldest?.write.path ?? '', code: oldest?.error.code ?? '' }
+}

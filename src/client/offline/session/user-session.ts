@@ -1,0 +1,117 @@
+import { matches } from '../../../core/path.ts'
+import type { Hello } from '../../connection.ts'
+import type { Undone } from '../../status.ts'
+import type { PendingWrite } from '../../writes.ts'
+import { DeviceFiles } from '../files/device-files.ts'
+import type { OfflineHost } from '../host.ts'
+import { Outbox } from '../outbox/outbox.ts'
+import { partsOf } from '../parts.ts'
+import { Replica } from '../replica/replica.ts'
+import { lifetimeOf } from '../storage/open.ts'
+import type { Quota } from '../storage/quota.ts'
+import type { UserStorage } from './user-storage.ts'
+
+export interface SessionHost extends OfflineHost {
+  readonly quota: Quota
+  /** Called with each stamp that was read from a node. */
+  readonly observe: (stamp: bigint) => void
+  /** Called when the unsent writes or files have changed. */
+  readonly changed: () => void
+  readonly failed: (error: unknown) => void
+}
+
+/** The outbox, entries and files of one user. It lasts until another user signs in, or the client closes. */
+export class UserSession {
+  readonly stored: UserStorage
+  readonly outbox: Outbox
+  readonly replica: Replica
+  readonly files: DeviceFiles
+  readonly #host: SessionHost
+  #isErased = false
+
+  constructor(stored: UserStorage, host: SessionHost) {
+    this.stored = stored
+    this.#host = host
+    const { failed } = host
+    const named = { ...host, name: stored.name }
+    this.replica = new Replica(stored.storage, {
+      ...host,
+      arrived: (path) => void this.outbox.arrived(path).catch(failed),
+    })
+    this.files = new DeviceFiles(stored.files, this.replica.table, {
+      ...named,
+      tellTabs: () => this.outbox.tellTabs(),
+    })
+    this.outbox = new Outbox(stored.writes, {
+      ...named,
+      onAcknowledged: (writes) => this.replica.onAcknowledged(writes),
+      onConflict: (writes) => void this.replica.reread(writes).catch(failed),
+      changedElsewhere: () => this.files.load().catch(failed),
+      changed: (writes) => {
+        this.replica.setWrites(writes)
+        this.files.setWrites(writes)
+        host.changed()
+      },
+    })
+  }
+
+  /** Reads what the user has stored. If that fails, the session is closed. */
+  async load(): Promise<void> {
+    const { stored, replica, files } = this
+    const { platform, status, quota, failed } = this.#host
+    quota.activeUser = undefined
+    status.change({ storage: lifetimeOf(platform, await stored.storage.open()) })
+    try {
+      await replica.load(stored.name)
+      quota.activeUser = { stored, files, entries: replica.store }
+      await files.load().catch(failed)
+      await this.outbox.load()
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+    stored.storage.onErased = () => {
+      this.#isErased = true
+      this.#host.erased()
+    }
+  }
+
+  /** Starts syncing. Resolves once the refused writes that a new connection tries again are pending. */
+  connect(hello: Hello): Promise<void> {
+    this.replica.opened(hello)
+    this.files.opened()
+    return this.outbox.opened(hello)
+  }
+
+  disconnect(): void {
+    this.replica.lost()
+    this.files.lost()
+    this.outbox.lost()
+  }
+
+  /** Counts undelivered writes and files in the storage. The count in the sync state can be stale, as when tabs share it. */
+  async countUnsent(): Promise<number> {
+    const { writes, refused } = await this.stored.writes.outgoing()
+    await this.files.load()
+    return writes.length + refused.length + this.files.unsent
+  }
+
+  /** Retries or dismisses the writes and files at `pattern`. A batch is chosen if any of its paths matches. */
+  async decide(what: 'retry' | 'dismiss', pattern: string, only?: Undone): Promise<void> {
+    const isChosen = (kept: { readonly write: PendingWrite }): boolean =>
+      (!only || only === ('error' in kept ? 'refused' : 'overruled')) &&
+      partsOf(kept.write).some(({ path }) => matches(pattern, path))
+    if (what === 'retry') this.#host.quota.retry()
+    await this.outbox[what](isChosen)
+    if (only !== 'overruled') await this.files[what](pattern)
+  }
+
+  /** Stops all work, and saves the entries. */
+  async close(): Promise<void> {
+    this.files.close()
+    this.outbox.close()
+    await this.replica.close()
+    if (this.#isErased) await this.stored.files.abandon()
+    this.stored.storage.onErased = undefined
+  }
+}

@@ -1,0 +1,210 @@
+import type { FileReference } from '../../../core/file.ts'
+import type { Visible } from '../../../core/hash-tree.ts'
+import type { Value } from '../../../core/value.ts'
+import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
+import type { Table, TableName } from './engine.ts'
+
+// Every row that a device stores. Tabs of earlier releases share these rows, so a key or a field never changes its
+// meaning, and a new field must be optional. `../README.md` lists the keys.
+
+export const CLIENT_KEY = 0
+
+export interface ClientRecord {
+  /** The client id: 32 random hex digits that identify this device as the author of its writes. */
+  readonly client: string
+  /** The highest timestamp that this client has given to a write. */
+  readonly mark: bigint
+  /** The highest timestamp of a write that a node has acknowledged. New timestamps must be above it. */
+  readonly delivered: bigint
+  /** The node's clock minus this device's at the last connection, in nanoseconds. */
+  readonly offset: bigint
+  /** The client id with which this record was made. A tab that finds another knows that the storage was erased. */
+  readonly firstClient?: string
+}
+
+type ClientRow = ClientRecord & { readonly key: typeof CLIENT_KEY }
+
+export const STORAGE_MAP_KEY = 'places'
+
+/**
+ * Maps each user of this device to the name of their offline storage. A key starts with `t` for a token, `j` for a JWT
+ * subject, or `h` for a user name reported by the server. The special key `last` names the most recently used storage.
+ */
+export type StorageMap = Readonly<Record<string, string>>
+
+interface StorageMapRow {
+  readonly key: typeof STORAGE_MAP_KEY
+  readonly places: StorageMap
+}
+
+/** A pending write. Sorting the rows by `key` puts them in timestamp order. */
+export interface OutboxRow extends PendingWrite {
+  readonly key: string
+  /** True once a node has acknowledged this write. It stays in the outbox until the saved entries have it. */
+  readonly landed?: true
+}
+
+export interface RefusedRow extends RefusedWrite {
+  /** Release 0.1.0 numbered these rows. */
+  readonly key: string | number
+}
+
+interface OverruledRow extends OverruledWrite {
+  readonly key: string
+}
+
+/** An older node's confirmations of one client's additions at a path, by field. */
+export interface Receipt {
+  readonly client: string
+  readonly path: string
+  readonly members: object
+}
+
+type ReceiptRow = Receipt & { readonly key: string }
+
+/** A file on this device. */
+export interface FileRow {
+  /** `file HASH`, or `draft ID` while its bytes are being written or removed. */
+  readonly key: string
+  readonly file: FileReference
+  /** The name of its chunks. */
+  readonly id: string
+  /** The time at which it was put or delivered; 0 if it was fetched. */
+  readonly atMs: number
+  /** True until a node has the file, and has attached it to `paths`. */
+  readonly isUnsent: boolean
+  /** The paths at which this device has written references to it. */
+  readonly paths: readonly string[]
+  /** True from a put until a write refers to the file. */
+  readonly isUnreferenced?: boolean
+  /** True if its chunks are in the storage of fetched files. */
+  readonly isCached?: boolean
+}
+
+/** A part of a file, as a Blob or in Base64. */
+export type ChunkRow = { readonly key: string } & (
+  { readonly text: string } | { readonly blob: Blob }
+)
+
+// The keys in the table `copies` begin with a line feed, which those of cached answers never do.
+
+export const HEAD_KEY = '\nhead'
+
+interface HeadRow {
+  readonly pattern: typeof HEAD_KEY
+  /** Changes whenever versions are forgotten. A tab that finds another generation saves all that it has. */
+  readonly generation: string
+  readonly rights: readonly string[]
+}
+
+/** The saved entries whose paths have similar hashes. */
+interface BlockRow {
+  readonly pattern: string
+  /** A JSON array, in which the data of each entry is its exact JSON text. */
+  readonly lines: string
+}
+
+/** A record that the device has all entries of a list. */
+export interface Coverage {
+  readonly target: string
+  readonly globs: readonly string[]
+  readonly conditions: readonly string[]
+  /** The last entry, if a limit cut the list short. The record says nothing of what sorts after it. */
+  readonly last?: (Visible & { readonly node: string; atMs: number }) | undefined
+  readonly atMs: number
+  /** The time at which some tab last watched or kept the list; 0 if none did. */
+  readonly pinnedAtMs: number
+}
+
+interface CoverageRow {
+  readonly pattern: string
+  readonly coverage: Coverage
+}
+
+/** A node's answer to one read, as earlier releases stored it. */
+export interface CachedAnswerRow {
+  readonly pattern: string
+  readonly value: Value
+  readonly keptAtMs: number
+}
+
+export type CopyRow = HeadRow | BlockRow | CoverageRow | CachedAnswerRow
+
+type KeyOf<Row> = Row extends { key: infer Key extends string | number } ? Key : string
+
+/** The rows of one kind in a transaction. Reads may not see the transaction's own writes. */
+export class Rows<Row extends object> {
+  readonly #table: Table
+  readonly #field: string | undefined
+
+  /** @param field one that only this kind has, if the table holds several */
+  constructor(table: Table, field?: keyof Row & string) {
+    this.#table = table
+    this.#field = field
+  }
+
+  get(key: KeyOf<Row>): Promise<Row | undefined> {
+    return this.#table.get(key) as Promise<Row | undefined>
+  }
+
+  async all(): Promise<Row[]> {
+    const rows = (await this.#table.all()) as Row[]
+    const field = this.#field
+    return field === undefined ? rows : rows.filter((row) => field in row)
+  }
+
+  put(row: Row): void {
+    this.#table.put(row)
+  }
+
+  delete(key: KeyOf<Row>): void {
+    this.#table.delete(key)
+  }
+}
+
+/** Gives the tables of a transaction their types. Only kinds in the tables that it has named can be used. */
+export function rowsIn(tables: Readonly<Record<TableName, Table>>) {
+  const { record, outbox, refused, copies } = tables
+  return {
+    client: new Rows<ClientRow>(record, 'mark'),
+    storageMap: new Rows<StorageMapRow>(record, 'places'),
+    overruled: new Rows<OverruledRow>(record, 'partly'),
+    receipts: new Rows<ReceiptRow>(record, 'members'),
+    files: new Rows<FileRow>(record, 'file'),
+    /** These have storages of their own, in which nothing lists them. */
+    chunks: new Rows<ChunkRow>(record) as Omit<Rows<ChunkRow>, 'all'>,
+    /** All of the above. */
+    records: new Rows<{ readonly key: string | number }>(record),
+    outbox: new Rows<OutboxRow>(outbox),
+    refused: new Rows<RefusedRow>(refused),
+    head: new Rows<HeadRow>(copies, 'generation'),
+    blocks: new Rows<BlockRow>(copies, 'lines'),
+    coverages: new Rows<CoverageRow>(copies, 'coverage'),
+    /** The three above, and cached answers. */
+    copies: new Rows<CopyRow>(copies),
+    clear: (name: TableName): void => tables[name].clear(),
+  }
+}
+
+export type Tables = ReturnType<typeof rowsIn>
+
+export function keyOf({ stamp }: PendingWrite): string {
+  return stamp.toString(16).padStart(16, '0')
+}
+
+export function outboxRowOf(write: PendingWrite): OutboxRow {
+  return { key: keyOf(write), ...withoutRowFields(write) }
+}
+
+export function withoutRowFields(write: PendingWrite): PendingWrite {
+  const { kind, path, data, stamp, setBack, client, outbox } = write
+  return {
+    kind,
+    path,
+    data,
+    stamp,
+    ...(setBack && { setBack }),
+    ...(client && { client }),
+    ...(outbox && { outbox }),
+  }
+}
