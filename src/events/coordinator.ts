@@ -17,7 +17,7 @@ import { MemoryEngine } from '../store/memory.ts'
 import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from './options.ts'
 import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
 import { PeerConditions } from './peers/conditions.ts'
-import { auditReplicas, type ReplicaAudit } from './repair/audit.ts'
+import type { ReplicaAudit } from './repair/audit.ts'
 import {
   Decommission,
   type DecommissionOptions,
@@ -63,7 +63,6 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   readonly #store: ReplicaStore | undefined
   readonly #reader: Reader | undefined
   readonly #peers = new PeerBook()
-  readonly #nodes: Nodes | undefined
   readonly #conditions: PeerConditions
   readonly #decommission: Decommission | undefined
   readonly #placement: ReplicaPlaces
@@ -97,7 +96,6 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const heard = (id: string, page: ReplicaPage) => this.#conditions.note(id, page)
     const nodes =
       store && transport && new Nodes({ options: this.#options, store, transport, peers, heard })
-    this.#nodes = nodes
     this.#conditions = new PeerConditions({
       ...{ env: this.#options.env, peers, maxPauseMs: this.#options.retryIntervalMs },
       ask: nodes && ((peer) => nodes.first(peer)),
@@ -372,8 +370,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Counts the events that depend on this node's disk. */
   async audit(): Promise<ReplicaAudit> {
     await this.#opening
-    if (!this.#nodes) throw skerryError('EVENTS_WRITE_ONLY', 'audit')
-    return auditReplicas({ options: this.#options, nodes: this.#nodes, peers: this.#peers })
+    return this.#antiEntropy.audit()
   }
 
   /** The under-replicated events, in key order. */

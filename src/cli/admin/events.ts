@@ -54,7 +54,9 @@ export function addEvents(program: Command): void {
   addReading(
     addRange('export <file>', 'write events to a file in key order; gzipped if it ends in .gz'),
   ).action(exportTo)
-  addRange('repair', 'copy what is missing somewhere, and say what was found').action(repair)
+  addRange('repair', 'copy what is missing somewhere, and say what was found')
+    .option('--full', 'compare every event, also where the digests are unchanged')
+    .action(repair)
   add('under-replicated', 'list the events that lack replicas, and why').action(
     (flags: EventFlags) => follow((signal) => lines(flags, '/under-replicated', signal)),
   )
@@ -136,9 +138,9 @@ function keyOf(line: string): string {
   return (JSON.parse(line) as { key: string }).key
 }
 
-async function repair(flags: RangeFlags): Promise<void> {
+async function repair(flags: RangeFlags & { readonly full?: true }): Promise<void> {
   const { from, to } = flags
-  const target = withQuery(`${EVENTS}/repair`, { from, to, progress: '1' })
+  const target = withQuery(`${EVENTS}/repair`, { from, to, full: flags.full && '1', progress: '1' })
   const progress = new EventProgress(flags)
   let report: RepairReport | undefined
   try {

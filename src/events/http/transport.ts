@@ -4,7 +4,13 @@ import { addressAt } from '../../core/address.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Peer } from '../peers/peers.ts'
-import type { LogExtent, ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
+import type {
+  LogExtent,
+  PrefixDigest,
+  ReplicaPage,
+  ReplicaRange,
+  ReplicaRow,
+} from '../peers/storage.ts'
 import type { PeerTransport, Replica } from '../peers/transport.ts'
 import { Agents, exchange, type Reach, type Reply, type SignedRequest } from '../../runtime/http.ts'
 
@@ -110,12 +116,13 @@ export class HttpTransport implements PeerTransport {
   }
 
   async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
-    const { from, below, limit, digests, subject, most } = range
+    const { from, below, limit, digests, subject, most, summarize } = range
     const query = new URLSearchParams({ from, limit: String(limit) })
     if (below !== undefined) query.set('below', below)
     if (digests) query.set('digests', '1')
     if (subject !== undefined) query.set('subject', subject)
     if (most !== undefined) query.set('most', String(most))
+    if (summarize !== undefined) query.set('summarize', summarize)
     const { status, body } = await this.#ask(peer, 'GET', `${PATH}?${query.toString()}`)
     return readPage(JSON.parse(bodyOf(status, body)))
   }
@@ -259,7 +266,7 @@ function bodyOf(status: number, body: string): string {
 }
 
 function readPage(value: unknown): ReplicaPage {
-  const { rows, more, log, isRefilling, isLeaving } = (value ?? {}) as Readonly<
+  const { rows, more, summary, log, isRefilling, isLeaving } = (value ?? {}) as Readonly<
     Record<keyof ReplicaPage, unknown>
   >
   const isRow = (row: unknown): row is ReplicaRow =>
@@ -270,10 +277,18 @@ function readPage(value: unknown): ReplicaPage {
   return {
     rows,
     more,
+    ...(Array.isArray(summary) && summary.every(isPrefixDigest) && { summary }),
     log: isLogExtent(log) ? log : undefined,
     ...(isRefilling === true && { isRefilling }),
     ...(isLeaving === true && { isLeaving }),
   }
+}
+
+function isPrefixDigest(value: unknown): value is PrefixDigest {
+  if (!Array.isArray(value)) return false
+  return (
+    typeof value[0] === 'string' && typeof value[1] === 'number' && typeof value[2] === 'string'
+  )
 }
 
 /** True if a peer sent both its current and its proposed retention cutoff. Skerry 0.1 sends neither. */

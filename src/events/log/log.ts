@@ -12,6 +12,7 @@ import {
 } from './interval.ts'
 import { keyAt, keyTimeMs, wallMs } from './key.ts'
 import { PAGE_CHARACTERS, Records, type TextRecord } from './records.ts'
+import { HOUR_LENGTH, LogDigests } from './digests.ts'
 import { LogStart } from './log-start.ts'
 import { invalidateSubjectIndex, SubjectIndex } from './subjects.ts'
 import {
@@ -38,6 +39,11 @@ export interface EventLogOptions {
   readonly closeGraceMs?: number | undefined
   /** The JSON field by which events are indexed, such as `vehicle`. Default: no index. */
   readonly subject?: string | undefined
+  /**
+   * Pause between two scrubs, in milliseconds; default one day. A scrub slowly rereads the log, so that sweeps notice
+   * damage in old events. Scrubs begin with the first sweep.
+   */
+  readonly scrubIntervalMs?: number | undefined
 }
 
 export interface IntervalStatus extends Interval {
@@ -47,7 +53,7 @@ export interface IntervalStatus extends Interval {
 export interface EventLogEvents {
   /** Emitted when a time partition of the log accepts no more events, and can be exported. */
   intervalClosed: [interval: Interval]
-  /** Emitted when closing a time partition fails. Closing is then retried. */
+  /** Emitted when closing a time partition or reading for digests fails. That is then retried. */
   error: [error: unknown]
 }
 
@@ -68,6 +74,7 @@ interface DueIntervals {
 const EVENTS = 'log/'
 const CLOSED = 'closed/upto'
 const LEAVING = 'leaving'
+const DAY_MS = 86_400_000
 
 /**
  * Stores a node's events in key order, partitioned by time. Only recent partitions accept new
@@ -81,6 +88,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   readonly #calendar: IntervalCalendar
   readonly #graceMs: number
   readonly #start: LogStart
+  readonly #digests: LogDigests
   readonly #subjects: SubjectIndex | undefined
   /** Runs one comparison of long events at a time, since each holds two parsed events in memory. */
   readonly #inTurn = serial()
@@ -95,13 +103,27 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
 
   constructor(records: Records, options: EventLogOptions) {
     super(options.env)
-    const { env, interval = 'P1D', closeGraceMs = 10_000 } = options
+    const { env, interval = 'P1D', closeGraceMs = 10_000, scrubIntervalMs = DAY_MS } = options
     if (!isIntervalLength(interval)) {
       throw skerryError('OPTION_INVALID', 'interval', interval, 'P1D, PT3H, PT1H, PT15M or PT5M')
     }
     if (!(closeGraceMs >= 0)) {
       throw skerryError('OPTION_INVALID', 'closeGraceMs', closeGraceMs, 'it is below 0')
     }
+    if (!(
+      Number.isInteger(scrubIntervalMs) &&
+      scrubIntervalMs > 0 &&
+      scrubIntervalMs <= 21 * DAY_MS
+    )) {
+      throw skerryError(
+        'OPTION_INVALID',
+        'scrubIntervalMs',
+        scrubIntervalMs,
+        'give 1 ms to 21 days',
+      )
+    }
+    const failed = (error: unknown) => void this.emit('error', error)
+    this.#digests = new LogDigests({ env, records, prefix: EVENTS, scrubIntervalMs, failed })
     this.#env = env
     this.#records = records
     this.#calendar = new IntervalCalendar(interval)
@@ -131,10 +153,22 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     this.#scheduleRotation()
   }
 
-  /** Stops the timer that closes time partitions. The storage engine stays open. */
+  /** Stops closing time partitions, and scrubbing. The storage engine stays open. */
   close(): void {
     this.#isClosed = true
     this.#cancelRotation?.()
+    this.#digests.close()
+  }
+
+  /**
+   * Tells the log that records were found damaged, so that it does not trust their digests.
+   * @param stored their keys in the storage engine; undefined if any record may be lost
+   */
+  damaged(stored?: readonly string[]): void {
+    const hours =
+      stored &&
+      new Set(stored.map((key) => key.slice(key.lastIndexOf('/') + 1).slice(0, HOUR_LENGTH)))
+    this.#digests.invalidate((hour) => hours?.has(hour) ?? true)
   }
 
   /**
@@ -216,6 +250,14 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   async rangeReplicas(range: ReplicaRange): Promise<ReplicaPage> {
     const { below = LAST, limit, digests = false } = range
     const { start, isRefilling, isLeaving } = this
+    const about = {
+      log: { start, droppable: this.#droppable },
+      ...(isRefilling && { isRefilling }),
+      ...(isLeaving && { isLeaving }),
+    }
+    const summary =
+      range.summarize === undefined ? undefined : this.#digests.within(range.summarize)
+    if (summary) return { rows: [], more: false, summary, ...about }
     const from = range.from > start ? range.from : start
     const found = await this.#find({ ...range, from, below, limit: limit + 1 })
     const page = found
@@ -223,13 +265,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       .map(([key, text]): ReplicaRow => [key.slice(EVENTS.length), text])
     const rows = digests ? page.map(([key, text]): ReplicaRow => [key, this.#env.hash(text)]) : page
     const more = found.length > limit || charactersOf(found) > PAGE_CHARACTERS
-    return {
-      rows,
-      more,
-      log: { start, droppable: this.#droppable },
-      ...(isRefilling && { isRefilling }),
-      ...(isLeaving && { isLeaving }),
-    }
+    return { rows, more, ...about }
   }
 
   /**
@@ -286,7 +322,9 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
 
   async dropBefore(start: string): Promise<number> {
     const dropped = await this.#start.moveTo(start)
-    if (dropped > 0) await this.#findOldest()
+    if (dropped === 0) return 0
+    this.#digests.invalidate((hour) => hour < this.start)
+    await this.#findOldest()
     return dropped
   }
 
@@ -344,7 +382,9 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     if (this.#oldest === undefined || key < this.#oldest) this.#oldest = key
     if (key > this.#newest) this.#newest = key
     const indexChanges = this.#subjects?.changes(key, text) ?? []
-    return this.#records.write([{ key: EVENTS + key, value: text }, ...indexChanges])
+    const done = this.#records.write([{ key: EVENTS + key, value: text }, ...indexChanges])
+    this.#digests.written(key, done)
+    return done
   }
 
   /**

@@ -37,7 +37,15 @@ export interface ReplicaRange {
   readonly subject?: string | undefined
   /** The length limit of events in a page. A peer may replace longer ones; see {@link standInFor}. Default: none. */
   readonly most?: number | undefined
+  /**
+   * Asks for `summary` in place of rows: the digests of the months, days or hours whose keys begin with this prefix.
+   * A node that has no digests ignores it.
+   */
+  readonly summarize?: string | undefined
 }
+
+/** The number and digest of a node's events whose keys have a prefix. The digest is empty while it is unknown. */
+export type PrefixDigest = readonly [prefix: string, events: number, digest: string]
 
 /** Builds a placeholder for a long event: `#` and the event's SHA-256. JSON never starts with `#`. */
 export function standInFor(text: string, env: Env): string {
@@ -66,6 +74,8 @@ export interface LogExtent {
 export interface ReplicaPage {
   readonly rows: readonly ReplicaRow[]
   readonly more: boolean
+  /** The answer to `summarize`. It leaves out the prefixes without events. */
+  readonly summary?: readonly PrefixDigest[] | undefined
   /** The node's current and proposed retention cutoff; absent if it never deletes events. */
   readonly log?: LogExtent | undefined
   /** True if the node may lack replicas that it has acknowledged, so that it can't stand in for a silent node. */

@@ -24,7 +24,7 @@ export interface WalkOptions extends ReplicaRange {
 }
 
 /** Number of attempts to fetch a page of events from a node before that node counts as unreachable. */
-const PAGE_ATTEMPTS = 2
+export const PAGE_ATTEMPTS = 2
 
 /**
  * Merges the events of all nodes in key order, yielding each key once with the nodes that have it. Skips events below

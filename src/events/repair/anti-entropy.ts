@@ -2,6 +2,8 @@ import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { MemoryEngine } from '../../store/memory.ts'
+import { auditReplicas, type ReplicaAudit } from './audit.ts'
+import { type Findings, forgetBefore } from './comparison.ts'
 import { Handoff } from './handoff.ts'
 import { Hints, type Hint } from './hints.ts'
 import { wallMs } from '../log/key.ts'
@@ -53,6 +55,8 @@ export class AntiEntropy {
   readonly #host: AntiEntropyHost
   readonly #records: Records
   readonly #handoff: Handoff
+  readonly #swept: Findings = new Map()
+  readonly #audited: Findings = new Map()
   readonly #tasks = new Set<Promise<unknown>>()
   /** The number of removed peers, and how many of those a complete sweep has made up for. */
   #removals = 0
@@ -168,6 +172,7 @@ export class AntiEntropy {
 
   /** Removes the hints and under-replication records of events below the retention cutoff. */
   async forgetBefore(start: string): Promise<void> {
+    for (const findings of [this.#swept, this.#audited]) forgetBefore(findings, start)
     await Promise.all([this.hints.removeBefore(start), this.underReplicated.removeBefore(start)])
   }
 
@@ -217,6 +222,7 @@ export class AntiEntropy {
       {
         ...this.#host,
         nodes,
+        findings: this.#swept,
         underReplicated: this.underReplicated,
         list: (key, holders, reason) => this.#record(key, holders, reason),
         isClosed: () => this.#isClosed || isStopped(),
@@ -234,6 +240,12 @@ export class AntiEntropy {
       if (!this.isRestoring) await this.#records.write([{ key: RESTORING }])
     }
     return report
+  }
+
+  async audit(): Promise<ReplicaAudit> {
+    const { nodes } = this.#host
+    if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'audit')
+    return auditReplicas({ ...this.#host, nodes, findings: this.#audited })
   }
 
   get repaired(): RepairCounts {

@@ -1,7 +1,4 @@
-import type { ResolvedOptions } from '../options.ts'
-import type { PeerBook } from '../peers/peers.ts'
-import type { Nodes } from '../reading/nodes.ts'
-import { walk } from '../reading/walk.ts'
+import { Comparison, type ComparisonHost } from './comparison.ts'
 
 /** What the events of a cluster would lose with one node's disk. */
 export interface ReplicaAudit {
@@ -13,29 +10,27 @@ export interface ReplicaAudit {
   readonly unreachable: readonly string[]
 }
 
-export interface AuditHost {
-  readonly options: ResolvedOptions
-  readonly nodes: Nodes
-  readonly peers: PeerBook
-}
-
 /** Counts the events that depend on this node's replica, and copies nothing. */
-export async function auditReplicas({ options, nodes, peers }: AuditHost): Promise<ReplicaAudit> {
-  const { sources, down } = nodes.all()
-  const silent = new Set(down)
-  const counts = { onlyHere: 0, atRisk: 0 }
-  const unreachable = (id: string, error: unknown) => {
-    if (id === nodes.localId) throw error
-    silent.add(id)
+export async function auditReplicas(host: ComparisonHost): Promise<ReplicaAudit> {
+  const { options, nodes, peers } = host
+  const audit = { onlyHere: 0, atRisk: 0, unreachable: [] as string[] }
+  const riskOf = (holders: readonly string[]) => {
+    if (!holders.includes(nodes.localId)) return undefined
+    const others = holders.filter((id) => id !== nodes.localId && !peers.isLeaving(id))
+    if (others.length === 0) return 'onlyHere'
+    return others.length < options.replicationFactor - 1 ? 'atRisk' : undefined
   }
-  const range = { from: '', limit: options.pageRows, digests: true }
-  for await (const batch of walk(sources, { ...range, unreachable })) {
-    for (const { holders } of batch) {
-      if (!holders.some(({ id }) => id === nodes.localId)) continue
-      const others = holders.filter(({ id }) => id !== nodes.localId && !peers.isLeaving(id))
-      if (others.length === 0) counts.onlyHere++
-      else if (others.length < options.replicationFactor - 1) counts.atRisk++
-    }
-  }
-  return { ...counts, unreachable: [...silent] }
+  await new Comparison(host, {
+    isSettled: (holders) => riskOf(holders) === undefined,
+    async inspect(rows) {
+      const risks = rows.flatMap(({ holders }) => riskOf(holders.map(({ id }) => id)) ?? [])
+      for (const risk of risks) audit[risk]++
+      return risks.length === 0 ? { events: rows.length, unconfirmed: 0 } : undefined
+    },
+    unreachable(id, error) {
+      if (id === nodes.localId) throw error
+      audit.unreachable.push(id)
+    },
+  }).run()
+  return audit
 }

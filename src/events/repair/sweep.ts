@@ -1,27 +1,27 @@
 import { messageOf } from '../../core/errors.ts'
 import { isExpired } from '../peers/attempt.ts'
-import type { Nodes, ReadReplica } from '../reading/nodes.ts'
+import type { ReadReplica } from '../reading/nodes.ts'
 import { avalanche } from '../../cluster/ring/hash.ts'
 import { hashOf } from '../peers/peers.ts'
 import { planRepair, type RepairPlan, type RepairReport } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import type { UnderReplicatedEvents } from './under-replicated.ts'
-import { walk, type WalkedRow } from '../reading/walk.ts'
-import type { ResolvedOptions } from '../options.ts'
+import type { WalkedRow } from '../reading/walk.ts'
+import { Comparison, type ComparisonHost, type Inspector, type Tally } from './comparison.ts'
 
 export interface RepairOptions {
   /** First key, inclusive. Default: the oldest event. */
   readonly from?: string | undefined
   /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
+  /** True compares every event. By default, months, days and hours whose digests show no need are skipped. */
+  readonly full?: boolean | undefined
   /** Called after each batch with the number of events scanned so far and the last key. */
   readonly onProgress?: ((events: number, key: string) => void) | undefined
 }
 
-export interface SweepHost {
-  readonly nodes: Nodes
+export interface SweepHost extends ComparisonHost {
   readonly underReplicated: UnderReplicatedEvents
-  readonly options: ResolvedOptions
   readonly places: ReplicaPlaces
   readonly conflict: (key: string, nodes: readonly string[]) => void
   list(key: string, holders: readonly string[], reason: string): Promise<void>
@@ -49,7 +49,7 @@ export class Sweep {
   hasDeferred = false
   readonly #host: SweepHost
   readonly #scope: SweepScope
-  readonly #unreachable = new Map<string, string>()
+  readonly #unreachable = new Set<string>()
   readonly #counts = { events: 0, copied: 0, missing: 0, unconfirmed: 0, conflicts: 0 }
 
   constructor(host: SweepHost, scope: SweepScope) {
@@ -59,33 +59,49 @@ export class Sweep {
 
   /** Scans the key range, and creates the missing replicas. */
   async run(options: RepairOptions): Promise<RepairReport> {
-    const { pageRows } = this.#host.options
-    const { sources, down } = this.#host.nodes.all()
-    for (const id of down) this.#unreachable.set(id, 'it is down')
-    const range = { from: options.from ?? '', below: options.to, limit: pageRows, digests: true }
-    const unreachable = (id: string, error: unknown) => {
-      this.#unreachable.set(id, messageOf(error))
+    const { places, underReplicated } = this.#host
+    const inspector: Inspector = {
+      isSettled: (holders) => places.missing(holders) === 0,
+      inspect: async (rows) => {
+        const tally = await this.#repairAll(rows)
+        if (!this.#host.isClosed())
+          options.onProgress?.(this.#counts.events, rows.at(-1)?.key ?? '')
+        return tally
+      },
+      skipped: ({ events, unconfirmed }) => {
+        this.#counts.events += events
+        this.#counts.unconfirmed += unconfirmed
+      },
+      unreachable: (id) => this.#unreachable.add(id),
+      isStopped: () => this.#host.isClosed(),
     }
-    for await (const batch of walk(sources, { ...range, unreachable })) {
-      for (let at = 0; at < batch.length; at += PARALLEL_COPIES) {
-        if (this.#host.isClosed()) return this.#report()
-        const rows = batch.slice(at, at + PARALLEL_COPIES)
-        await Promise.all(rows.map((row) => this.#repair(row)))
-      }
-      options.onProgress?.(this.#counts.events, batch.at(-1)?.key ?? '')
-    }
-    return this.#report()
+    // A decommission must not rest on digests, which may be older than damage.
+    const full = options.full === true || this.#scope === 'own'
+    const range = { from: options.from, to: options.to, full, including: underReplicated.keys }
+    await new Comparison(this.#host, inspector, range).run()
+    return { ...this.#counts, unreachable: [...this.#unreachable] }
   }
 
-  #report(): RepairReport {
-    return { ...this.#counts, unreachable: [...this.#unreachable.keys()] }
+  /** Resolves to undefined unless the events needed nothing done. */
+  async #repairAll(rows: readonly WalkedRow[]): Promise<Tally | undefined> {
+    const { unconfirmed } = this.#counts
+    let isSettled = true
+    for (let at = 0; at < rows.length; at += PARALLEL_COPIES) {
+      if (this.#host.isClosed()) return undefined
+      const some = rows.slice(at, at + PARALLEL_COPIES)
+      const settled = await Promise.all(some.map((row) => this.#repair(row)))
+      isSettled &&= settled.every(Boolean)
+    }
+    const tally = { events: rows.length, unconfirmed: this.#counts.unconfirmed - unconfirmed }
+    return isSettled ? tally : undefined
   }
 
-  async #repair({ key, holders: held }: WalkedRow): Promise<void> {
+  /** Resolves to true if the event needed nothing done. */
+  async #repair({ key, holders: held }: WalkedRow): Promise<boolean> {
     const { nodes, underReplicated, places, conflict } = this.#host
     const holders = held.map(({ id }) => id)
     const isOwn = holders.includes(nodes.localId) || underReplicated.has(key)
-    if (this.#scope === 'own' && !isOwn) return
+    if (this.#scope === 'own' && !isOwn) return false
     this.#counts.events++
     if (
       new Set(held.map(({ value }) => value)).size > 1 &&
@@ -93,22 +109,24 @@ export class Sweep {
     ) {
       this.#counts.conflicts++
       conflict(key, holders)
-      return
+      return false
     }
     if (places.missing(holders) === 0) {
       if (underReplicated.has(key)) await this.#host.list(key, holders, '')
-      return
+      return true
     }
     if (this.#scope === 'share' && repairerOf(key, holders) !== nodes.localId) {
       this.hasDeferred = true
-      return
+      return false
     }
     const reasons: string[] = []
     const plan = await nodes.reading(key, REPAIR, (read) => this.#copy(key, read, holders, reasons))
     if (plan.unconfirmed > 0) this.#counts.unconfirmed++
     if (plan.missing > 0) this.#counts.missing++
-    else if (!underReplicated.has(key)) return
+    else if (!underReplicated.has(key))
+      return holders.length === held.length && plan.unconfirmed > 0
     await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
+    return false
   }
 
   /**
@@ -148,7 +166,7 @@ export class Sweep {
 
   #whyMissing({ unconfirmed }: RepairPlan): string {
     if (unconfirmed === 0) return 'too few nodes'
-    return `no answer from ${[...this.#unreachable.keys()].join(', ')}`
+    return `no answer from ${[...this.#unreachable].join(', ')}`
   }
 
   /**

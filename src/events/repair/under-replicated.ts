@@ -36,6 +36,10 @@ export class UnderReplicatedEvents {
     return this.#keys.size
   }
 
+  get keys(): Iterable<string> {
+    return this.#keys
+  }
+
   has(key: string): boolean {
     return this.#keys.has(key)
   }

@@ -7,6 +7,8 @@ export interface EventDamageParts {
   readonly env: Env
   readonly log: Engine
   readonly hints: Engine
+  /** Called with the keys of the log's damaged records, before their repair. */
+  readonly suspect: (keys: readonly string[]) => void
   readonly repair: () => Promise<unknown>
 }
 
@@ -19,13 +21,14 @@ export class EventDamage {
   readonly #all: readonly Damage[]
   #resolveJoined: () => void = () => undefined
 
-  constructor({ env, log, hints, repair }: EventDamageParts) {
+  constructor({ env, log, hints, suspect, repair }: EventDamageParts) {
     const joined = new Promise<void>((resolve) => (this.#resolveJoined = resolve))
     const repairOnceJoined = async (): Promise<void> => {
       await joined
       await repair()
     }
     const events = new Damage({ env, engine: log, repair: repairOnceJoined })
+    events.watch(() => suspect(events.keys))
     const kept = new Damage({
       ...{ env, engine: hints },
       repair: async () => {

@@ -68,7 +68,11 @@ export class EventNode {
     this.coordinator = opened.coordinator
     const { env, id, logger } = parts
     const { engine, hints, coordinator } = opened
-    this.damage = new EventDamage({ env, log: engine, hints, repair: () => coordinator.repair() })
+    this.damage = new EventDamage({
+      ...{ env, log: engine, hints },
+      suspect: (keys) => this.log.damaged(keys),
+      repair: () => coordinator.repair(),
+    })
     for (const [part, damage] of this.damage.found) logDamage(logger, part, damage)
     const node = `${hostname()} ${id}`
     this.#generateKey = createKeyGenerator({ env, process: process.pid, node })
@@ -85,7 +89,10 @@ export class EventNode {
       ...{ ...parts, ...opened, options: parts.options.coordinator },
       failed: (error) => logger.warn({ err: error }, 'events'),
     })
-    engine.watchLoss?.(() => this.membership.lostEvents())
+    engine.watchLoss?.(() => {
+      this.log.damaged()
+      this.membership.lostEvents()
+    })
   }
 
   /** Starts the repairs that need the other members. */
@@ -167,10 +174,16 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     return opened
   }
   try {
-    const { interval, closeGraceMs, exportDirectory } = options
+    const { interval, closeGraceMs, scrubIntervalMs, exportDirectory } = options
     const { beforeDrop, subject, replicaTimeoutMs = 0 } = options.coordinator
     const engine = await open('events')
-    const log = await openEventLog(engine, { env, interval, closeGraceMs, subject })
+    const log = await openEventLog(engine, {
+      env,
+      interval,
+      closeGraceMs,
+      scrubIntervalMs,
+      subject,
+    })
     toClose.push(log)
     const hints = await open('hints')
     const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, replicaTimeoutMs)

@@ -39,7 +39,7 @@ export const operations: Record<string, Operation> = {
       'A sweep, and what it found; with progress=1 how far it is, a line each, and then that.',
     ),
     answers: { 200: [ref('Any'), NDJSON] },
-    query: ['from', 'to', 'progress'],
+    query: ['from', 'to', 'full', 'progress'],
   },
   'POST /_skerry/events/decommission': {
     ...look('Starts to hand the events of a member to the others.', 'id', 'direct'),
@@ -57,6 +57,7 @@ export const operations: Record<string, Operation> = {
     'digests',
     'subject',
     'most',
+    'summarize',
   ),
   'GET /_skerry/events/replicas/:key': look(
     'One replica; only its size if it has over `most` bytes.',

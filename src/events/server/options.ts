@@ -15,6 +15,8 @@ export interface ServerEventsOptions extends Omit<
    * The delay lets pending writes finish.
    */
   readonly closeGraceMs?: number | undefined
+  /** Pause between two scrubs of the log for damage, in milliseconds; default one day. */
+  readonly scrubIntervalMs?: number | undefined
   /** Directory to which expired events are exported before they are deleted; default: none. */
   readonly exportDirectory?: string | undefined
 }
@@ -23,6 +25,7 @@ export interface ResolvedServerEvents {
   readonly coordinator: Omit<CoordinatorOptions, 'id' | 'engine' | 'transport' | 'env'>
   readonly interval: IntervalLength
   readonly closeGraceMs: number
+  readonly scrubIntervalMs: number | undefined
   readonly exportDirectory: string | undefined
 }
 
@@ -35,7 +38,13 @@ const CLOSE_GRACE_MS = 10_000
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function resolveServerEvents(options: ServerEventsOptions, env: Env): ResolvedServerEvents {
-  const { interval = 'P1D', closeGraceMs = CLOSE_GRACE_MS, exportDirectory, ...rest } = options
+  const {
+    interval = 'P1D',
+    closeGraceMs = CLOSE_GRACE_MS,
+    exportDirectory,
+    scrubIntervalMs,
+    ...rest
+  } = options
   for (const name of ['id', 'engine', 'transport', 'env']) {
     if (name in rest) throw skerryError('OPTION_UNKNOWN', `events.${name}`)
   }
@@ -51,5 +60,5 @@ export function resolveServerEvents(options: ServerEventsOptions, env: Env): Res
   }
   const coordinator = { ...rest, sweepIntervalMs: rest.sweepIntervalMs ?? SWEEP_INTERVAL_MS }
   resolveOptions({ ...coordinator, env })
-  return Object.freeze({ coordinator, interval, closeGraceMs, exportDirectory })
+  return Object.freeze({ coordinator, interval, closeGraceMs, scrubIntervalMs, exportDirectory })
 }

@@ -39,7 +39,7 @@ const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
  * - `GET /_skerry/events/{key}` one event; 404
  * - `GET /_skerry/events?from=&to=` the events of the cluster in key order, NDJSON
  * - `GET /_skerry/events/intervals`, `…/latest`, `…/status`, `…/under-replicated`
- * - `POST /_skerry/events/repair?from=&to=` runs a repair and reports; with `progress=1` as NDJSON,
+ * - `POST /_skerry/events/repair?from=&to=&full=` runs a repair and reports; with `progress=1` as NDJSON,
  *   with progress lines first
  * - `…/replicas` replication between nodes
  */
@@ -112,10 +112,11 @@ function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesO
   )
   app.post<{ Querystring: Query }>('/repair', async (request, reply) => {
     const { from, to, progress } = request.query
+    const options = { from, to, full: request.query['full'] === '1' }
     return asScan(reply, () =>
       progress === '1'
-        ? ndjson(request, reply, repairLines(coordinator, { from, to }))
-        : coordinator.repair({ from, to }),
+        ? ndjson(request, reply, repairLines(coordinator, options))
+        : coordinator.repair(options),
     )
   })
 }
@@ -145,10 +146,10 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
     },
   )
   app.get<{ Querystring: Query }>('/replicas', async (request, reply) => {
-    const { from = '', below, digests, subject } = request.query
+    const { from = '', below, digests, subject, summarize } = request.query
     const asked = Math.floor(Number(request.query['limit']))
     const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
-    const range = { from, below, limit, digests: digests === '1', subject }
+    const range = { from, below, limit, digests: digests === '1', subject, summarize }
     const most = Number(request.query['most'])
     return paged(reply, async () => {
       const page = await log.rangeReplicas(range)
