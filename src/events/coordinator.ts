@@ -144,6 +144,10 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       scan: (range) => this.scanTexts(range),
       closedUpTo: () =>
         isDroppingStore(storage) ? storage.startFor(wallMs(this.#options.env)) : '',
+      start: () => this.#retention?.start ?? '',
+      stuck: (name, key, error) => this.emit('consumerStuck', name, key, error),
+      missed: (name, events) => this.emit('consumerMissed', name, events),
+      runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       failed: (error) => this.#failed(error),
     })
     this.#opening = this.#antiEntropy.open().then(() => {
@@ -389,6 +393,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   status(): CoordinatorStatus {
     const { refilling: refillingPeers, leaving: leavingPeers } = this.#conditions
+    const consumers = this.#consumers.status
     return {
       peers: this.#peers.size,
       ...(!this.#peers.isComplete && { awaitsMembers: true }),
@@ -406,6 +411,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       conflicts: this.#conflicts,
       errors: this.#errors,
       log: this.#retention?.status,
+      ...(consumers.length > 0 && { consumers }),
     }
   }
 
@@ -457,7 +463,19 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
         }
         return undefined
       },
-      dropped: (start) => this.#antiEntropy.forgetBefore(start),
+      expiring: async (below) => {
+        if (!nodes) return
+        const keys = (from: string) => nodes.remainingKeys(from, below)
+        const endOf = (key: string) => storage.intervalOf(key).below
+        // A failure must not hold up the drop, which may be what frees a full disk.
+        await this.#consumers
+          .countUnread({ below, keys, endOf })
+          .catch((error: unknown) => this.#failed(error))
+      },
+      dropped: async (start) => {
+        await this.#antiEntropy.forgetBefore(start)
+        await this.#consumers.noticeExpired()
+      },
       runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       isClosed: () => this.#state === 'closed',
     })

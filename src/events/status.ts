@@ -1,6 +1,7 @@
 import type { Peer } from './peers/peers.ts'
 import type { Answer } from './peers/storage.ts'
 import type { UnderReplicated } from './repair/under-replicated.ts'
+import type { ConsumerStatus } from './reading/consumer.ts'
 import type { PutCounts } from './put/puts.ts'
 import type { RepairCounts } from './repair/anti-entropy.ts'
 import type { RetentionStatus } from './retention/retention.ts'
@@ -14,6 +15,10 @@ export interface CoordinatorEvents {
   conflict: [key: string, nodes: readonly string[]]
   /** Emitted when hinted handoff has delivered missed events to a peer. */
   handedOff: [peer: string, events: number]
+  /** Emitted when a consumer's handler has failed three times at one event. It is still retried. */
+  consumerStuck: [consumer: string, key: string, error: unknown]
+  /** Emitted when retention has dropped events that a consumer had not handled, or at that consumer's next start. */
+  consumerMissed: [consumer: string, events: number]
   /** Emitted when a background task fails. The task is retried. */
   error: [error: unknown]
 }
@@ -45,4 +50,6 @@ export interface CoordinatorStatus {
   readonly errors: number
   /** The log's retention status; absent if the storage never drops events. */
   readonly log?: RetentionStatus | undefined
+  /** The consumers that run on this node; absent if there are none. */
+  readonly consumers?: readonly ConsumerStatus[]
 }

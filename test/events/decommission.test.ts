@@ -6,7 +6,7 @@ const ZONES = { replicationFactor: 2, replicationStrategy: { otherZoneReplicas: 
 const LEAVING = { code: 'SKERRY_EVENTS_LEAVING' }
 
 const findings = (site: Site, id: string) =>
-  diagnoseEvents(id, site.at(id).status()).findings!.map(({ kind, says }) => `${kind}: ${says}`)
+  diagnoseEvents(id, site.at(id).status(), 0).findings!.map(({ kind, says }) => `${kind}: ${says}`)
 
 test('the events of a leaving node go to the zones that the strategy asks for', async () => {
   const site = await Site.of(ZONES, 'e1', 'w1')

@@ -22,10 +22,16 @@ export async function decommission(
   flags: DecommissionFlags,
   id: string,
 ): Promise<void> {
-  const { events, copied } = await handOver(await askerOf(control, flags, id), id)
+  const { events, copied, consumers } = await handOver(await askerOf(control, flags, id), id)
   if (await isMember(control, id)) {
     await control.drain(id)
     await control.leave(id)
+  }
+  for (const name of consumers) {
+    process.stderr.write(
+      `warning: the progress of the consumer '${name}' stays on ${id}. ` +
+        "On another node it starts at its option 'from', or else at the oldest event.\n",
+    )
   }
   if (flags.json === true) return print(JSON.stringify({ decommissioned: id, events, copied }))
   await print(

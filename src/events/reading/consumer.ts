@@ -1,9 +1,16 @@
 import { backoffMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
-import { keyAt, wallMs } from '../log/key.ts'
-import { type Records, segment } from '../log/records.ts'
+import { keyAt, keyTimeMs, wallMs } from '../log/key.ts'
+import type { RecordChange, Records } from '../log/records.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
+import {
+  consumerNames,
+  type ExpiredEvents,
+  type Expiring,
+  progressKeys,
+  UnreadEvents,
+} from './unread.ts'
 import { sleep } from '../../core/sleep.ts'
 
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
@@ -18,6 +25,18 @@ export interface ConsumeOptions {
   readonly lateMs?: number | undefined
 }
 
+export interface ConsumerStatus {
+  readonly name: string
+  /**
+   * How far the consumer is behind, in milliseconds: the age of the event that it handles, or the time since it could
+   * last read. 0 once it has handled all events.
+   */
+  readonly lagMs: number
+  /** The event at which the handler has failed three times, or has been for a minute. No later one is handled. */
+  readonly stuck?: { readonly key: string; readonly failures: number; readonly forMs: number }
+  readonly expired?: ExpiredEvents
+}
+
 export interface ConsumerHost {
   readonly env: Env
   /** Stores the consumers' positions and the keys of handled events. */
@@ -25,13 +44,20 @@ export interface ConsumerHost {
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
   /** Returns the key below which the event log accepts no new events. */
   closedUpTo(): string
+  /** Returns the retention cutoff. */
+  start(): string
   failed(error: unknown): void
+  stuck(name: string, key: string, error: unknown): void
+  missed(name: string, events: number): void
+  runInBackground(work: () => Promise<unknown>): void
 }
 
 /** Overlap between consecutive polls for new events. It catches events that arrive a little late. */
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node is unreachable. */
 const INCOMPLETE_MS = 60_000
+const STUCK_FAILURES = 3
+const STUCK_MS = 60_000
 
 /**
  * Passes each event of a cluster to a handler once, and resumes after a restart. Rescans recent events to catch late
@@ -40,6 +66,7 @@ const INCOMPLETE_MS = 60_000
 export class Consumer {
   readonly name: string
   readonly #host: ConsumerHost
+  readonly #unread: UnreadEvents
   readonly #handler: EventHandler
   readonly #options: ConsumeOptions
   readonly #position: string
@@ -50,22 +77,26 @@ export class Consumer {
   #from: string
   #recent = ''
   #lateScanAt = -Infinity
+  /** The event that is being handled, with the monotonic time of the first attempt. */
+  #current: { readonly key: string; readonly sinceMs: number; failures: number } | undefined
+  /** The wall time from which events may be unhandled; undefined once a poll has handled all. */
+  #behindSinceMs: number | undefined
   readonly #closing = new AbortController()
 
-  /**
-   * Starts consuming events.
-   * @throws SKERRY_OPTION_INVALID if `name` is empty or not a string
-   */
-  constructor(host: ConsumerHost, name: string, handler: EventHandler, options: ConsumeOptions) {
-    if (typeof name !== 'string' || name === '') {
-      throw skerryError('OPTION_INVALID', 'name', name, 'it tells consumers apart')
-    }
+  /** Starts consuming events. */
+  constructor(
+    host: ConsumerHost & { readonly unread: UnreadEvents },
+    name: string,
+    handler: EventHandler,
+    options: ConsumeOptions,
+  ) {
+    this.#unread = host.unread
     this.name = name
     this.#host = host
     this.#handler = handler
     this.#options = options
-    this.#position = `at/${segment(name)}`
-    this.#handledPrefix = `done/${segment(name)}/`
+    this.#position = progressKeys(name).position
+    this.#handledPrefix = progressKeys(name).handled
     this.#from = host.records.get(this.#position) ?? options.from ?? ''
     this.ended = this.#run()
   }
@@ -79,6 +110,21 @@ export class Consumer {
     await this.ended
   }
 
+  status(): ConsumerStatus {
+    const { env } = this.#host
+    const nowMs = wallMs(env)
+    const { key, failures = 0, sinceMs = Infinity } = this.#current ?? {}
+    const forMs = Math.round(env.monotonicMs() - sinceMs)
+    const isStuck = key !== undefined && (failures >= STUCK_FAILURES || forMs >= STUCK_MS)
+    const expired = this.#unread.expired(this.#host.start())
+    return {
+      name: this.name,
+      lagMs: Math.max(0, nowMs - (this.#behindSinceMs ?? nowMs)),
+      ...(isStuck && { stuck: { key, failures, forMs } }),
+      ...(expired && { expired }),
+    }
+  }
+
   async #run(): Promise<void> {
     // Lets the caller add listeners first.
     await Promise.resolve()
@@ -89,7 +135,9 @@ export class Consumer {
         else await this.#handleAll({ from: this.#recent })
         const recent = keyAt(beganMs - OVERLAP_MS)
         this.#recent = recent > this.#from ? recent : this.#from
+        this.#behindSinceMs = undefined
       } catch (error) {
+        this.#behindSinceMs ??= beganMs
         this.#host.failed(error)
       }
       await sleep(this.#host.env, this.#options.pollMs ?? 1_000, this.#closing.signal)
@@ -139,16 +187,23 @@ export class Consumer {
   }
 
   async #handle({ key, text }: StoredText): Promise<void> {
-    for (let failures = 1; !this.#isClosed; failures++) {
+    const { env, records } = this.#host
+    const current = (this.#current = { key, sinceMs: env.monotonicMs(), failures: 0 })
+    this.#behindSinceMs = keyTimeMs(key) ?? wallMs(env)
+    let counted: RecordChange[] | undefined
+    while (!this.#isClosed) {
       try {
         await this.#handler({ key, event: JSON.parse(text) as unknown })
-        return await this.#host.records.write([{ key: this.#handledPrefix + key, value: '' }])
+        counted ??= this.#unread.handled(key)
+        await records.write([{ key: this.#handledPrefix + key, value: '' }, ...counted])
+        break
       } catch (error) {
         this.#host.failed(error)
-        const { env } = this.#host
-        await sleep(env, backoffMs(failures, env.random()), this.#closing.signal)
+        if (++current.failures === STUCK_FAILURES) this.#host.stuck(this.name, key, error)
+        await sleep(env, backoffMs(current.failures, env.random()), this.#closing.signal)
       }
     }
+    this.#current = undefined
   }
 
   async #advance(from: string): Promise<void> {
@@ -168,6 +223,7 @@ export class Consumer {
 export class Consumers {
   readonly #host: ConsumerHost
   readonly #running = new Map<string, Consumer>()
+  readonly #unread = new Map<string, UnreadEvents>()
 
   constructor(host: ConsumerHost) {
     this.#host = host
@@ -178,13 +234,51 @@ export class Consumers {
    * @throws SKERRY_OPTION_INVALID if the name is invalid or already in use
    */
   begin(name: string, handler: EventHandler, options: ConsumeOptions): Consumer {
+    if (typeof name !== 'string' || name === '') {
+      throw skerryError('OPTION_INVALID', 'name', name, 'it tells consumers apart')
+    }
     if (this.#running.has(name)) {
       throw skerryError('OPTION_INVALID', 'name', name, 'a consumer of this name runs already')
     }
-    const consumer = new Consumer(this.#host, name, handler, options)
+    const unread = this.#unreadOf(name, options.from)
+    const consumer = new Consumer({ ...this.#host, unread }, name, handler, options)
     this.#running.set(name, consumer)
     void consumer.ended.then(() => this.#running.delete(name))
+    // Waits a turn, so that the caller can add listeners first.
+    this.#host.runInBackground(async () => {
+      await Promise.resolve()
+      await this.#notice(name)
+    })
     return consumer
+  }
+
+  get status(): ConsumerStatus[] {
+    return [...this.#running.values()].map((consumer) => consumer.status())
+  }
+
+  /** Counts the unread events among those that are about to expire, also for consumers that don't run now. */
+  async countUnread(expiring: Expiring): Promise<void> {
+    for await (const name of consumerNames(this.#host.records)) {
+      await this.#unreadOf(name).count(expiring)
+    }
+  }
+
+  /** Reports the unread events that retention has just dropped. */
+  async noticeExpired(): Promise<void> {
+    for (const name of [...this.#running.keys()]) await this.#notice(name)
+  }
+
+  async #notice(name: string): Promise<void> {
+    const unread = this.#unreadOf(name)
+    const events = unread.notice(this.#host.start(), this.#host.env)
+    if (events > 0) this.#host.missed(name, events)
+    await unread.save()
+  }
+
+  #unreadOf(name: string, from?: string): UnreadEvents {
+    const unread = this.#unread.get(name) ?? new UnreadEvents(this.#host.records, name, from)
+    this.#unread.set(name, unread)
+    return unread
   }
 
   async close(): Promise<void> {

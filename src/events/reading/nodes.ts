@@ -10,7 +10,7 @@ import {
   type ReplicaStore,
 } from '../peers/storage.ts'
 import type { PeerTransport, Replica } from '../peers/transport.ts'
-import type { WalkSource } from './walk.ts'
+import { walk, type WalkSource } from './walk.ts'
 
 export interface ReachableNodes {
   readonly sources: readonly WalkSource[]
@@ -86,6 +86,18 @@ export class Nodes {
   /** Fetches the smallest possible page of a peer's events. Each page also carries the peer's retention cutoffs. */
   first(peer: PlacedPeer): Promise<ReplicaPage> {
     return this.#sourceOf(peer).range({ from: '', limit: 1, digests: true })
+  }
+
+  /** Yields the keys that the reachable nodes still have in a range, even if other nodes have dropped them. */
+  async *remainingKeys(from: string, below: string): AsyncGenerator<readonly string[], void> {
+    const sources = this.all().sources.map((source): WalkSource => ({
+      id: source.id,
+      range: async (range) => ({ ...(await source.range(range)), log: undefined }),
+    }))
+    const range = { from, below, limit: this.#options.pageRows, digests: true }
+    for await (const rows of walk(sources, { ...range, unreachable: () => undefined })) {
+      yield rows.map(({ key }) => key)
+    }
   }
 
   /** Counts the nodes among `ids` whose lack of an event proves nothing. */

@@ -13,6 +13,8 @@ export interface RetentionHost {
   readonly peers: PeerBook
   /** The lowest event key in the range, across all nodes. */
   firstKey(from: string, to: string): Promise<string | undefined>
+  /** Called before this node or its peers may delete the events below a key. It must not reject. */
+  expiring(below: string): Promise<void>
   /** Called after events with keys below `start` were deleted, to cancel their pending replication. */
   dropped(start: string): Promise<void>
   runInBackground(work: () => Promise<unknown>): void
@@ -103,6 +105,7 @@ export class Retention {
     await this.#dropBefore(least(due, this.#peerStart))
     await this.#runBeforeDrop(trusted)
     const droppable = least(trusted, this.#hookDoneBelow)
+    await this.#host.expiring(droppable)
     store.agreeToDrop(droppable)
     const withoutAbsent = store.startFor(wallMs(env) - retentionMs * (1 + ABSENCE_SHARE))
     await this.#dropBefore(this.#agreedCutoff(extents, droppable, withoutAbsent))
@@ -186,6 +189,7 @@ export class Retention {
     const { store } = this.#host
     // Round down to a whole interval, since a peer may use another interval length.
     const start = key === '' ? '' : store.intervalOf(key).from
+    if (start > store.start) await this.#host.expiring(start)
     await store.dropBefore(start)
     if (this.start === this.#reportedStart) return
     await this.#host.dropped(this.start)

@@ -8,7 +8,7 @@ import type { DecommissionProgress, DecommissionReport } from '../repair/decommi
 export type DecommissionState = { readonly id: string } & (
   | { readonly phase: 'none' }
   | DecommissionProgress
-  | ({ readonly phase: 'verified' } & DecommissionReport)
+  | ({ readonly phase: 'verified'; readonly consumers: readonly string[] } & DecommissionReport)
   | { readonly phase: 'failed'; readonly code: string; readonly message: string }
 )
 
@@ -58,7 +58,10 @@ export class DecommissionJob {
       this.#begun = undefined
     }
     this.#coordinator.decommission({ onProgress }).then(
-      (report) => end({ id, phase: 'verified', ...report }),
+      (report) => {
+        const consumers = this.#coordinator.status().consumers?.map(({ name }) => name) ?? []
+        end({ id, phase: 'verified', consumers, ...report })
+      },
       (error: Error) => {
         const code = error instanceof SkerryError ? error.code : 'SKERRY_INTERNAL'
         end({ id, phase: 'failed', code, message: messageOf(error) })

@@ -3,6 +3,7 @@ import { reachOf } from '../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
 import { silent } from '../../server/log.ts'
 import { streamsOf } from '../../cluster/server/streams.ts'
+import { wallMs } from '../log/key.ts'
 import { diagnoseEvents } from './findings.ts'
 import { tokenOverTls } from './plain-token.ts'
 import { eventMetrics } from './metrics.ts'
@@ -59,7 +60,7 @@ export async function eventsFeature(
       retirement.routes(app)
     },
     status: () => events.coordinator.status(),
-    diagnose: () => diagnoseEvents(store.nodeId, events.coordinator.status()),
+    diagnose: () => diagnoseEvents(store.nodeId, events.coordinator.status(), wallMs(env)),
     audit: () => retirement.auditEvents(),
     auditMember: (id) => retirement.auditMember(id),
     damage: () => events.damage.found,

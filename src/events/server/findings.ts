@@ -1,13 +1,18 @@
 import type { Diagnosis, Finding } from '../../core/fleet/findings.ts'
-import { counted, listed } from '../../core/fleet/words.ts'
+import { counted, listed, spanOf } from '../../core/fleet/words.ts'
+import type { ConsumerStatus } from '../reading/consumer.ts'
 import type { CoordinatorStatus } from '../status.ts'
+
+/** The time for which expired events that a consumer has missed are a finding. */
+const MISSED_MS = 86_400_000
 
 const HOLD_ON = 'Stop or replace no other member until this is over. It needs all members to run.'
 
-/** Reports events with too few replicas, members that come or go, and reads that wait for the members. */
-export function diagnoseEvents(node: string, status: CoordinatorStatus): Diagnosis {
+/** Reports events with too few replicas, members that come or go, consumers in trouble, and reads that wait for the members. */
+export function diagnoseEvents(node: string, status: CoordinatorStatus, nowMs: number): Diagnosis {
   const { underReplicated: count, awaitsMembers } = status
   const findings = [...refilling(node, status), ...leaving(node, status)]
+  for (const consumer of status.consumers ?? []) findings.push(...consuming(node, consumer, nowMs))
   if (awaitsMembers === true) {
     findings.push({
       ...{ kind: 'events', urgency: 'now', node },
@@ -47,4 +52,30 @@ function leaving(node: string, status: CoordinatorStatus): Finding[] {
     says: `The member ${id} takes no events, since its decommission has begun.`,
     advice: 'Stop it once this command has ended with 0. To keep it instead, add --cancel.',
   }))
+}
+
+function consuming(node: string, consumer: ConsumerStatus, nowMs: number): Finding[] {
+  const { name, stuck, expired } = consumer
+  const findings: Finding[] = []
+  if (stuck) {
+    const why =
+      stuck.failures > 0
+        ? `its handler has failed ${counted(stuck.failures, 'time')}`
+        : `its handler has not returned for ${spanOf(stuck.forMs)}`
+    findings.push({
+      ...{ kind: 'consumer', urgency: 'now', node, command: `skerry events get ${stuck.key}` },
+      says: `has a consumer, '${name}', that is stuck at the event ${stuck.key}: ${why}.`,
+      advice:
+        'No later event is handled. Mend the handler, or let it return for this event. The log has its errors.',
+    })
+  }
+  if (expired && nowMs - expired.noticedMs < MISSED_MS) {
+    findings.push({
+      ...{ kind: 'consumer', urgency: 'later', node },
+      says: `has a consumer, '${name}', that has missed ${counted(expired.events, 'event')}, which expired unread. Their keys are below ${expired.below}.`,
+      advice:
+        'Take them from the export of old events, if there is one. This finding ends after a day.',
+    })
+  }
+  return findings
 }

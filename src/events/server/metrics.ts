@@ -1,6 +1,7 @@
 import { Counter, Gauge } from 'prom-client'
 import type { Registry } from 'prom-client'
 import type { Coordinator } from '../coordinator.ts'
+import type { ConsumerStatus } from '../reading/consumer.ts'
 import type { CoordinatorStatus } from '../status.ts'
 
 type StatusMetric = readonly [
@@ -32,12 +33,32 @@ const COUNTERS: readonly StatusMetric[] = [
   ['errors', 'Failures of work in the background; it is tried again.', ({ errors }) => errors],
 ]
 
+const CONSUMER_GAUGES: readonly (readonly [string, string, (status: ConsumerStatus) => number])[] =
+  [
+    ['lag_seconds', 'How far a consumer is behind.', ({ lagMs }) => lagMs / 1_000],
+    ['stuck', '1 while a consumer does not get past an event.', ({ stuck }) => (stuck ? 1 : 0)],
+    [
+      'expired',
+      'Events that expired before a consumer read them.',
+      ({ expired }) => expired?.events ?? 0,
+    ],
+  ]
+
 export function eventMetrics(registry: Registry, coordinator: Coordinator): void {
   const registers = [registry]
   putCounter(registers, coordinator)
   for (const [what, help, read] of GAUGES) {
     const collect = () => gauge.set(read(coordinator.status()))
     const gauge: Gauge = new Gauge({ name: `skerry_events_${what}`, help, registers, collect })
+  }
+  for (const [what, help, read] of CONSUMER_GAUGES) {
+    const collect = () => {
+      gauge.reset()
+      for (const one of coordinator.status().consumers ?? [])
+        gauge.set({ consumer: one.name }, read(one))
+    }
+    const name = `skerry_events_consumer_${what}`
+    const gauge: Gauge = new Gauge({ name, help, labelNames: ['consumer'], registers, collect })
   }
   for (const [what, help, read] of COUNTERS) {
     const collect = () => {

@@ -83,6 +83,12 @@ export class EventNode {
     this.coordinator.on('handedOff', (peer, events) => {
       logger.info({ peer, events }, 'handed over what was kept for a node')
     })
+    this.coordinator.on('consumerStuck', (consumer, key, error) => {
+      logger.error({ consumer, key, err: error }, 'a consumer is stuck at an event')
+    })
+    this.coordinator.on('consumerMissed', (consumer, events) => {
+      logger.error({ consumer, events }, 'events expired before a consumer had read them')
+    })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
     this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))
     this.membership = new EventMembership({

@@ -69,7 +69,7 @@ export class Retirement {
   async auditEvents(): Promise<OnlyHere[]> {
     const { id, coordinator, replicationFactor } = this.#parts
     const { onlyHere, atRisk, unreachable } = await coordinator.audit()
-    const { hints } = coordinator.status()
+    const { hints, consumers = [] } = coordinator.status()
     // Sweeps make no copies in place of those on a node that is down.
     const stays = replicationFactor === 1 || unreachable.length > 0
     const remedy =
@@ -83,6 +83,9 @@ export class Retirement {
       found.push({ what, stays })
     }
     if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
+    for (const { name } of consumers) {
+      found.push({ what: `the progress of the running consumer '${name}'`, stays: true })
+    }
     return found
   }
 

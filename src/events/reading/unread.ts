@@ -1,0 +1,131 @@
+import type { Env } from '../../core/env.ts'
+import { wallMs } from '../log/key.ts'
+import { type RecordChange, type Records, segment, under, unsegment } from '../log/records.ts'
+
+/** The events that retention has dropped before a consumer handled them. */
+export interface ExpiredEvents {
+  /** Their number since the consumer's first start. */
+  readonly events: number
+  /** All of them had keys below this one. */
+  readonly below: string
+  /** When the number last grew while the consumer ran, in milliseconds since the epoch. */
+  readonly noticedMs: number
+}
+
+/** The events that are about to expire. */
+export interface Expiring {
+  /** The key below which they lie. */
+  readonly below: string
+  /** Yields their keys in order, from `from` on. */
+  keys(from: string): AsyncIterable<readonly string[]>
+  /** Returns the end of an event's time partition. */
+  endOf(key: string): string
+}
+
+interface Saved {
+  /** The key below which unread events have been counted. */
+  countedBelow: string
+  /** The unread events of each time partition, in order, with the key of its end. */
+  counts: [below: string, events: number][]
+  noticed?: { readonly events: number; readonly atMs: number }
+}
+
+const PREFIX = 'unread/'
+
+/** The names of the records in which a consumer saves its progress. */
+export function progressKeys(name: string): { position: string; handled: string } {
+  return { position: `at/${segment(name)}`, handled: `done/${segment(name)}/` }
+}
+
+/** Yields the names of the consumers that have run on this node. */
+export async function* consumerNames(records: Records): AsyncGenerator<string, void> {
+  for await (const page of records.pages(under(PREFIX))) {
+    for (const [key] of page) yield unsegment(key.slice(PREFIX.length))
+  }
+}
+
+/**
+ * Counts the events that one consumer has not handled when they are due to expire, whether it runs or not. They must
+ * be counted before the drop, since afterwards a lost range looks like an empty one.
+ */
+export class UnreadEvents {
+  readonly #records: Records
+  readonly #key: string
+  readonly #progress: ReturnType<typeof progressKeys>
+  readonly #saved: Saved
+
+  /** @param from the first key of a consumer that has not run yet */
+  constructor(records: Records, name: string, from = '') {
+    this.#records = records
+    this.#key = PREFIX + segment(name)
+    this.#progress = progressKeys(name)
+    const text = records.latest(this.#key)
+    this.#saved =
+      text === undefined ? { countedBelow: from, counts: [] } : (JSON.parse(text) as Saved)
+  }
+
+  async count(expiring: Expiring): Promise<void> {
+    const saved = this.#saved
+    const position = this.#position
+    const from = position > saved.countedBelow ? position : saved.countedBelow
+    if (from >= expiring.below) return
+    for await (const keys of expiring.keys(from)) {
+      for (const key of keys.filter((one) => this.#isUnread(one))) {
+        const last = saved.counts.at(-1)
+        if (last && key < last[0]) last[1]++
+        else saved.counts.push([expiring.endOf(key), 1])
+      }
+      saved.countedBelow = `${keys.at(-1)}0`
+    }
+    saved.countedBelow = expiring.below
+    await this.save()
+  }
+
+  /** Takes a handled event off the count. Returns the changes to save together with the consumer's progress. */
+  handled(key: string): RecordChange[] {
+    const count =
+      key < this.#saved.countedBelow && this.#saved.counts.find(([below]) => key < below)
+    if (!count || count[1] === 0) return []
+    count[1]--
+    return [this.#change]
+  }
+
+  /** @param start the retention cutoff */
+  expired(start: string): ExpiredEvents | undefined {
+    const { counts, noticed } = this.#saved
+    const gone = counts.filter(([below, events]) => below <= start && events > 0)
+    if (gone.length === 0) return undefined
+    const events = gone.reduce((sum, [, count]) => sum + count, 0)
+    return { events, below: gone.at(-1)![0], noticedMs: noticed?.atMs ?? 0 }
+  }
+
+  /** Notes the time if more events have expired since the last call, and returns how many. */
+  notice(start: string, env: Env): number {
+    const saved = this.#saved
+    const expired = this.expired(start)
+    const more = (expired?.events ?? 0) - (saved.noticed?.events ?? 0)
+    const rest = saved.counts.filter(([below]) => below > start)
+    saved.counts = expired ? [[expired.below, expired.events], ...rest] : rest
+    if (more !== 0) {
+      const atMs = more > 0 ? wallMs(env) : saved.noticed!.atMs
+      saved.noticed = { events: expired?.events ?? 0, atMs }
+    }
+    return Math.max(0, more)
+  }
+
+  save(): Promise<void> {
+    return this.#records.write([this.#change])
+  }
+
+  get #change(): RecordChange {
+    return { key: this.#key, value: JSON.stringify(this.#saved) }
+  }
+
+  get #position(): string {
+    return this.#records.latest(this.#progress.position) ?? ''
+  }
+
+  #isUnread(key: string): boolean {
+    return key >= this.#position && this.#records.latest(this.#progress.handled + key) === undefined
+  }
+}

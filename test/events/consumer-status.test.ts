@@ -1,0 +1,95 @@
+import { expect, test, vi } from 'vitest'
+import { wallMs } from '../../src/events/log/key.ts'
+import { diagnoseEvents } from '../../src/events/server/findings.ts'
+import { Site } from './site.ts'
+
+const HOUR_MS = 3_600_000
+const SLOW = { pollMs: 600_000 }
+
+const findings = (site: Site) =>
+  diagnoseEvents('a1', site.at('a1').status(), wallMs(site.env)).findings!.map(({ says }) => says)
+
+const never = () => new Promise(() => undefined)
+
+test('a consumer names the event at which it fails, and its lag', async () => {
+  const site = await Site.of({}, 'a1')
+  const [keys, stuck] = [await site.put('a1', 5), vi.fn()]
+  site.at('a1').on('error', vi.fn()).on('consumerStuck', stuck)
+  let error: Error | undefined = new Error('no amount')
+  const consumer = site.at('a1').consume('billing', ({ key }) => {
+    if (key === keys[3] && error) throw error
+  })
+  await site.env.advance(10_000)
+  expect(consumer.status()).toMatchObject({ lagMs: 10_000, stuck: { key: keys[3], forMs: 10_000 } })
+  expect(stuck.mock.calls).toEqual([['billing', keys[3], error]])
+  expect(findings(site).join()).toContain(`'billing', that is stuck at the event ${keys[3]}`)
+  error = undefined
+  await site.env.advance(60_000)
+  expect(site.at('a1').status().consumers).toEqual([{ name: 'billing', lagMs: 0 }])
+  expect(findings(site)).toEqual([])
+})
+
+test('a handler that does not return is stuck after a minute', async () => {
+  const site = await Site.of({}, 'a1')
+  await site.put('a1', 1)
+  site.at('a1').consume('billing', never)
+  await site.env.advance(59_000)
+  expect(findings(site)).toEqual([])
+  await site.env.advance(1_000)
+  expect(findings(site).join()).toContain('its handler has not returned for')
+})
+
+test('the lag grows while the events can’t be read', async () => {
+  const site = await Site.of({}, 'a1', 'a2')
+  const consumer = site.at('a1').on('error', vi.fn()).consume('billing', vi.fn())
+  site.away.add('a2')
+  await site.env.advance(30_000)
+  expect(consumer.status().lagMs).toBe(30_000)
+})
+
+test('events that expire behind a stuck consumer are counted, on whichever node they are', async () => {
+  const site = await Site.of({ retention: 'PT1H' }, 'a1', 'a2')
+  const keys = [...(await site.put('a1', 3)), ...(await site.put('a2', 4))]
+  const missed = vi.fn()
+  const at = site.at('a1').on('consumerMissed', missed)
+  const stuck = at.consume('billing', ({ key }) => key === keys[2] && never(), SLOW)
+  const prompt = at.consume('mail', vi.fn(), SLOW)
+  await site.env.advance(4 * HOUR_MS)
+  expect(keys.flatMap((key) => site.holders(key))).toEqual([])
+  expect([stuck.status().expired?.events, prompt.status().expired]).toEqual([5, undefined])
+  expect(missed.mock.calls).toEqual([['billing', 5]])
+  expect(findings(site).join()).toContain(`'billing', that has missed 5 events`)
+})
+
+test('a consumer learns at its start what expired while it was stopped', async () => {
+  const site = await Site.of({ retention: 'PT1H' }, 'a1')
+  await site.put('a1', 2)
+  site.at('a1').consume('billing', vi.fn(), SLOW)
+  await site.env.advance(1)
+  await site.start('a1')
+  await site.put('a1', 3)
+  await site.env.advance(30 * HOUR_MS)
+  const at = await site.start('a1')
+  for (const name of ['billing', 'new']) at.consume(name, vi.fn(), SLOW)
+  await site.env.advance(1)
+  expect(at.status().consumers!.map(({ expired }) => expired?.events)).toEqual([3, undefined])
+  expect(findings(site)).toHaveLength(1)
+  await site.env.advance(24 * HOUR_MS)
+  expect(findings(site)).toEqual([])
+})
+
+test('events that are handled after they were counted are not reported', async () => {
+  const site = await Site.of({ retention: 'PT1H' }, 'a1', 'a2')
+  await site.put('a1', 3)
+  let release: (() => void) | undefined
+  const held = new Promise<void>((resolve) => (release = resolve))
+  const consumer = site.at('a1').consume('billing', () => held, SLOW)
+  await site.env.advance(1)
+  site.away.add('a1').add('a2')
+  await site.env.advance(4 * HOUR_MS)
+  site.away.clear()
+  release!()
+  await site.env.advance(HOUR_MS)
+  expect(site.log('a1').oldest).toBeUndefined()
+  expect(consumer.status().expired).toBeUndefined()
+})
