@@ -392,13 +392,14 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   status(): CoordinatorStatus {
-    const { refilling: refillingPeers, leaving: leavingPeers } = this.#conditions
+    const { refilling: refillingPeers, leaving: leavingPeers, unchecked } = this.#conditions
     const consumers = this.#consumers.status
     return {
       peers: this.#peers.size,
       ...(!this.#peers.isComplete && { awaitsMembers: true }),
       ...(this.#store?.isRefilling && { refilling: true }),
       ...(refillingPeers.length > 0 && { refillingPeers }),
+      ...(unchecked.length > 0 && { uncheckedPeers: unchecked }),
       ...(this.#antiEntropy.isRestoring && { restoring: true }),
       ...(this.#store?.isLeaving && { leaving: true }),
       ...(leavingPeers.length > 0 && { leavingPeers }),

@@ -31,6 +31,8 @@ export interface CoordinatorStatus {
   readonly refilling?: boolean
   /** Ids of the peers that are refilling; absent if there are none. */
   readonly refillingPeers?: readonly string[]
+  /** Ids of the peers that count as up, but have not said whether they are refilling; absent if there are none. */
+  readonly uncheckedPeers?: readonly string[]
   /** True from the removal of a peer until its replicas have been replaced. */
   readonly restoring?: boolean
   /** True once a decommission of this node has begun. It then takes neither puts nor replicas. */

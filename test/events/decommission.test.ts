@@ -126,8 +126,12 @@ test('the replicas of a removed node are a finding until a sweep has reached all
 test('a refilling node is a finding on itself and on its peers', async () => {
   const site = await Site.of(ZONES, 'e1', 'w1')
   site.log('w1').isRefilling = true
+  site.away.add('w1')
   site.at('e1').checkPeers(['w1'])
   await site.env.advance(0)
+  expect(findings(site, 'e1').join()).toContain('not known whether events are missing on w1')
+  site.away.clear()
+  await site.env.advance(10_000)
   const finding = 'refilling: Events are being copied to the new or restored disk of w1.'
   for (const id of ['e1', 'w1']) expect(findings(site, id)).toEqual([finding])
   site.log('w1').isRefilling = false

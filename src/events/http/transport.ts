@@ -3,6 +3,7 @@ import { getHeapStatistics } from 'node:v8'
 import { addressAt } from '../../core/address.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { AnswerCheck } from '../peers/identity.ts'
 import type { Peer } from '../peers/peers.ts'
 import type {
   LogExtent,
@@ -44,7 +45,6 @@ const MAX_QUEUED = 20_000
 /** The most characters of replicas that wait for one peer. A hanging peer would otherwise let them fill the heap. */
 const MAX_PENDING_CHARACTERS = getHeapStatistics().heap_size_limit / 8
 const MAX_REPLY_BYTES = 64 * 1024 * 1024
-const MAX_CALLED = 10_000
 
 const PATH = '/_skerry/events/replicas'
 
@@ -62,13 +62,12 @@ interface Queue {
 
 /** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
 export class HttpTransport implements PeerTransport {
-  readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach' | 'env'>>
+  readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach' | 'env' | 'strictIds'>>
   readonly #tls: HttpTransportOptions['tls']
   readonly #reach: Reach | undefined
   readonly #env: HttpTransportOptions['env']
   readonly #agents = new Agents()
-  /** The ids of the peers that were called. */
-  readonly #called = new Set<string>()
+  readonly #check: AnswerCheck
   /** The replicas that wait to be sent, by the id and address of their peer. */
   readonly #queues = new Map<string, Queue>()
   /** The characters of the replicas that are queued or on their way, by the same names. */
@@ -78,10 +77,10 @@ export class HttpTransport implements PeerTransport {
     this.#tls = options.tls
     this.#reach = options.reach
     this.#env = options.env
+    this.#check = new AnswerCheck(options.strictIds ?? false)
     this.#options = {
       timeoutMs: options.timeoutMs ?? REQUEST_TIMEOUT_MS,
       headers: options.headers ?? (() => ({})),
-      strictIds: options.strictIds ?? false,
     }
   }
 
@@ -207,8 +206,7 @@ export class HttpTransport implements PeerTransport {
   async #ask(peer: Peer, method: string, path: string, body = ''): Promise<Reply> {
     const { timeoutMs, headers } = this.#options
     const url = baseOf(peer)
-    if (this.#called.size >= MAX_CALLED) this.#called.clear()
-    this.#called.add(peer.id)
+    this.#check.calling(peer.id)
     return exchange({
       ...{ url: new URL(addressAt(url, path)), method, timeoutMs, agents: this.#agents },
       headers: headers({ url, method, path, body }),
@@ -220,11 +218,8 @@ export class HttpTransport implements PeerTransport {
     }).then(this.#verify.bind(this, peer))
   }
 
-  /** Refuses the answer of another node, or one disk could count as two replicas. */
   #verify({ id }: Peer, reply: Reply): Reply {
-    const { node = id } = reply
-    const isOther = node !== id && (this.#options.strictIds || this.#called.has(node))
-    if (isOther) throw skerryError('EVENTS_WRONG_NODE', id, node)
+    this.#check.answered(id, reply.node)
     return reply
   }
 }

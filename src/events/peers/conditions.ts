@@ -18,8 +18,8 @@ const FIRST_PAUSE_MS = 250
 export class PeerConditions {
   readonly #host: ConditionsHost
   readonly #refilling = new Set<string>()
-  /** The peers that have not answered since {@link check} was called for them. */
-  readonly #unanswered = new Set<string>()
+  /** The peers that have not answered since {@link check} was called for them; true once a request has failed. */
+  readonly #unanswered = new Map<string, boolean>()
   #polls = 0
   #cancelPoll: CancelTimer | undefined
   #isClosed = false
@@ -30,6 +30,11 @@ export class PeerConditions {
 
   get refilling(): string[] {
     return this.#host.peers.up.flatMap(({ id }) => (this.#refilling.has(id) ? id : []))
+  }
+
+  /** The peers that count as up, but have failed to tell their condition since they started. */
+  get unchecked(): string[] {
+    return this.#host.peers.up.flatMap(({ id }) => (this.#unanswered.get(id) ? id : []))
   }
 
   get leaving(): string[] {
@@ -52,7 +57,7 @@ export class PeerConditions {
 
   /** Asks these peers now, since they may have come back with other disks. */
   check(ids: readonly string[]): void {
-    for (const id of ids) this.#unanswered.add(id)
+    for (const id of ids) this.#unanswered.set(id, false)
     this.#polls = 0
     this.#poll()
   }
@@ -89,8 +94,10 @@ export class PeerConditions {
     this.#cancelPoll?.()
     this.#cancelPoll = undefined
     if (ask === undefined || this.#isClosed) return
-    // A peer that fails stays watched, and so is asked again.
-    void Promise.allSettled(this.#watched.map(async (peer) => ask(peer)))
+    for (const peer of this.#watched) {
+      // A peer that fails stays watched, and so is asked again.
+      ask(peer).catch(() => this.#unanswered.has(peer.id) && this.#unanswered.set(peer.id, true))
+    }
     this.#polls++
     this.resume()
   }

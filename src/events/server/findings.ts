@@ -33,11 +33,13 @@ export function diagnoseEvents(node: string, status: CoordinatorStatus, nowMs: n
 
 /** Members need no link with each other, so each reports its peers too. */
 function refilling(node: string, status: CoordinatorStatus): Finding[] {
-  const { refillingPeers = [], awaitsMembers, restoring } = status
+  const { refillingPeers = [], uncheckedPeers = [], awaitsMembers, restoring } = status
   const ids = [...(status.refilling && !awaitsMembers ? [node] : []), ...refillingPeers].sort()
   const problems = [
     ids.length > 0 &&
       `Events are being copied to the new or restored ${ids.length === 1 ? 'disk' : 'disks'} of ${listed(ids)}.`,
+    uncheckedPeers.length > 0 &&
+      `It is not known whether events are missing on ${listed(uncheckedPeers)}, since calls for events fail there.`,
     restoring === true && 'The replicas of events that a removed member held are being replaced.',
   ]
   return problems

@@ -125,8 +125,11 @@ export class EventMembership {
     const areAllUp = others.every(({ status, stopped }) => status === 'alive' && !stopped)
     if (!this.#isSweepDue && !(log.isRefilling && areAllUp)) return
     this.#isSweepDue = false
-    const reachedAll = others.length === 0 || (await coordinator.repair()).unreachable.length === 0
-    if (reachedAll && log.isRefilling && !this.#isClosed) await this.#setRefilling(false)
+    const report = others.length === 0 ? undefined : await coordinator.repair()
+    // In a cluster that is too small, events lack replicas however full this disk is.
+    const hasFailedCopies = (report?.missing ?? 0) > 0 && others.length + 1 >= this.#replicas
+    const isFilled = (report?.unreachable.length ?? 0) === 0 && !hasFailedCopies
+    if (isFilled && log.isRefilling && !this.#isClosed) await this.#setRefilling(false)
   }
 
   async #setRefilling(isRefilling: boolean): Promise<void> {

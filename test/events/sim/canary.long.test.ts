@@ -1,9 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { EventLog } from '../../../src/events/log/log.ts'
+import { AnswerCheck } from '../../../src/events/peers/identity.ts'
 import type { ReplicaPage, ReplicaRange } from '../../../src/events/peers/storage.ts'
 import { ReplicaPlaces } from '../../../src/events/placement/replica-places.ts'
+import { AntiEntropy } from '../../../src/events/repair/anti-entropy.ts'
 import { UnderReplicatedEvents } from '../../../src/events/repair/under-replicated.ts'
 import { AgeingScenario } from './ageing.ts'
+import { MaintenanceScenario } from './maintenance.ts'
 import { EventsScenario } from './scenario.ts'
 
 /** Runs a simulation with each seed, and returns the first violation found. */
@@ -51,6 +54,41 @@ test('a log that takes back what it dropped is found out', async () => {
   vi.spyOn(EventLog.prototype, 'start', 'get').mockReturnValue('')
   const found = firstFault(AGEING_SEEDS, (seed) => new AgeingScenario(seed).run())
   expect(await found).toMatch(/told of .* though its log begins at|is still on/)
+})
+
+const maintained = () =>
+  firstFault(
+    Array.from({ length: 40 }, (_, at) => at + 1),
+    (seed) => new MaintenanceScenario(seed).run(),
+  )
+
+test('a machine that counts for two members is found out', async () => {
+  vi.spyOn(AnswerCheck.prototype, 'answered').mockReturnValue()
+  expect(await maintained()).toMatch(/was acknowledged at .* and is on \d disks/)
+})
+
+test('a status that hides the missing replicas of a removed member is found out', async () => {
+  vi.spyOn(AntiEntropy.prototype, 'isRestoring', 'get').mockReturnValue(false)
+  expect(await maintained()).toContain('all was well, but')
+})
+
+test('a decommission that copies nothing is found out', async () => {
+  const nothing = {
+    events: 0,
+    copied: 0,
+    missing: 0,
+    unconfirmed: 0,
+    conflicts: 0,
+    unreachable: [],
+  }
+  const repair: AntiEntropy['repair'] = Reflect.get(AntiEntropy.prototype, 'repair')
+  vi.spyOn(AntiEntropy.prototype, 'repair').mockImplementation(function (
+    this: AntiEntropy,
+    ...given
+  ) {
+    return given[1] === 'own' ? Promise.resolve(nothing) : repair.apply(this, given)
+  })
+  expect(await maintained()).toContain('a decommission succeeded, but')
 })
 
 const AGEING_SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]

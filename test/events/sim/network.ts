@@ -1,8 +1,15 @@
+import { AnswerCheck } from '../../../src/events/peers/identity.ts'
 import type { Peer } from '../../../src/events/peers/peers.ts'
 import type { ReplicaRange } from '../../../src/events/peers/storage.ts'
 import type { PeerTransport, Replica } from '../../../src/events/peers/transport.ts'
 import type { VirtualEnv } from './env.ts'
 import type { Life, SimNode } from './node.ts'
+
+interface Caller {
+  readonly life: Life
+  readonly from: string
+  readonly check: AnswerCheck
+}
 
 /**
  * A network with delays, message loss and partitions. A request across a partition is randomly either refused or never
@@ -12,6 +19,7 @@ export class SimNetwork {
   /** Share of requests and responses that are lost. */
   loss = 0
   readonly #env: VirtualEnv
+  /** The nodes by their `url`, or by id if peers have no `url`. */
   readonly #nodes: ReadonlyMap<string, SimNode>
   /** The partition of each node. Only nodes in the same partition reach each other. */
   readonly #groups = new Map<string, number>()
@@ -36,19 +44,25 @@ export class SimNetwork {
 
   /** Returns the transport by which a node reaches its peers, until it next crashes. */
   transport(from: string, life: Life): PeerTransport {
+    const caller = { life, from, check: new AnswerCheck(true) }
     return {
       put: (peer: Peer, { key, text }: Replica) =>
-        this.#call(life, from, peer.id, (node) => node.running!.log.writeReplica(key, text)),
+        this.#call(caller, peer, (node) => node.running!.log.writeReplica(key, text)),
       putMany: (peer: Peer, replicas: readonly Replica[]) =>
-        this.#call(life, from, peer.id, (node) => node.running!.log.writeReplicas(replicas)),
+        this.#call(caller, peer, (node) => node.running!.log.writeReplicas(replicas)),
       get: (peer: Peer, key: string) =>
-        this.#call(life, from, peer.id, (node) => node.running!.log.readReplica(key)),
+        this.#call(caller, peer, (node) => node.running!.log.readReplica(key)),
       range: (peer: Peer, range: ReplicaRange) =>
-        this.#call(life, from, peer.id, (node) => node.running!.log.rangeReplicas(range)),
+        this.#call(caller, peer, (node) => node.running!.log.rangeReplicas(range)),
     }
   }
 
-  #call<T>(life: Life, from: string, to: string, work: (node: SimNode) => Promise<T>): Promise<T> {
+  #call<T>(
+    { life, from, check }: Caller,
+    peer: Peer,
+    work: (node: SimNode) => Promise<T>,
+  ): Promise<T> {
+    const to = typeof peer['url'] === 'string' ? peer['url'] : peer.id
     return new Promise<T>((resolve, reject) => {
       const answer = (settle: () => void) => {
         if (this.#env.random() < this.loss || this.silent.has(to)) return
@@ -64,10 +78,12 @@ export class SimNetwork {
           if (isRefused && !life.isOver) reject(new Error('connection refused'))
           return
         }
-        work(node).then(
-          (value) => answer(() => resolve(value)),
-          (error: Error) => answer(() => reject(error)),
-        )
+        work(node)
+          .finally(() => check.answered(peer.id, node.id))
+          .then(
+            (value) => answer(() => resolve(value)),
+            (error: Error) => answer(() => reject(error)),
+          )
       })
     })
   }

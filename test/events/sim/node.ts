@@ -112,6 +112,7 @@ export interface SimNodeOptions extends Omit<
 export interface Running {
   readonly life: Life
   readonly log: EventLog
+  readonly hints: Engine
   readonly coordinator: Coordinator
   readonly generateKey: KeyGenerator
 }
@@ -132,8 +133,8 @@ export class SimNode {
   /** The zone and region of each peer that this node has met since it started, by the peer's id. */
   readonly peers = new Map<string, PeerLocation>()
 
-  constructor(env: VirtualEnv, index: number, place: Location) {
-    this.id = `n${index}`
+  constructor(env: VirtualEnv, index: number, place: Location, id = `n${index}`) {
+    this.id = id
     this.place = place
     this.disk = new Disk(env)
     this.#hintDisk = new Disk(env)
@@ -153,7 +154,7 @@ export class SimNode {
     coordinator.on('conflict', () => this.conflicts++)
     const generateKey = createKeyGenerator({ env: life, process: this.#process, node: 'sim' })
     this.peers.clear()
-    this.running = { life, log, coordinator, generateKey }
+    this.running = { life, log, hints: engine, coordinator, generateKey }
     return this.running
   }
 
