@@ -18,6 +18,11 @@ export interface CoordinatorOptions {
    * node's zone.
    */
   readonly replicationStrategy?: Partial<ReplicationStrategy> | undefined
+  /**
+   * True refuses every put while fewer nodes are known than `replicationFactor`, as alldata-coordinator does. Default
+   * false: a put is accepted if it can reach its commit level.
+   */
+  readonly requireReplicationFactor?: boolean | undefined
   /** Timeout of a put in milliseconds; default 5,000. */
   readonly putTimeoutMs?: number | undefined
   /**
@@ -109,7 +114,7 @@ const COUNTS = {
 
 const OTHERS = [
   ...['id', 'commitLevel', 'replicationStrategy', 'engine', 'transport', 'env'],
-  ...['retention', 'beforeDrop', 'subject'],
+  ...['retention', 'beforeDrop', 'subject', 'requireReplicationFactor'],
 ]
 
 /**
@@ -129,13 +134,22 @@ export function resolveOptions(options: CoordinatorOptions): ResolvedOptions {
   if (!isCommitLevel(commitLevel)) {
     throw skerryError('OPTION_INVALID', 'commitLevel', commitLevel, 'it is no commit level')
   }
-  const { subject } = options
+  const { subject, requireReplicationFactor = false } = options
+  if (typeof requireReplicationFactor !== 'boolean') {
+    throw skerryError(
+      'OPTION_INVALID',
+      'requireReplicationFactor',
+      requireReplicationFactor,
+      'give true or false',
+    )
+  }
   if (subject !== undefined && (typeof subject !== 'string' || subject === '')) {
     throw skerryError('OPTION_INVALID', 'subject', subject, 'give the name of a member of events')
   }
   const counts = resolveCounts(options)
   return Object.freeze({
     ...{ id, commitLevel, engine, transport, env, beforeDrop, subject, ...counts },
+    requireReplicationFactor,
     retentionMs: resolveRetention(options.retention),
     replicaTimeoutMs: Math.min(counts.replicaTimeoutMs, counts.putTimeoutMs),
     replicationStrategy: resolveStrategy(options.replicationStrategy),

@@ -6,9 +6,12 @@ import type { PutCounts } from './put/puts.ts'
 import type { RepairCounts } from './repair/anti-entropy.ts'
 import type { RetentionStatus } from './retention/retention.ts'
 
+/** A peer as it was given to `addPeer`. Programs for alldata give it a `hostname`, and perhaps a `port`. */
+type AddedPeer = Peer & { readonly hostname?: string; readonly port?: number }
+
 export interface CoordinatorEvents {
   /** Asks the application's listener to send an event to a peer. It must call `callback` or return a promise. */
-  _put: [peer: Peer, key: string, event: unknown, callback: Answer]
+  _put: [peer: AddedPeer, key: string, event: unknown, callback: Answer]
   /** Emitted when an event is added to the list of under-replicated events. */
   underReplicated: [event: UnderReplicated]
   /** Emitted when nodes have different events under one key. */

@@ -52,7 +52,7 @@ export class Planner {
   }
 
   #newPlan(key: string, level: CommitLevel): Plan {
-    const { replicationFactor, replicationStrategy } = this.#options
+    const { replicationFactor, replicationStrategy, requireReplicationFactor } = this.#options
     const { staying } = this.#peers
     const up = staying.filter(({ available }) => available)
     const { replicas, spares } = place(key, staying, replicationFactor - 1, replicationStrategy)
@@ -61,7 +61,8 @@ export class Planner {
     const needs = requirements(level, intended, replicationFactor, otherRegionReplicas)
     // With a node for each replica and all of them up, any commit level can be reached.
     const isWhole = intended.length >= replicationFactor && up.length === staying.length
-    const isPossible = isWhole || canReach(needs, [this.#local, ...up])
+    const isTooSmall = requireReplicationFactor && intended.length < replicationFactor
+    const isPossible = isWhole || (!isTooSmall && canReach(needs, [this.#local, ...up]))
     const plan = { intended, spares, requirements: needs, replicationFactor, isPossible }
     // If every node gets a copy, the key makes no difference.
     if (spares.length === 0) this.#plans.set(level, plan)

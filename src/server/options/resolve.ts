@@ -23,7 +23,7 @@ export interface OptionTable extends Readonly<typeof coreOptions> {}
 export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'leader'> {
   /** Paths and globs to share with other nodes. Default: `**`, everything. */
   readonly keys?: readonly (string | KeyOptions)[]
-  /** Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Default: none. */
+  /** Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Default, or `''`: none, so this node leads. */
   readonly leader?: string
 }
 
@@ -58,7 +58,7 @@ export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'lea
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function completeOptions(table: Table, options: ServerConfig): AllOptions {
-  const given = nestOptions(table, checkOptions(table, options))
+  const given = nestOptions(table, checkOptions(table, withoutEmptyLeader(options)))
   assertOneStorage(table, given)
   const values = Object.entries(table).map(([name, row]) => [name, given[name] ?? row.default])
   const all = Object.fromEntries(values) as Completed<OptionTable>
@@ -69,6 +69,12 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
     privatePaths: [],
     authenticates: false,
   }
+}
+
+/** In pivot, an empty address means that the node leads. Flags give a list, so `--leader ''` is still refused. */
+function withoutEmptyLeader(options: ServerConfig): ServerConfig {
+  const isEmpty = (options as ServerOptions | undefined)?.leader === ''
+  return isEmpty ? { ...options, leader: undefined } : options
 }
 
 /**
