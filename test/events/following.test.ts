@@ -45,7 +45,7 @@ describe('a consumer', () => {
     }
     expect(handled).toEqual(['old', 'new'])
     const saved = await new Records(engine, 'consumers/').range({ from: '', below: '~', limit: 9 })
-    expect(saved.map(([name]) => name)).toEqual(['at/c', `done/c/${key(3 * HOUR_MS)}`])
+    expect(saved.map(([name]) => name)).toEqual(['at/c', `done/c/${key(3 * HOUR_MS)}`, 'unread/c'])
   })
 
   test('that stops within old events gets the rest at its next start', async () => {

@@ -147,7 +147,7 @@ test('damaged hints are dropped once the node has joined and a repair has ended'
   const hints = Object.assign(new MemoryEngine(), { watchDamage })
   await hints.write([{ key: 'hint', value: Uint8Array.of(1) }])
   const repair = vi.fn().mockRejectedValueOnce(new Error('away')).mockResolvedValue(undefined)
-  const damage = new EventDamage({ env, log: new MemoryEngine(), hints, repair })
+  const damage = new EventDamage({ env, log: new MemoryEngine(), hints, repair, suspect: vi.fn() })
   const [found] = watchDamage.mock.calls[0]!
   const state = () => [repair.mock.calls.length, damage.found[1]![1].count, !!hints.get('hint')]
   found('hint')

@@ -234,6 +234,7 @@ describe('a sweep', () => {
     const report = await coordinator.repair({ from: key(1), to: key(2) })
     expect(report).toEqual({ ...NOTHING, events: 1, copied: 1, unconfirmed: 1, unreachable: ['c'] })
     expect(transport.range.mock.calls).toEqual([
+      [{ id: 'b' }, { from: '', limit: 1, digests: true, summarize: '' }],
       [{ id: 'b' }, { from: key(1), below: key(2), limit: 7, digests: true }],
     ])
     expect(coordinator.status().underReplicated).toBe(0)

@@ -269,7 +269,12 @@ describe('a consumer', () => {
     away.clear()
     await pass(30_000)
     expect(handled).toEqual(['own', 'late'])
-    expect(await all(records.pages({ from: '', below: '~' }))).toMatchObject([[['at/c', {}]]])
+    expect(await all(records.pages({ from: '', below: '~' }))).toMatchObject([
+      [
+        ['at/c', {}],
+        ['unread/c', {}],
+      ],
+    ])
   })
 })
 

@@ -44,7 +44,7 @@ export function diagnosed(sketch: Sketch): FleetStatus {
     diagnoseIndexes(list('indexes')),
     diagnoseData(list('inDoubt'), list('unshared')),
     diagnoseCluster(id, over({}, sketch['cluster'])),
-    diagnoseEvents(id, over({ underReplicated: 0 }, sketch['events'])),
+    diagnoseEvents(id, over({ underReplicated: 0 }, sketch['events']), 0),
     diagnosePivot(id, over({ withheld: 0, cannotMerge: [], leaders: [] }, sketch['pivot'])),
     diagnoseApp(id, sketch['appProblem'] as string | undefined),
     fleet[0] ?? {},
