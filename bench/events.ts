@@ -6,11 +6,12 @@ import type { Coordinator, PeerTransport } from '../src/events.ts'
 import { median, percentile } from './lib/figures.ts'
 import { builtEvents } from './lib/side.ts'
 
-// npm run bench -- events [memory | disk]
+// npm run bench -- events [memory | disk | sweep]
 //
 // What does the coordinator cost? put/s at RF 3 QUORUM with peers in memory that answer at once,
 // beside a bare fan-out of promises over the same peers; then over loopback HTTP with a disk for
-// each node, every acknowledgement synced on a quorum of them; then a scan of the cluster.
+// each node, every acknowledgement synced on a quorum of them; then a scan of the cluster. Last, the
+// CPU time of a sweep over an unchanged log, beside one that compares every event.
 //
 // The coordinator is measured as it is built. `tsx` names every closure that is kept in a variable,
 // each time it is made; the code beside it here keeps none there on its hot path, so neither side
@@ -136,13 +137,14 @@ async function inMemory(): Promise<void> {
   console.log(`ratio of CPU time a put: ${cpu.toFixed(2)}`)
 }
 
-async function startNode(id: string, dir: string) {
+async function startNode(id: string, dir: string, replicationFactor: number) {
   const engine = await openLevelEngine(join(dir, id))
   const hints = await openLevelEngine(join(dir, `${id}-hints`))
   const log = await openEventLog(engine)
   const transport = new HttpTransport()
   const coordinator = createCoordinator(log, {
-    ...{ id, replicationFactor: 3, transport, engine: hints, pageRows: 2_000 },
+    ...{ id, replicationFactor, transport, engine: hints, pageRows: 2_000 },
+    ...{ replicaTimeoutMs: 30_000, putTimeoutMs: 60_000 },
   })
   const app = Fastify()
   eventRoutes(app, { coordinator, log, generateKey })
@@ -157,13 +159,23 @@ async function startNode(id: string, dir: string) {
   return { id, url, coordinator, stop }
 }
 
-async function overLoopback(): Promise<void> {
+async function startCluster(replicationFactor: number) {
   const dir = await mkdtemp(join(tmpdir(), 'skerry-bench-'))
-  const nodes = await Promise.all(['n0', 'n1', 'n2'].map((id) => startNode(id, dir)))
+  const nodes = await Promise.all(
+    ['n0', 'n1', 'n2'].map((id) => startNode(id, dir, replicationFactor)),
+  )
   for (const node of nodes) {
     for (const { id, url } of nodes) if (id !== node.id) node.coordinator.addPeer({ id, url })
   }
-  const { coordinator } = nodes[0]!
+  const stop = async () => {
+    for (const node of nodes) await node.stop()
+    await rm(dir, { recursive: true })
+  }
+  return { coordinator: nodes[0]!.coordinator, stop }
+}
+
+async function overLoopback(): Promise<void> {
+  const { coordinator, stop } = await startCluster(3)
   const puts: number[] = []
   for (let round = 0; round < 3; round++) {
     const measured = await rate(DISK_PUTS, () => coordinator.put(generateKey(), EVENT))
@@ -178,8 +190,33 @@ async function overLoopback(): Promise<void> {
     `scan events/s, merged from 3 nodes (${events} events)`,
     events / ((performance.now() - start) / 1_000),
   )
-  for (const { stop } of nodes) await stop()
-  await rm(dir, { recursive: true })
+  await stop()
+}
+
+/** Two replicas on three nodes, so that no two logs are equal. The time is that of all nodes together. */
+async function sweeps(): Promise<void> {
+  const { coordinator, stop } = await startCluster(2)
+  const cpuMs = async (full: boolean) => {
+    const before = process.cpuUsage()
+    await coordinator.repair({ full })
+    const { user, system } = process.cpuUsage(before)
+    return (user + system) / 1_000
+  }
+  let events = 0
+  for (const size of [20_000, 200_000]) {
+    for (; events < size; events += 2_000) {
+      const batch = Array.from({ length: 2_000 }, () => ({ key: generateKey(), event: EVENT }))
+      await coordinator.putMany(batch, 'ALL')
+    }
+    const times: number[] = []
+    // The first sweeps after a change read the changed hours.
+    for (let round = 0; round < 15; round++) times.push(await cpuMs(false))
+    const [atRest, full] = [median(times.slice(5)), await cpuMs(true)]
+    console.log(
+      `${size} events: ${atRest.toFixed(1)} ms of CPU a sweep, ${full.toFixed(0)} ms if full`,
+    )
+  }
+  await stop()
 }
 
 function report(what: string, perSecond: number): void {
@@ -187,5 +224,10 @@ function report(what: string, perSecond: number): void {
 }
 
 const only = process.argv[3]
-if (only !== 'disk') await inMemory()
-if (only !== 'memory') await overLoopback()
+for (const [name, measure] of Object.entries({
+  memory: inMemory,
+  disk: overLoopback,
+  sweep: sweeps,
+})) {
+  if (only === undefined || only === name) await measure()
+}

@@ -129,7 +129,7 @@ function Actions({ session, member }: { session: Session; member: Member }) {
     return (
       <Ask
         title="Remove…"
-        question={`${id} joins again by itself at its next start.`}
+        question={`${id} joins again by itself at its next start. Events that only it has are no longer read.`}
         yes="Remove"
         no="Keep it"
         act={() => post('leave', { id })}
@@ -140,7 +140,7 @@ function Actions({ session, member }: { session: Session; member: Member }) {
     return (
       <Ask
         title="Drain…"
-        question={`${id} hands its work to the others.`}
+        question={`${id} hands its work to the others. Events that it has stay there.`}
         yes="Drain"
         no="Keep it"
         act={() => post('drain', { id })}

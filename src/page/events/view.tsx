@@ -22,6 +22,9 @@ interface UnderReplicatedEvent {
 
 interface EventsStatus {
   readonly peers: number
+  readonly refilling?: boolean
+  readonly refillingPeers?: readonly string[]
+  readonly restoring?: boolean
   readonly inFlight: number
   readonly hints: number
   readonly underReplicated: number
@@ -61,9 +64,7 @@ function Events(props: ViewProps) {
     <>
       <section class="panel" aria-labelledby="events-title">
         <h2 class="verdict" id="events-title">
-          {underReplicated === 0
-            ? 'Every event is on as many nodes as it should be'
-            : `${counted(underReplicated, 'event has', 'events have')} too few copies`}
+          {verdictOn(events)}
         </h2>
         <p class="quiet">What this node took in, since it started.</p>
         <Facts
@@ -86,6 +87,14 @@ function Events(props: ViewProps) {
       <Places members={status.cluster?.members ?? []} />
     </>
   )
+}
+
+function verdictOn(events: EventsStatus): string {
+  const { underReplicated, refilling, refillingPeers, restoring } = events
+  if (underReplicated > 0)
+    return `${counted(underReplicated, 'event has', 'events have')} too few copies`
+  if (refilling || refillingPeers || restoring) return 'Copies of events are being restored'
+  return 'Every event is on as many nodes as it should be'
 }
 
 function Places({ members }: { members: readonly Member[] }) {
