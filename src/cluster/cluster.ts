@@ -10,7 +10,7 @@ import type { Member, MemberInput } from './member.ts'
 import { Monitor } from './health/monitor.ts'
 import type { ResolvedClusterOptions } from './options.ts'
 import { checkMember, type Prober, type ProbeResult } from './health/prober.ts'
-import type { Head, Notice, Registry } from './registry/registry.ts'
+import type { Head, KeyChange, Notice, Registry } from './registry/registry.ts'
 import type { SavedRoster } from './view/roster.ts'
 import { Replica } from './view/replica.ts'
 import type { Rendezvous } from './ring/rendezvous.ts'
@@ -18,6 +18,7 @@ import { assertId, spread } from './ring/ring.ts'
 import { ownerFirst, slotOf } from './ring/slots.ts'
 import { type ClusterStatus, healthOf, type NodeHealth, sorted, statusOf } from './status.ts'
 import { type Draft, rendezvousOf, type View } from './view/view.ts'
+import { type JobErrorListener, JobHealth } from './work/job-health.ts'
 import { Worker } from './work/worker.ts'
 import { Workload } from './work/workload.ts'
 
@@ -35,6 +36,8 @@ export interface ClusterParts {
   readonly recovered?: (message: string) => void
   /** Called when the registry begins or ceases to wait for leases from before its start. */
   readonly recovering?: (isRecovering: boolean) => void
+  /** Called when a job throws or becomes overdue. */
+  readonly jobError?: JobErrorListener
 }
 
 const POLLS_PER_LEASE = 10
@@ -51,7 +54,12 @@ export class Cluster extends EventStream<ClusterEvent> {
   readonly #replica: Replica
   readonly #monitor: Monitor | undefined
   readonly #workload: Workload
+  /** The latest worker of each member. */
   readonly #workers = new Map<string, Worker>()
+  /** All workers that have not finished stopping. A member may start a new one before that. */
+  readonly #liveWorkers = new Set<Worker>()
+  readonly #jobHealth: JobHealth
+  #takesWork = true
   readonly #rosterListeners: ((roster: SavedRoster) => void)[] = []
   #state: 'new' | 'starting' | 'started' | 'destroyed' = 'new'
   readonly #started = new Deferred<void>()
@@ -65,6 +73,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     const { env, registry, options } = parts
     super(env, (error) => errorEvent(options.id, error))
     this.#parts = parts
+    this.#jobHealth = new JobHealth(parts.jobError)
     this.#workload = new Workload(registry, options.slots, env)
     const assigner = slotAssignerFor({ ...options, algorithm: options.ring }, () =>
       this.#workload.usedSlots(),
@@ -201,9 +210,9 @@ export class Cluster extends EventStream<ClusterEvent> {
    */
   async distribute(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
-    const added = await this.#workload.add(keys)
-    if (added > 0) await this.#rebalanceKeys()
-    return added
+    const { count, change } = await this.#workload.add(keys)
+    if (count > 0) await this.#rebalanceKeys(change)
+    return count
   }
 
   /**
@@ -213,9 +222,9 @@ export class Cluster extends EventStream<ClusterEvent> {
    */
   async release(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
-    const removed = await this.#workload.remove(keys)
-    if (removed > 0) await this.#rebalanceKeys()
-    return removed
+    const { count, change } = await this.#workload.remove(keys)
+    if (count > 0) await this.#rebalanceKeys(change)
+    return count
   }
 
   /**
@@ -311,15 +320,32 @@ export class Cluster extends EventStream<ClusterEvent> {
     const known = this.#workers.get(id)
     if (known && !known.stopped) return known
     assertId(id)
-    const started = this.#started.promise
-    const worker = new Worker(id, { ...this.#parts, replica: this.#replica, started })
+    const worker: Worker = new Worker(id, {
+      ...this.#parts,
+      replica: this.#replica,
+      started: this.#started.promise,
+      health: this.#jobHealth,
+      onStopped: () => this.#liveWorkers.delete(worker),
+    })
     this.#workers.set(id, worker)
+    this.#liveWorkers.add(worker)
+    if (!this.#takesWork) void worker.stop()
     return worker
   }
 
-  /** Returns the cluster's leader, and each member with its number of hash slots. */
+  /**
+   * Stops all workers of this process for good, as the first step of a shutdown. Resolves once their jobs have returned
+   * or are overdue. The cluster stays usable until {@link destroy}.
+   */
+  async endJobs(): Promise<void> {
+    this.#takesWork = false
+    await Promise.all(Array.from(this.#liveWorkers, (worker) => worker.endJobs()))
+  }
+
+  /** Returns the cluster's leader, each member with its number of hash slots, and the jobs of this process. */
   status(): ClusterStatus {
-    return statusOf(this.#parts.options.id, this.#replica.view, this.#replica.head)
+    const status = statusOf(this.#parts.options.id, this.#replica.view, this.#replica.head)
+    return this.#workers.size === 0 ? status : { ...status, jobs: this.#jobHealth.status() }
   }
 
   /**
@@ -337,10 +363,10 @@ export class Cluster extends EventStream<ClusterEvent> {
     this.#state = 'destroyed'
     this.#abortStart()
     this.#started.reject(skerryError('CLUSTER_CLOSED'))
-    this.#unsubscribe()
     // Closes the registry first, to fail its pending calls: no lease is held yet.
     if (isStarting && !this.#monitor?.leads) await registry.close()
-    await Promise.all([...this.#workers.values()].map((worker) => worker.stop()))
+    await Promise.all(Array.from(this.#liveWorkers, (worker) => worker.stop()))
+    this.#unsubscribe()
     this.#parts.prober.close()
     await this.#monitor?.stop()
     await registry.close()
@@ -368,10 +394,10 @@ export class Cluster extends EventStream<ClusterEvent> {
    * Rebalances the work after keys were added or removed. Reports a failure as an event, since the caller's change of
    * keys has already succeeded.
    */
-  async #rebalanceKeys(): Promise<void> {
+  async #rebalanceKeys(keys: KeyChange | undefined): Promise<void> {
     try {
       await this.#replica.change(() => (refusesChanges(this.#replica.head) ? undefined : {}))
-      await this.#parts.registry.publish({ type: 'changed' })
+      await this.#parts.registry.publish({ type: 'changed', ...(keys && { keys }) })
     } catch (error) {
       this.#report(error)
     }
@@ -397,12 +423,12 @@ export class Cluster extends EventStream<ClusterEvent> {
   #onView(view: View): void {
     for (const save of this.#rosterListeners) save(this.#replica.roster.saved)
     this.#monitor?.onView(view)
-    for (const worker of this.#workers.values()) worker.look()
+    for (const worker of this.#liveWorkers) worker.look()
   }
 
   #onNotice(notice: Notice): void {
     if (notice.type !== 'changed') return
-    for (const worker of this.#workers.values()) worker.look()
+    for (const worker of this.#liveWorkers) worker.look(notice.keys)
     this.#replica.refresh().then(
       () => this.#clearError(),
       (error: unknown) => this.#report(error),

@@ -45,6 +45,8 @@ export interface Member extends Readonly<Required<MemberInput>> {
   readonly restartGraceMs?: number
   /** True if the member runs a worker, the part of a process that executes jobs. */
   readonly hasWorker?: boolean
+  /** True from the stop of the member's worker until it starts another one, or joins again. */
+  readonly workerStopped?: boolean
   /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
   /**
@@ -93,7 +95,7 @@ export function isReady(member: Member): boolean {
 /** A member's read-only fields. `join` ignores them, so that it accepts objects from the member list as input. */
 const READ_ONLY_FIELDS = [
   ...['status', 'ready', 'draining', 'failures', 'incarnation', 'restartGraceMs', 'hasWorker'],
-  ...['stopped', 'awaySinceMs', 'slots'],
+  ...['workerStopped', 'stopped', 'awaySinceMs', 'slots'],
 ]
 const INPUT_FIELDS = ['id', 'address', 'port', 'path', 'zone', 'region', 'weight', 'meta']
 
@@ -162,6 +164,7 @@ export function parseMember(id: string, text: string): Member {
       ...member,
       ...(restartGraceMs > 0 && { restartGraceMs }),
       ...(hasWorker && { hasWorker }),
+      ...(row.workerStopped === true && { workerStopped: true }),
       ...(stopped && { stopped }),
       ...(awaySinceMs > 0 && { awaySinceMs }),
     }

@@ -1,6 +1,7 @@
 import type { Member, MemberStatus } from './member.ts'
 import type { Head } from './registry/registry.ts'
 import type { View } from './view/view.ts'
+import type { JobsStatus } from './work/job-health.ts'
 
 export interface NodeHealth {
   readonly status: MemberStatus
@@ -26,6 +27,8 @@ export interface ClusterStatus {
    */
   readonly recovering: boolean
   readonly members: readonly (Member & { readonly slots: number })[]
+  /** The jobs of this process. Absent unless it has created a worker. */
+  readonly jobs?: JobsStatus
 }
 
 export function healthOf(member: Member): NodeHealth {

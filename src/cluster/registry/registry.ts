@@ -144,8 +144,9 @@ export interface Head {
    */
   readonly life?: string
   /**
-   * A value that changes whenever work keys (names of jobs) are added or removed. Absent if the registry's server runs
-   * Skerry 0.1.
+   * A value that changes whenever work keys (names of jobs) are added or removed. If it ends in a space and a
+   * number, that number must count those changes; workers then reload only the slots that changed. Absent if the
+   * registry's server runs Skerry 0.1.
    */
   readonly keysStamp?: string
   readonly leadership: Leadership
@@ -216,8 +217,15 @@ export interface Right {
 export type ClaimAnswer =
   { readonly granted: readonly Right[] } | 'stale' | 'unknown' | 'recovering'
 
+/** Says that the keys of no other hash slots changed between two values of {@link Head.keysStamp}. */
+export interface KeyChange {
+  readonly from: string
+  readonly to: string
+  readonly slots: readonly number[]
+}
+
 export type Notice =
-  | { readonly type: 'changed' }
+  | { readonly type: 'changed'; readonly keys?: KeyChange }
   | { readonly type: 'ask'; readonly id: string; readonly incarnation: number }
   | { readonly type: 'vouch'; readonly id: string; readonly incarnation: number }
 

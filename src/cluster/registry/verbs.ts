@@ -4,6 +4,7 @@ import type { Member } from '../member.ts'
 import type {
   Checkpoint,
   Given,
+  KeyChange,
   Leadership,
   Notice,
   Proposal,
@@ -125,12 +126,17 @@ function readKeys(value: Json): Map<number, string[]> {
 }
 
 export function readNotice(value: Json): Notice {
-  const { type, id, incarnation } = fields(value)
-  if (type === 'changed') return { type }
+  const { type, id, incarnation, keys } = fields(value)
+  if (type === 'changed') return keys === undefined ? { type } : { type, keys: readKeyChange(keys) }
   if (type === 'ask' || type === 'vouch') {
     return { type, id: text(id), incarnation: count(incarnation) }
   }
   throw invalidRequest('a notice is expected')
+}
+
+function readKeyChange(value: Json): KeyChange {
+  const { from, to, slots } = fields(value)
+  return { from: text(from), to: text(to), slots: readSlots(slots) }
 }
 
 function readProposal(value: Json): Proposal {

@@ -1,11 +1,14 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
-import { messageOf, skerryError } from '../../core/errors.ts'
+import { Deferred } from '../../core/deferred.ts'
+import { messageOf, SkerryError, skerryError } from '../../core/errors.ts'
 import { sleep } from '../../core/sleep.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
 /** Maximum length of a checkpoint's JSON, in characters. */
 const CHECKPOINT_MAX = 65_536
 const RETRY_MS = 200
+/** The most checkpoint requests in flight. Heartbeats share their connection, and must not queue behind thousands. */
+const IN_FLIGHT_MAX = 128
 
 /**
  * The saved progress of a job. It is kept when the job moves to another worker. It is deleted when the key that
@@ -34,48 +37,91 @@ export interface CheckpointContext {
   beatNow(): void
 }
 
-export function checkpointOf(worker: CheckpointContext, key: string, right: Right): JobCheckpoint {
-  const { registry } = worker
-  return {
-    async get() {
-      const { text } = await retried(worker, async () => ({
-        text: await registry.checkpoint?.(key),
-      }))
-      return text === undefined ? undefined : (JSON.parse(text) as unknown)
-    },
-    async set(value) {
-      const text = textOf(value)
-      const answer = await retried(worker, async () => {
-        const session = worker.sessionFor(right)
-        if (session === undefined) return 'moved'
-        const saved = await registry.saveCheckpoint?.(session, right, { key, text })
-        if (saved !== 'unknown') return saved
-        worker.beatNow()
-        return undefined
-      })
-      if (answer === 'moved') throw skerryError('JOB_MOVED', key)
-    },
-  }
-}
+/** Reads and saves the checkpoints of a worker's jobs. */
+export class Checkpoints {
+  readonly #worker: CheckpointContext
+  /** Requests that wait for their turn, in order from `#nextWaiting`. */
+  #waiting: Deferred<void>[] = []
+  #nextWaiting = 0
+  #inFlight = 0
 
-/** Retries `call`, a request to the cluster registry, until it returns a value. Gives up after `leaseMs`. */
-async function retried<T>(
-  { env, registry, leaseMs }: CheckpointContext,
-  call: () => Promise<T | undefined>,
-): Promise<T> {
-  if (!registry.checkpoint || !registry.saveCheckpoint) {
-    throw skerryError('REGISTRY_UNAVAILABLE', 'it keeps no checkpoints')
+  constructor(worker: CheckpointContext) {
+    this.#worker = worker
   }
-  const until = elapsedMs(env) + leaseMs
-  for (;;) {
-    try {
-      const answer = await call()
-      if (answer !== undefined) return answer
-      if (elapsedMs(env) >= until) throw skerryError('REGISTRY_UNAVAILABLE', 'it recovers')
-    } catch (error) {
-      if (elapsedMs(env) >= until) throw error
+
+  of(key: string, right: Right): JobCheckpoint {
+    return { get: () => this.#get(key), set: (value) => this.#set(key, right, value) }
+  }
+
+  async #get(key: string): Promise<unknown> {
+    const { registry } = this.#worker
+    const { text } = await this.#retried(async () => ({ text: await registry.checkpoint?.(key) }))
+    return text === undefined ? undefined : (JSON.parse(text) as unknown)
+  }
+
+  async #set(key: string, right: Right, value: unknown): Promise<void> {
+    const worker = this.#worker
+    const text = textOf(value)
+    const answer = await this.#retried(async () => {
+      const session = worker.sessionFor(right)
+      if (session === undefined) return 'moved'
+      const saved = await worker.registry.saveCheckpoint?.(session, right, { key, text })
+      if (saved !== 'unknown') return saved
+      worker.beatNow()
+      return undefined
+    })
+    if (answer === 'moved') throw skerryError('JOB_MOVED', key)
+  }
+
+  /** Retries `call`, a request to the cluster registry, until it returns a value. Gives up after `leaseMs`. */
+  async #retried<T>(call: () => Promise<T | undefined>): Promise<T> {
+    const { env, registry, leaseMs } = this.#worker
+    if (!registry.checkpoint || !registry.saveCheckpoint) {
+      throw skerryError('REGISTRY_UNAVAILABLE', 'it keeps no checkpoints')
     }
-    await sleep(env, RETRY_MS)
+    const until = elapsedMs(env) + leaseMs
+    for (;;) {
+      try {
+        const answer = await this.#inTurn(call)
+        if (answer !== undefined) return answer
+        if (elapsedMs(env) >= until) throw skerryError('REGISTRY_UNAVAILABLE', 'it recovers')
+      } catch (error) {
+        if (elapsedMs(env) >= until) throw error
+      }
+      await sleep(env, RETRY_MS)
+    }
+  }
+
+  async #inTurn<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#inFlight < IN_FLIGHT_MAX) this.#inFlight++
+    else {
+      const turn = new Deferred<void>()
+      this.#waiting.push(turn)
+      await turn.promise
+    }
+    try {
+      return await call()
+    } catch (error) {
+      // The waiting requests would otherwise run into the same timeout, one group after another.
+      if (error instanceof SkerryError && error.code === 'SKERRY_REGISTRY_UNAVAILABLE') {
+        for (let turn = this.#takeWaiting(); turn; turn = this.#takeWaiting()) turn.reject(error)
+      }
+      throw error
+    } finally {
+      const next = this.#takeWaiting()
+      if (next) next.resolve()
+      else this.#inFlight--
+    }
+  }
+
+  /** `shift` takes linear time in a large array. */
+  #takeWaiting(): Deferred<void> | undefined {
+    const turn = this.#waiting[this.#nextWaiting++]
+    if (this.#nextWaiting * 2 >= this.#waiting.length) {
+      this.#waiting = this.#waiting.slice(this.#nextWaiting)
+      this.#nextWaiting = 0
+    }
+    return turn
   }
 }
 

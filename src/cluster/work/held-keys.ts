@@ -1,8 +1,17 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import { sleep } from '../../core/sleep.ts'
-import type { Head, Registry } from '../registry/registry.ts'
+import type { Head, KeyChange, Registry } from '../registry/registry.ts'
 
 const RENEW_TIMEOUT_MS = 500
+/** The most announced changes that are kept until the worker follows them. */
+const CHANGES_MAX = 1000
+/** How long a notice may arrive after its change, while notices are coming in. */
+const NOTICE_DELAY_MS = 1000
+/**
+ * The time after which a change reloads all keys. That picks up keys which Redis has stored without counting them,
+ * since their sender crashed.
+ */
+const FULL_READ_MS = 300_000
 
 interface Keys {
   /** The serial number of the request that fetched these work keys. It keeps a late reply from replacing newer data. */
@@ -20,12 +29,24 @@ export class HeldKeys {
   /** Interval between reloads of a worker's keys. Used only with old registries that don't report key changes. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
+  readonly #onRead: (slot: number) => void
+  /** Announced changes, by the stamp before each. */
+  readonly #changes = new Map<string, KeyChange>()
+  #followedAt = -Infinity
+  #unexplainedAt = -Infinity
   #reads = 0
   #readAt = -Infinity
   #keysStamp: string | undefined
   #registryLife: string | undefined
 
-  constructor(env: Env, registry: Registry, periodMs: number) {
+  /** @param onRead called for each slot whose keys were loaded */
+  constructor(
+    env: Env,
+    registry: Registry,
+    periodMs: number,
+    onRead: (slot: number) => void = () => {},
+  ) {
+    this.#onRead = onRead
     this.#env = env
     this.#registry = registry
     this.#periodMs = periodMs
@@ -56,6 +77,7 @@ export class HeldKeys {
     for (const slot of slots) {
       if ((this.#slots.get(slot)?.readNumber ?? 0) > readNumber) continue
       this.#slots.set(slot, { readNumber, names: found.get(slot) ?? [] })
+      this.#onRead(slot)
     }
   }
 
@@ -68,18 +90,54 @@ export class HeldKeys {
   }
 
   /**
-   * Reloads the cached keys from the registry, if outdated.
-   * @returns true if reloaded
+   * Remembers a notice, so that {@link follow} need only reload the slots that it names.
+   * @param change undefined if any keys may have changed
+   */
+  note(change: KeyChange | undefined): void {
+    if (change === undefined) return void (this.#unexplainedAt = elapsedMs(this.#env))
+    if (this.#changes.size >= CHANGES_MAX) this.#changes.clear()
+    this.#changes.set(change.from, change)
+  }
+
+  /**
+   * Reloads the cached keys that are outdated.
+   * @returns true if any were reloaded
    */
   async follow({ keysStamp }: Head): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =
       keysStamp === undefined ? now - this.#readAt < this.#periodMs : keysStamp === this.#keysStamp
     if (isCurrent) return false
+    if (now - this.#readAt < FULL_READ_MS) {
+      const hasRead = await this.#followChanges(keysStamp)
+      // In a stream of small changes, the registry is often one change ahead of the notices.
+      const mayWait =
+        now - this.#followedAt < NOTICE_DELAY_MS && now - this.#unexplainedAt >= NOTICE_DELAY_MS
+      if (keysStamp !== undefined && (keysStamp === this.#keysStamp || mayWait)) return hasRead
+    }
+    for (const from of this.#changes.keys()) if (from !== keysStamp) this.#changes.delete(from)
     await this.read([...this.#slots.keys()])
     this.#readAt = now
     this.#keysStamp = keysStamp
     return true
+  }
+
+  /** Reloads the slots of the announced changes that lead on from the cached keys, up to the stamp `last`. */
+  async #followChanges(last: string | undefined): Promise<boolean> {
+    const slots = new Set<number>()
+    let stamp = this.#keysStamp
+    while (stamp !== undefined && stamp !== last) {
+      const change = this.#changes.get(stamp)
+      if (change === undefined) break
+      this.#changes.delete(stamp)
+      for (const slot of change.slots) if (this.#slots.has(slot)) slots.add(slot)
+      stamp = change.to
+    }
+    if (stamp === this.#keysStamp) return false
+    if (slots.size > 0) await this.read([...slots])
+    this.#keysStamp = stamp
+    this.#followedAt = elapsedMs(this.#env)
+    return slots.size > 0
   }
 
   async #restore(): Promise<void> {

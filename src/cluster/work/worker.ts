@@ -1,15 +1,17 @@
-import type { CancelTimer, Env } from '../../core/env.ts'
-import { elapsedMs, randomId } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { errorEvent, type ErrorEvent } from '../view/events.ts'
 import { EventStream } from '../view/event-stream.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
-import type { Registry, Right } from '../registry/registry.ts'
+import type { KeyChange, Registry, Right } from '../registry/registry.ts'
 import type { Replica } from '../view/replica.ts'
 import { slotOf } from '../ring/slots.ts'
+import { Handovers, type RevokeReason } from './handovers.ts'
 import { HeldKeys } from './held-keys.ts'
+import type { JobHealth } from './job-health.ts'
 import { type JobFunction, Jobs } from './jobs.ts'
-import { Workforce, workersOf } from './workforce.ts'
+import { Lease, SLOTS_BATCH } from './lease.ts'
+import { Workforce } from './workforce.ts'
 
 /** A hash slot that was newly leased to this worker, with the work keys (job names) in it. */
 export interface Assignment extends Right {
@@ -39,6 +41,7 @@ export interface WorkerOptions {
   readonly moveConcurrency: number
   /** Time limit for jobs and listeners to finish before their hash slots move. The slots are then released anyway. */
   readonly handoverTimeoutMs: number
+  readonly restartGraceMs: number
 }
 
 export interface WorkerParts {
@@ -47,12 +50,10 @@ export interface WorkerParts {
   readonly replica: Replica
   readonly options: WorkerOptions
   readonly started: Promise<void>
+  readonly health: JobHealth
+  /** Called once the worker has stopped. */
+  readonly onStopped: () => void
 }
-
-const BEATS_PER_LEASE = 4
-/** The interval between checks for an expired lease. Polling notices an expiry soon after the machine has slept. */
-const EXPIRY_POLL_MS = 250
-const BATCH = 256
 
 /**
  * Holds the leases on the slots assigned to one member. A slot moves in two phases: the old worker receives
@@ -72,10 +73,11 @@ const BATCH = 256
 export class Worker extends EventStream<WorkerEvent> {
   readonly id: string
   readonly #parts: WorkerParts
+  readonly #lease: Lease
   readonly #task: PeriodicTask
-  readonly #held = new Map<number, number>()
-  /** The hash slots being handed over, each with its fencing token. Their jobs are still finishing. */
-  readonly #leaving = new Map<number, number>()
+  /** The fencing token of each slot that the current session holds, including those being handed over. */
+  readonly #leased = new Map<number, number>()
+  readonly #handovers: Handovers
   /**
    * Hash slots that this worker does not use, but may still hold a lease on. For example, the reply to its claim was
    * lost.
@@ -85,34 +87,58 @@ export class Worker extends EventStream<WorkerEvent> {
   readonly #keys: HeldKeys
   #jobs: Jobs | undefined
   #flagUpdate: Promise<void> | undefined
-  #session: string | undefined
-  #validUntil = 0
-  #cancelExpiry: CancelTimer = () => {}
-  #stopping = false
+  #hasBegun = false
+  #isStopping = false
+  #stopped: Promise<void> | undefined
 
   constructor(id: string, parts: WorkerParts) {
     super(parts.env, (error) => errorEvent(id, error))
+    const { env, registry, replica, options } = parts
+    const { leaseMs, handoverTimeoutMs } = options
     this.id = id
     this.#parts = parts
-    this.#workforce = new Workforce(parts.env, parts.replica)
-    this.#keys = new HeldKeys(parts.env, parts.registry, parts.options.leaseMs)
-    const periodMs = parts.options.leaseMs / BEATS_PER_LEASE
-    this.#task = new PeriodicTask(parts.env, periodMs, () => this.#step())
+    this.#workforce = new Workforce(env, replica)
+    this.#keys = new HeldKeys(env, registry, leaseMs, (slot) => this.#jobs?.update(slot))
+    // Each heartbeat wakes this task, so its own period matters only while heartbeats fail.
+    this.#task = new PeriodicTask(env, leaseMs, () =>
+      this.#reportingErrors(() => this.#reconcile()),
+    )
+    this.#lease = new Lease(
+      { env, registry, workerId: id, leaseMs },
+      {
+        rights: () => Array.from(this.#leased, ([slot, epoch]) => ({ slot, epoch })),
+        reasserted: (rights, kept) => this.#onReasserted(rights, kept),
+        expired: () => this.#onExpired(),
+        renewed: () => void this.#task.wake(),
+        failed: (error) => this.#fail(error),
+      },
+    )
+    this.#handovers = new Handovers(env, handoverTimeoutMs, {
+      announce: (rights, reason) => this.#announce(rights, reason),
+      endJobs: (slot) => this.#jobs?.end(slot),
+      overdue: (slots) => {
+        for (const slot of slots) this.#jobs?.abandon(slot)
+        this.#fail(skerryError('HANDOVER_OVERDUE', id, handoverTimeoutMs))
+      },
+      finished: (slot) => this.#onHandedOver(slot),
+    })
   }
 
   get stopped(): boolean {
-    return this.#stopping
+    return this.#isStopping
   }
 
   /** True once the worker has registered with the cluster, until it stops or loses its session. */
   get started(): boolean {
-    return this.#session !== undefined && !this.#stopping
+    return this.#lease.session !== undefined && !this.#isStopping
   }
 
   /** Starts acquiring the work assigned to this member. Add listeners first, so that they miss no event. */
   async start(): Promise<void> {
     await this.#parts.started
-    if (this.#stopping) throw skerryError('CLUSTER_CLOSED')
+    if (this.#isStopping) throw skerryError('CLUSTER_CLOSED')
+    this.#hasBegun = true
+    await this.#lease.renew()
     await this.#task.wake()
     await this.#flagUpdate
   }
@@ -130,36 +156,60 @@ export class Worker extends EventStream<WorkerEvent> {
    */
   async run(work: JobFunction): Promise<void> {
     if (this.#jobs) throw skerryError('OPTION_INVALID', 'run', 'a function', 'it runs one already')
-    const { env, registry, options } = this.#parts
+    const { env, registry, options, health } = this.#parts
+    const { leaseMs, handoverTimeoutMs } = options
     this.#jobs = new Jobs(
       {
-        ...{ env, registry, leaseMs: options.leaseMs },
-        keys: () => this.#heldKeys(),
-        sessionFor: (right) => (this.#holdsLease(right) ? this.#session : undefined),
+        ...{ env, registry, health, leaseMs, handoverTimeoutMs },
+        keysOf: (slot) => this.#keys.of(slot),
+        sessionFor: ({ slot, epoch }) =>
+          this.#leased.get(slot) === epoch ? this.#lease.session : undefined,
         beatNow: () => this.look(),
         failed: (error) => this.#fail(error),
       },
       work,
     )
+    for (const right of this.rights()) this.#jobs.add(right)
     await this.start()
-    this.#jobs.reconcile()
+    await this.#jobs.settled()
   }
 
-  /** Stops the worker. Waits for its jobs and `revoked` event listeners to finish, then releases its hash slots. */
+  /**
+   * Stops the worker, and hands its work to the other workers. Each hash slot moves once its jobs and the `revoked`
+   * listeners have finished, or after `handoverTimeoutMs`. A second call waits for the same stop.
+   */
   async stop(): Promise<void> {
-    this.#stopping = true
-    // Keeps renewing the lease, since finishing jobs still need their rights.
-    await this.#stopWork([...this.#held.keys()], 'moved')
-    await this.#task.stop()
-    await this.#stopWork([...this.#held.keys()], 'moved')
-    this.#cancelExpiry()
-    if (this.#session !== undefined) {
-      await this.#reportingErrors(async () => {
-        await this.#closeSession()
-        await this.#parts.registry.publish({ type: 'changed' })
-      })
-    }
+    if (!this.#isStopping) this.#stopped = this.#stop()
+    // A `revoked` listener may call this before the line above has returned.
+    await Promise.resolve()
+    return this.#stopped
+  }
+
+  /** Like {@link stop}, but resolves as soon as the jobs have returned or are overdue, whatever the registry does. */
+  async endJobs(): Promise<void> {
+    void this.stop()
+    await this.#handovers.settled()
+  }
+
+  async #stop(): Promise<void> {
+    this.#isStopping = true
+    this.#lease.stopReopening()
+    const withdrawn = this.#reportingErrors(() => this.#withdraw())
+    this.#handovers.begin(this.#active(), 'moved')
+    await this.#handovers.settled()
+    await Promise.all([this.#task.stop(), this.#reportingErrors(() => this.#lease.close())])
+    await withdrawn
     this.close()
+    this.#parts.onStopped()
+  }
+
+  /** Has this member's slots reassigned, since nobody can claim a released slot before that. */
+  async #withdraw(): Promise<void> {
+    await this.#flagUpdate
+    // With a grace period, the slots are meant to wait for a restart.
+    if (this.#hasBegun && this.#parts.options.restartGraceMs === 0) {
+      await this.#workforce.withdraw(this.id)
+    }
   }
 
   /**
@@ -172,13 +222,13 @@ export class Worker extends EventStream<WorkerEvent> {
 
   /** Returns the fencing token for a hash slot; undefined if this worker holds no valid lease on it. */
   epochOfSlot(slot: number): number | undefined {
-    return this.#isLeaseValid() ? this.#held.get(slot) : undefined
+    const isHeld = this.#lease.session !== undefined && !this.#handovers.has(slot)
+    return isHeld ? this.#leased.get(slot) : undefined
   }
 
   /** Lists the hash slots on which this worker holds a valid lease, with their fencing tokens. */
   rights(): Right[] {
-    if (!this.#isLeaseValid()) return []
-    return Array.from(this.#held, ([slot, epoch]) => ({ slot, epoch }))
+    return this.#lease.session === undefined ? [] : this.#active()
   }
 
   /**
@@ -187,54 +237,52 @@ export class Worker extends EventStream<WorkerEvent> {
    */
   async keys(): Promise<Map<string, number>> {
     await this.#keys.renew(this.rights().map(({ slot }) => slot))
-    return new Map(Array.from(this.#heldKeys(), ([key, { epoch }]) => [key, epoch]))
+    const epochs = new Map<string, number>()
+    for (const { slot, epoch } of this.rights()) {
+      for (const key of this.#keys.of(slot)) epochs.set(key, epoch)
+    }
+    return epochs
   }
 
-  #heldKeys(): Map<string, Right> {
-    const found = new Map<string, Right>()
-    for (const right of this.rights()) {
-      for (const key of this.#keys.of(right.slot)) found.set(key, right)
-    }
-    return found
+  /**
+   * Makes the worker check its slot assignments now, without waiting for its next poll.
+   * @param change a change of keys that the registry has announced
+   */
+  look(change?: KeyChange): void {
+    if (!this.#hasBegun) return
+    this.#keys.note(change)
+    void this.#lease.renew()
   }
 
-  /** Makes the worker check its slot assignments now, without waiting for its next poll. */
-  look(): void {
-    if (this.#session !== undefined) void this.#task.wake()
+  /** Lists the leased slots that are not being handed over. */
+  #active(): Right[] {
+    const rights: Right[] = []
+    for (const [slot, epoch] of this.#leased) {
+      if (!this.#handovers.has(slot)) rights.push({ slot, epoch })
+    }
+    return rights
   }
 
-  async #step(): Promise<void> {
-    try {
-      await this.#heartbeat()
-      // Not awaited: under contention it could outlast the lease.
-      this.#flagUpdate ??= this.#updateWorkerFlags().finally(() => (this.#flagUpdate = undefined))
-      await this.#reconcile()
-    } catch (error) {
-      this.#fail(error)
-    }
-  }
-
-  async #heartbeat(): Promise<void> {
-    const { env, registry } = this.#parts
-    if (this.#session !== undefined && !this.#isLeaseValid()) {
-      await this.#stopWork([...this.#held.keys()], 'lost')
-      await this.#closeSession()
-    }
-    if (this.#session === undefined && this.#stopping) return
-    // The lease runs from the time of sending, so that it expires here before the leader fences it.
-    const sentAt = elapsedMs(env)
-    if (this.#session === undefined) {
-      const session = randomId(env)
-      await registry.openSession(session, this.id)
-      this.#session = session
-      this.#unreleased.clear()
-      this.#extendLease(sentAt)
-      return
-    }
-    const answer = await registry.beatSession(this.#session)
-    if (answer === 'held') this.#extendLease(sentAt)
-    else if (answer === 'recovering' && this.#isLeaseValid()) await this.#reassert(sentAt)
-    else this.#expire()
+  /** Claims the hash slots assigned to this worker, and gives up the slots no longer assigned to it. */
+  async #reconcile(): Promise<void> {
+    const { replica, options } = this.#parts
+    if (this.#lease.session === undefined) return
+    // Not awaited: under contention it could take long.
+    this.#flagUpdate ??= this.#updateWorkerFlags().finally(() => (this.#flagUpdate = undefined))
+    const head = await replica.refresh()
+    if (!this.#isStopping) await this.#keys.follow(head)
+    const { owners } = replica.view
+    // Keys outlast a lost lease, since the registry may return without them.
+    this.#keys.retain(
+      (slot) => owners[slot] === this.id || this.#leased.has(slot) || head.recovering,
+    )
+    // Jobs stay where they are while no other worker could be granted them.
+    if (head.recovering) return
+    const surplus = this.#active().filter(({ slot }) => owners[slot] !== this.id)
+    const room = Math.max(0, options.moveConcurrency - this.#handovers.size)
+    this.#handovers.begin(surplus.slice(0, room), 'moved')
+    await this.#release()
+    await this.#claimMissing()
   }
 
   async #updateWorkerFlags(): Promise<void> {
@@ -242,178 +290,89 @@ export class Worker extends EventStream<WorkerEvent> {
     const member = replica.view.members.get(this.id)
     if (!this.started || member === undefined || member.hasWorker) return
     await this.#reportingErrors(async () =>
-      this.#workforce.update(workersOf(await registry.sessions())),
+      this.#workforce.enroll(this.id, await registry.sessions()),
     )
   }
 
-  /** Claims the hash slots assigned to this worker, and releases the slots no longer assigned to it. */
-  async #reconcile(): Promise<void> {
-    const { replica, options } = this.#parts
-    const session = this.#session
-    if (session === undefined || this.#stopping) return
-    const head = await replica.refresh()
-    if (await this.#keys.follow(head)) this.#jobs?.reconcile()
-    const { owners } = replica.view
-    // Keys outlast a lost lease, since the registry may return without them.
-    this.#keys.retain((slot) => owners[slot] === this.id || this.#held.has(slot) || head.recovering)
-    const surplus = [...this.#held.keys()].filter((slot) => owners[slot] !== this.id)
-    // Jobs stay where they are while no other worker could be granted them.
-    const room = head.recovering ? 0 : Math.max(0, options.moveConcurrency - this.#leaving.size)
-    // Not awaited: a slow listener must not delay the heartbeat.
-    void this.#handOver(surplus.slice(0, room))
-    await this.#releaseUnassigned(session)
-    await this.#claimMissing(session)
-  }
-
-  async #claimMissing(session: string): Promise<void> {
-    const { env, registry, replica, options } = this.#parts
-    const beatAt = elapsedMs(env) + options.leaseMs / BEATS_PER_LEASE
+  async #claimMissing(): Promise<void> {
+    const { registry, replica } = this.#parts
+    const { session, generation } = this.#lease
     const { owners, version } = replica.view
+    const isCurrent = () => this.started && this.#lease.generation === generation
     const missing: number[] = []
     owners.forEach((id, slot) => {
-      if (id === this.id && !this.#held.has(slot) && !this.#leaving.has(slot)) missing.push(slot)
+      if (id === this.id && !this.#leased.has(slot) && !this.#handovers.has(slot))
+        missing.push(slot)
     })
-    for (let at = 0; at < missing.length; at += BATCH) {
-      const batch = missing.slice(at, at + BATCH)
+    for (let at = 0; at < missing.length && session && isCurrent(); at += SLOTS_BATCH) {
+      const batch = missing.slice(at, at + SLOTS_BATCH)
       for (const slot of batch) this.#unreleased.add(slot)
       const answer = await registry.claim(session, version, batch)
-      if (typeof answer !== 'string' && answer.granted.length > 0) {
-        await this.#accept(session, answer.granted)
-      }
-      for (const slot of batch) this.#unreleased.delete(slot)
       if (typeof answer === 'string') return
-      // Renews the lease in between, since all claims may outlast it on a slow line.
-      if (answer.granted.length > 0 && elapsedMs(env) >= beatAt) return this.look()
+      const { granted } = answer
+      if (granted.length > 0) await this.#keys.read(granted.map(({ slot }) => slot))
+      if (!isCurrent()) return
+      for (const slot of batch) this.#unreleased.delete(slot)
+      if (granted.length > 0) this.#accept(granted)
     }
   }
 
-  async #accept(session: string, granted: readonly Right[]): Promise<void> {
-    await this.#keys.read(granted.map(({ slot }) => slot))
-    if (this.#session !== session || !this.#isLeaseValid()) return
-    for (const { slot, epoch } of granted) this.#held.set(slot, epoch)
+  #accept(granted: readonly Right[]): void {
+    for (const right of granted) {
+      this.#leased.set(right.slot, right.epoch)
+      this.#jobs?.add(right)
+    }
     const slots = granted.map((right) => ({ ...right, keys: this.#keys.of(right.slot) }))
     this.publish({ type: 'assigned', nodeId: this.id, slots })
-    this.#jobs?.reconcile()
   }
 
-  async #handOver(slots: readonly number[]): Promise<void> {
-    if (slots.length === 0) return
-    await this.#stopWork(slots, 'moved')
-    this.look()
-  }
-
-  /**
-   * Stops work on these slots, and waits for their jobs and listeners to finish. The slots may then
-   * be released.
-   */
-  async #stopWork(slots: readonly number[], reason: 'moved' | 'lost'): Promise<void> {
-    const rights: Right[] = []
-    for (const slot of slots) {
-      const epoch = this.#held.get(slot)
-      if (epoch === undefined) continue
-      this.#held.delete(slot)
-      this.#leaving.set(slot, epoch)
-      rights.push({ slot, epoch })
-    }
-    if (rights.length === 0) return
-    const session = this.#session
-    await this.#revoke(rights, reason)
-    for (const { slot } of rights) {
-      this.#leaving.delete(slot)
-      if (this.#session === session) this.#unreleased.add(slot)
-    }
-  }
-
-  /**
-   * Releases the leases on hash slots that are no longer assigned to this worker. The request names the assignment's
-   * version, so that a delayed request can't undo a newer claim.
-   */
-  async #releaseUnassigned(session: string): Promise<void> {
-    const { registry, replica } = this.#parts
-    const { owners, version } = replica.view
-    const unassigned = [...this.#unreleased].filter((slot) => owners[slot] !== this.id)
-    if (unassigned.length === 0 || !(await registry.release(session, version, unassigned))) return
-    for (const slot of unassigned) this.#unreleased.delete(slot)
-    await registry.publish({ type: 'changed' })
-  }
-
-  async #revoke(slots: readonly Right[], reason: 'moved' | 'lost'): Promise<void> {
+  async #announce(slots: readonly Right[], reason: RevokeReason): Promise<void> {
     const pending: Promise<unknown>[] = []
     const waitUntil = (done: Promise<unknown>): void => void pending.push(done)
     this.publish({ type: 'revoked', nodeId: this.id, reason, slots, waitUntil })
-    if (this.#jobs) pending.push(this.#jobs.end(slots))
-    if (pending.length === 0) return
-    const { env, options } = this.#parts
-    await new Promise<void>((resolve) => {
-      const cancel = env.setTimer(options.handoverTimeoutMs, () => {
-        this.#fail(skerryError('HANDOVER_OVERDUE', this.id, options.handoverTimeoutMs))
-        resolve()
-      })
-      void Promise.allSettled(pending).then((results) => {
-        cancel()
-        for (const result of results) if (result.status === 'rejected') this.#fail(result.reason)
-        resolve()
-      })
-    })
-  }
-
-  /** Registers this worker's leases again, after the cluster's registry has lost them in a restart. */
-  async #reassert(sentAt: number): Promise<void> {
-    const { registry } = this.#parts
-    const session = this.#session
-    if (session === undefined) return
-    const rights = [...this.#held, ...this.#leaving].map(([slot, epoch]) => ({ slot, epoch }))
-    const kept = new Set<number>()
-    for (let at = 0; at === 0 || at < rights.length; at += BATCH) {
-      const answer = await registry.reassert(
-        { session, worker: this.id },
-        rights.slice(at, at + BATCH),
-      )
-      if (answer === 'closed') return this.#expire()
-      for (const slot of answer) kept.add(slot)
+    for (const result of await Promise.allSettled(pending)) {
+      if (result.status === 'rejected') this.#fail(result.reason)
     }
-    this.#extendLease(sentAt)
-    const lost = [...this.#held.keys()].filter((slot) => !kept.has(slot))
-    await this.#stopWork(lost, 'lost')
   }
 
-  async #closeSession(): Promise<void> {
-    const session = this.#session
-    this.#session = undefined
-    if (session !== undefined) await this.#parts.registry.closeSession(session)
+  #onHandedOver(slot: number): void {
+    if (this.#leased.delete(slot)) this.#unreleased.add(slot)
+    // Closing the session releases the last slots of a stop.
+    if (!this.#isStopping || this.#handovers.size > 0) void this.#task.wake()
   }
 
-  #extendLease(sentAt: number): void {
-    const { options } = this.#parts
-    this.#validUntil = sentAt + options.leaseMs
-    this.#watchExpiry()
+  /**
+   * Releases the leases on hash slots that this worker will not claim again. The request names the assignment's
+   * version, so that a delayed request can't undo a newer claim.
+   */
+  async #release(): Promise<void> {
+    const { registry, replica } = this.#parts
+    const { session, isReasserting } = this.#lease
+    const { owners, version } = replica.view
+    const slots = [...this.#unreleased].filter(
+      (slot) => this.#isStopping || owners[slot] !== this.id,
+    )
+    // A release could overtake the request that registers the slot again.
+    if (slots.length === 0 || session === undefined || isReasserting) return
+    if (!(await registry.release(session, version, slots))) return void (await replica.refresh())
+    for (const slot of slots) this.#unreleased.delete(slot)
+    await registry.publish({ type: 'changed' })
   }
 
-  /** Polls for lease expiry. One long timer could fire too late, since timers stop while the machine sleeps. */
-  #watchExpiry(): void {
-    const { env } = this.#parts
-    this.#cancelExpiry()
-    const restMs = Math.max(0, this.#validUntil - elapsedMs(env))
-    this.#cancelExpiry = env.setTimer(Math.min(restMs, EXPIRY_POLL_MS), () => {
-      if (this.#isLeaseValid()) return this.#watchExpiry()
-      void this.#stopWork([...this.#held.keys()], 'lost').catch((error: unknown) =>
-        this.#fail(error),
-      )
-    })
+  #onReasserted(rights: readonly Right[], kept: ReadonlySet<number>): void {
+    const lost = new Set(rights.map(({ slot }) => slot).filter((slot) => !kept.has(slot)))
+    this.#handovers.begin(
+      this.#active().filter(({ slot }) => lost.has(slot)),
+      'lost',
+    )
   }
 
-  #expire(): void {
-    this.#validUntil = 0
-    void this.#task.wake()
-  }
-
-  /** True while this worker has a valid lease on the slot under the fencing token `epoch`, even mid-handover. */
-  #holdsLease({ slot, epoch }: Right): boolean {
-    return this.#isLeaseValid() && (this.#held.get(slot) ?? this.#leaving.get(slot)) === epoch
-  }
-
-  #isLeaseValid(): boolean {
-    return elapsedMs(this.#parts.env) < this.#validUntil
+  #onExpired(): Promise<void> {
+    const rights = this.#active()
+    this.#leased.clear()
+    this.#unreleased.clear()
+    this.#handovers.begin(rights, 'lost')
+    return this.#handovers.settled()
   }
 
   async #reportingErrors(step: () => Promise<void>): Promise<void> {

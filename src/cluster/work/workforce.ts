@@ -1,5 +1,5 @@
 import type { Env } from '../../core/env.ts'
-import type { Member } from '../member.ts'
+import { type Member, workforceOf } from '../member.ts'
 import type { Session } from '../registry/registry.ts'
 import type { Replica } from '../view/replica.ts'
 import type { Draft, View } from '../view/view.ts'
@@ -36,9 +36,33 @@ export class Workforce {
     gone: ReadonlySet<string> = new Set(),
     term?: number,
   ): Promise<void> {
+    await this.#write((members) => withNewFlags(members, working, gone), term)
+  }
+
+  /** Sets the flag of the member `id`, whose worker has started, and of the other members with a session. */
+  async enroll(id: string, sessions: readonly Session[]): Promise<void> {
+    const restarted = ({ workerStopped: _, ...member }: Member): Member => member
+    await this.#write((members) => {
+      const all = members.map((member) => (member.id === id ? restarted(member) : member))
+      return withNewFlags(all, workersOf(sessions), new Set())
+    })
+  }
+
+  /** Clears the flag of the member `id`, whose worker is stopping, if another worker can take its slots. */
+  async withdraw(id: string): Promise<void> {
+    const draft = ({ members }: View): Draft | undefined => {
+      const workers = workforceOf(members.values()).filter(({ hasWorker }) => hasWorker)
+      const own = workers.find((member) => member.id === id)
+      if (own === undefined || workers.length === 1 || this.#replica.head?.recovering) return
+      return { members: [{ ...own, hasWorker: false, workerStopped: true }] }
+    }
+    if (draft(this.#replica.view)) await this.#replica.change(draft)
+  }
+
+  async #write(changesOf: (members: Member[]) => Member[], term?: number): Promise<void> {
     let changed: readonly Member[] = []
     const draft = (view: View): Draft | undefined => {
-      changed = withNewFlags(view.members.values(), working, gone)
+      changed = changesOf([...view.members.values()])
       return changed.length > 0 ? { members: changed } : undefined
     }
     const now = this.#env.monotonicMs()
@@ -61,7 +85,9 @@ function withNewFlags(
   const changed: Member[] = []
   for (const member of members) {
     const { id, hasWorker = false } = member
-    if (!hasWorker && working.has(id)) changed.push({ ...member, hasWorker: true })
+    // A stopping worker keeps its session until its last job has returned.
+    if (!hasWorker && working.has(id) && !member.workerStopped)
+      changed.push({ ...member, hasWorker: true })
     if (hasWorker && gone.has(id)) changed.push({ ...member, hasWorker: false })
   }
   return changed

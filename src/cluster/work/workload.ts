@@ -2,7 +2,7 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { TimeSlice } from '../../core/time-slice.ts'
 import { isWellFormed } from '../member.ts'
-import type { Registry } from '../registry/registry.ts'
+import type { KeyChange, Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
 /** The most work keys in one call of the registry. */
@@ -15,12 +15,23 @@ const SLOTS_PER_KEY = 4
 /** The number of hash slots that are read first, as a sample, to estimate how many work keys the cluster has. */
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
+/** The most hash slots that a notice names. After a larger change, workers reload all their keys. */
+const ANNOUNCED_SLOTS_MAX = 500
+
+export interface KeysChanged {
+  /** The number of keys that were added or removed. */
+  readonly count: number
+  /** Undefined if the change was large, or another one may have happened at the same time. */
+  readonly change: KeyChange | undefined
+}
 
 /** The set of work items that a cluster divides among its members. The registry stores their keys by hash slot. */
 export class Workload {
   readonly #registry: Registry
   readonly #slots: number
   readonly #env: Env
+  /** True after a failed change, which the registry may have applied and may count with the next one. */
+  #isUncertain = false
 
   constructor(registry: Registry, slots: number, env: Env) {
     this.#env = env
@@ -28,11 +39,11 @@ export class Workload {
     this.#slots = slots
   }
 
-  add(keys: Iterable<string>): Promise<number> {
+  add(keys: Iterable<string>): Promise<KeysChanged> {
     return this.#inBatches(keys, (batch) => this.#registry.addKeys(batch))
   }
 
-  remove(keys: Iterable<string>): Promise<number> {
+  remove(keys: Iterable<string>): Promise<KeysChanged> {
     return this.#inBatches(keys, (batch) => this.#registry.removeKeys(batch))
   }
 
@@ -72,16 +83,42 @@ export class Workload {
   async #inBatches(
     keys: Iterable<string>,
     send: (batch: ReadonlyMap<number, readonly string[]>) => Promise<number>,
-  ): Promise<number> {
+  ): Promise<KeysChanged> {
     if (typeof keys === 'string') {
       throw skerryError('OPTION_INVALID', 'keys', keys, 'a string is one key; give a list of keys')
     }
     const all = [...keys]
     const batches = await groupBySlot(all, this.#slots, new TimeSlice(this.#env))
-    let sum = 0
-    for (const batch of batches) sum += await send(batch)
-    return sum
+    const slots = [...(batches[0]?.keys() ?? [])]
+    const isSmall = batches.length === 1 && slots.length <= ANNOUNCED_SLOTS_MAX
+    const from = isSmall ? await this.#stamp() : undefined
+    let count = 0
+    try {
+      for (const batch of batches) count += await send(batch)
+    } catch (error) {
+      this.#isUncertain = true
+      throw error
+    }
+    if (count === 0) return { count, change: undefined }
+    const to = from !== undefined && !this.#isUncertain ? await this.#stamp() : undefined
+    this.#isUncertain = false
+    const isAlone = from !== undefined && to !== undefined && to === successorOf(from)
+    return { count, change: isAlone ? { from, to, slots } : undefined }
   }
+
+  /** Undefined if the registry does not answer. That is no failure: workers then reload all their keys. */
+  #stamp(): Promise<string | undefined> {
+    return this.#registry.head().then(
+      ({ keysStamp }) => keysStamp,
+      () => undefined,
+    )
+  }
+}
+
+/** The stamp after exactly one more change; undefined if the stamp does not end in a counter. */
+function successorOf(stamp: string): string | undefined {
+  const [, prefix, counter] = /^(.* )(\d+)$/.exec(stamp) ?? []
+  return prefix === undefined ? undefined : `${prefix}${Number(counter) + 1}`
 }
 
 /** Validates work keys, and splits them into batches that are grouped by hash slot. */

@@ -75,6 +75,10 @@ export const clusterErrors = {
     message: (key: string, why: string) =>
       `the job '${excerpt(key)}' failed and is started again: ${excerpt(why)}`,
   },
+  JOB_OVERDUE: {
+    status: 504,
+    message: (ms: number) => `the job has not returned ${ms} ms after its signal was aborted`,
+  },
   JOB_MOVED: {
     status: 409,
     message: (key: string) =>
