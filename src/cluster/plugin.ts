@@ -12,7 +12,13 @@ export const cluster: Plugin = {
   fromCommand: (given) =>
     given.cluster ? { ...given, cluster: { advertise: given.advertise, ...given.cluster } } : given,
   options: clusterOptions,
-  adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),
+  adjust(all) {
+    if (all.cluster?.leaveOnShutdown === true && all.events !== undefined) {
+      const why = 'this node keeps events, and its replicas would be given up at each stop'
+      throw skerryError('OPTION_INVALID', 'leaveOnShutdown', true, why)
+    }
+    return { ...all, advertised: [...all.advertised, all.cluster?.advertise] }
+  },
   async open(context) {
     const given = context.options.cluster
     if (given === undefined)

@@ -79,6 +79,11 @@ export interface BuiltInFeature extends Feature {
   readonly members?: Partial<FeatureNode>
   /** Gives the feature the node's internals. Runs once before routes are added, so its hooks cover all routes. */
   attach?(parts: NodeParts): void
+  /**
+   * Ends the application's work at a shutdown, after `leave` and before any `stop`. The node waits for it without a
+   * limit, so the feature must have its own.
+   */
+  finish?(): Promise<void>
   /** Runs after each HTTP response, with the time since the headers of its request. */
   answered?(request: IncomingMessage, response: ServerResponse, elapsedMs: number): void
   /** Called for each error response to a client. `request` is undefined if the error answers a WebSocket message. */

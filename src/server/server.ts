@@ -287,7 +287,8 @@ export class Server {
 
   /**
    * Shuts the node down within 10 s. It refuses new requests, answers those in flight, closes sockets, and unlocks the
-   * data directory. A second call waits for the same shutdown.
+   * data directory. If it has workers, it also waits for their jobs, for up to `cluster.handoverTimeoutMs` more. A
+   * second call waits for the same shutdown.
    */
   close(): Promise<void> {
     this.#closed ??= this.#close()
@@ -308,7 +309,10 @@ export class Server {
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
     await this.#closeHooks.run('stopping', budget, this.#logger)
     const closed = this.app.close()
+    const finished = Promise.all(this.#builtIn.map(async (feature) => feature.finish?.()))
     await budget.within(DRAIN_MS, this.#inFlight.settled())
+    // Jobs have their own time limit, and need the store and the links until they return.
+    await Promise.all([budget.excluding(finished), whole.excluding(finished)])
     await this.#closeHooks.run('drained', budget, this.#logger)
     await budget.within(CLOSE_MS, this.#links.stop())
     if (this.#protocol) await budget.within(CLOSE_MS, this.#protocol.close())

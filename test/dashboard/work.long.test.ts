@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { shareChromium } from '../browser/chromium.ts'
 import { builtNode } from '../server/built-node.ts'
@@ -37,5 +38,20 @@ test('in Chromium: who works is shown, and members are drained and join again by
   await dashboard.tab('Work').click()
   await dashboard.shows('1 of 2 members does the work, without south')
   await south.getByText('has no worker').waitFor()
+  expect(visitor.complaints).toEqual([])
+})
+
+test('in Chromium: a failing job is shown with its key and error', async (context) => {
+  const visitor = await Visitor.open(context)
+  const node = await builtNode({ id: 'north', cluster: { leaseMs: 2000 } })
+  await node.cluster.distribute(['feed-fine', 'feed-locked'])
+  await node.cluster.worker('north').run(async (key, { signal }) => {
+    if (key === 'feed-locked') throw new Error('the supplier answers <b>401</b>')
+    await once(signal, 'abort')
+  })
+  const dashboard = await visitor.visit(node.url, 'work')
+  await dashboard.shows('1 running, 1 failing, 0 overdue.')
+  const row = dashboard.page.getByRole('row').filter({ hasText: 'feed-locked' })
+  await row.getByText('the supplier answers <b>401</b>').waitFor()
   expect(visitor.complaints).toEqual([])
 })

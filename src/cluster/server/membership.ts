@@ -20,6 +20,7 @@ import type { Logger } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import { addressOf, type ResolvedServerCluster } from './options.ts'
+import { JobLog } from './job-log.ts'
 import { type LocalKeeper, startLocalKeeper } from './local-keeper.ts'
 import { isRegistry, registryClient, keepersIn, ownRegistry } from './registries.ts'
 
@@ -59,7 +60,7 @@ const HEARTBEAT_PATH = '/readyz'
 
 /**
  * Manages a node's membership in a cluster. Retries the join in the background while the node
- * serves its data. A stopped node stays a member, since it is expected back.
+ * serves its data. A stopped node stays a member, since it is expected back, unless it has `leaveOnShutdown`.
  */
 export class Membership {
   readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
@@ -76,6 +77,7 @@ export class Membership {
   #registryError: string | undefined
   #cancelRetry: CancelTimer = () => {}
   #attempt: Promise<void> = Promise.resolve()
+  #isStopping = false
   #closed = false
 
   constructor(parts: MembershipParts) {
@@ -181,17 +183,20 @@ export class Membership {
    * Announces this node's shutdown, so that its work moves at once instead of after failed health
    * checks.
    */
-  async stepAside(): Promise<void> {
+  async announceStop(): Promise<void> {
+    this.#isStopping = true
     try {
       // Resigns first, since a stopping node answers no call of the registry.
       await this.#keeper?.registry.close()
-      if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
+      if (this.status().state !== 'joined') return
+      if (this.#parts.options.leaveOnShutdown) await this.cluster.leave(this.#id)
+      else await this.cluster.stepAside(this.#id)
     } catch (error) {
       this.#noteError(error)
     }
   }
 
-  /** Stops this node's cluster activity, handing over its work and any leadership. The node stays a member. */
+  /** Stops this node's cluster activity, handing over its work and any leadership. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancelRetry()
@@ -218,6 +223,7 @@ export class Membership {
       return
     }
     this.#onJoined()
+    if (this.#isStopping) await this.announceStop()
   }
 
   /**
@@ -254,7 +260,8 @@ export class Membership {
   }
 
   #newCluster(): Cluster {
-    const { env, options, tls, reach } = this.#parts
+    const { env, logger, options, tls, reach } = this.#parts
+    const jobLog = new JobLog(env, logger)
     return new Cluster({
       env,
       registry: this.#newRegistry(),
@@ -264,6 +271,7 @@ export class Membership {
       }),
       options: options.cluster,
       waiting: () => this.#joiningError(),
+      jobError: (problem, error) => jobLog.write(problem, error),
       recovering: (isRecovering) => this.#logRecovery(isRecovering),
       recovered: (message) => {
         this.#registryError = undefined

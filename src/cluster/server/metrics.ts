@@ -2,11 +2,14 @@ import { Counter, Gauge } from 'prom-client'
 import type { Registry } from 'prom-client'
 import { isReady } from '../member.ts'
 import type { Member } from '../member.ts'
+import type { JobsStatus } from '../work/job-health.ts'
 import type { Membership } from './membership.ts'
 
 /** The label values of the metric that counts members by state. */
 const CONDITIONS = ['alive', 'unready', 'draining', 'suspect', 'stopped', 'dead'] as const
 type Condition = (typeof CONDITIONS)[number]
+
+const JOB_STATES = ['running', 'failing', 'overdue'] as const
 
 export function clusterMetrics(registry: Registry, membership: Membership): void {
   const registers = [registry]
@@ -35,6 +38,32 @@ export function clusterMetrics(registry: Registry, membership: Membership): void
   )
   memberGauge(registers, () => status().members ?? [])
   eventCounter(registers, membership)
+  jobMetrics(registers, () => status().jobs)
+}
+
+function jobMetrics(registers: Registry[], jobs: () => JobsStatus | undefined): void {
+  const gauge: Gauge<'state'> = new Gauge({
+    name: 'skerry_cluster_jobs',
+    help: 'Jobs of the workers in this process.',
+    labelNames: ['state'] as const,
+    registers,
+    collect: () => {
+      const counts = jobs()
+      for (const state of JOB_STATES) gauge.set({ state }, counts?.[state] ?? 0)
+    },
+  })
+  const counter: Counter<'reason'> = new Counter({
+    name: 'skerry_cluster_job_errors_total',
+    help: 'Calls of jobs that have thrown or become overdue.',
+    labelNames: ['reason'] as const,
+    registers,
+    collect: () => {
+      const { failuresTotal = 0, overdueTotal = 0 } = jobs() ?? {}
+      counter.reset()
+      counter.inc({ reason: 'failed' }, failuresTotal)
+      counter.inc({ reason: 'overdue' }, overdueTotal)
+    },
+  })
 }
 
 function memberGauge(registers: Registry[], members: () => readonly Member[]): void {

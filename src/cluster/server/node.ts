@@ -9,6 +9,7 @@ import type { StoreEngine } from '../../store/store-engine.ts'
 import { supersedeEpochs } from '../registry/embedded.ts'
 import { RowStore } from '../keepers/row-store.ts'
 import { auditCluster, diagnoseCluster } from './findings.ts'
+import { jobFindings, statusFor } from './job-findings.ts'
 import { Membership } from './membership.ts'
 import { clusterMetrics } from './metrics.ts'
 import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
@@ -43,8 +44,13 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
     operations,
     setup: ({ metrics }) => clusterMetrics(metrics, membership),
     routes: (app) => void app.register(clusterRoutes(membership, streamsOf(app, env), keepsEvents)),
-    status: () => membership.status(),
-    diagnose: () => diagnoseCluster(store.nodeId, membership.status()),
+    statusFields: (caller) => ({ cluster: statusFor(membership.status(), caller) }),
+    diagnose() {
+      const status = membership.status()
+      const { findings = [] } = diagnoseCluster(store.nodeId, status)
+      const { leaseMs } = membership.uncheckedCluster.options
+      return { findings: [...findings, ...jobFindings(store.nodeId, status, leaseMs)] }
+    },
     audit: async () => auditCluster(membership.status()),
     damage: () => (membership.damage ? [['cluster', membership.damage]] : []),
     backup() {
@@ -52,7 +58,8 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
       return registry ? [['cluster', registry]] : []
     },
     start: ({ url }) => new TimeBudget(env, JOIN_MS).within(JOIN_MS, membership.start(url)),
-    leave: () => membership.stepAside(),
+    leave: () => membership.announceStop(),
+    finish: () => membership.uncheckedCluster.endJobs(),
     stop: () => membership.close(),
   }
 }

@@ -32,6 +32,11 @@ export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
    * certificate.
    */
   readonly probe?: ProbeOptions
+  /**
+   * Whether this node leaves the cluster when it shuts down, instead of staying as a stopped member. Set it if each
+   * deploy starts its workers under new ids. A node with `events` or `restartGraceMs` can't have it. Default false.
+   */
+  readonly leaveOnShutdown?: boolean
 }
 
 export interface ResolvedServerCluster {
@@ -43,6 +48,7 @@ export interface ResolvedServerCluster {
   readonly weight: number
   readonly meta: unknown
   readonly probe: ProbeOptions | undefined
+  readonly leaveOnShutdown: boolean
 }
 
 /** Matches `host:port` with an optional scheme. */
@@ -57,13 +63,21 @@ export function resolveServerCluster(
   options: ServerClusterOptions,
   id: string,
 ): ResolvedServerCluster {
-  const { registry, advertise, probe, ...member } = options
+  const { registry, advertise, probe, leaveOnShutdown = false, ...member } = options
   const { zone = '', region = '', weight = 1, meta = null, ...rest } = member
   if ('id' in rest) throw skerryError('OPTION_UNKNOWN', 'cluster.id')
   if (advertise !== undefined) addressOf(advertise)
   if (typeof registry === 'string') assertRegistryUrl(registry)
   const cluster = resolveClusterOptions({ ...rest, id }, id)
-  return Object.freeze({ cluster, registry, advertise, zone, region, weight, meta, probe })
+  if (typeof leaveOnShutdown !== 'boolean') {
+    throw skerryError('OPTION_INVALID', 'leaveOnShutdown', leaveOnShutdown, 'give true or false')
+  }
+  if (leaveOnShutdown && cluster.restartGraceMs > 0) {
+    const why = 'a node that leaves keeps no work for a restart, so leave out restartGraceMs'
+    throw skerryError('OPTION_INVALID', 'leaveOnShutdown', true, why)
+  }
+  const place = { zone, region, weight, meta }
+  return Object.freeze({ cluster, registry, advertise, ...place, probe, leaveOnShutdown })
 }
 
 /**

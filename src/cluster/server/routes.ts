@@ -9,6 +9,7 @@ import { scanData, scanJson } from '../../core/json-scan.ts'
 import { NDJSON, type Operation } from '../../server/operation.ts'
 import { act, look } from './operations.ts'
 import type { LiveStream, Streams } from './streams.ts'
+import { statusFor } from './job-findings.ts'
 import type { Membership } from './membership.ts'
 import { registryRoutes } from './registry.ts'
 
@@ -99,7 +100,7 @@ function memberRoutes(app: FastifyInstance, membership: Membership, keepsEvents:
 }
 
 function readRoutes(app: FastifyInstance, membership: Membership): void {
-  app.get('/_skerry/cluster', async () => membership.status())
+  app.get('/_skerry/cluster', async ({ principal }) => statusFor(membership.status(), principal))
   app.get('/_skerry/cluster/members', async () => membership.cluster.status().members)
   app.get<{ Querystring: Query }>('/_skerry/cluster/owner', async ({ query }) => {
     const { cluster } = membership

@@ -1,4 +1,4 @@
-import { nested, orText, text, whole } from '../../server/options/kinds.ts'
+import { nested, orText, text, toggle, whole } from '../../server/options/kinds.ts'
 import { group } from '../../server/options/option.ts'
 import type { ServerClusterOptions } from './options.ts'
 
@@ -29,6 +29,12 @@ export const clusterOptions = group('Cluster', {
     text: 'Share of the work, compared with the other members. With 0 the node takes none, and replicas of events only if there are too few other nodes.',
     into: 'cluster.weight',
     unset: '1',
+  },
+  leaveOnShutdown: {
+    kind: toggle,
+    text: 'Leave the cluster at a shutdown, instead of staying as a stopped member. For nodes that get a new id at each [deploy](features/cluster.md#deploys).',
+    into: 'cluster.leaveOnShutdown',
+    unset: 'false',
   },
   slots: {
     kind: whole('<number>', 1, 1_048_576),

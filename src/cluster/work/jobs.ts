@@ -100,11 +100,11 @@ export class Jobs {
 
   async #work(): Promise<void> {
     const { env } = this.#worker
+    // The application's code must not run inside the caller's loop over slots.
+    await Promise.resolve()
     // Bursts without a pause between them share a time slice, since the event loop may not have turned.
     if (env.monotonicMs() - this.#idleSinceMs >= TURN_MS) this.#slice = undefined
     const slice = (this.#slice ??= new TimeSlice(env))
-    // The application's code must not run inside the caller's loop over slots.
-    await Promise.resolve()
     while (this.#ending.size + this.#changed.size + this.#retries.size > 0) {
       // Awaiting each step lets the jobs react, so that their time counts towards the slice.
       await slice.each(this.#steps(), () => Promise.resolve())

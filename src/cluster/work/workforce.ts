@@ -51,9 +51,9 @@ export class Workforce {
   /** Clears the flag of the member `id`, whose worker is stopping, if another worker can take its slots. */
   async withdraw(id: string): Promise<void> {
     const draft = ({ members }: View): Draft | undefined => {
-      const workers = workforceOf(members.values()).filter(({ hasWorker }) => hasWorker)
-      const own = workers.find((member) => member.id === id)
-      if (own === undefined || workers.length === 1 || this.#replica.head?.recovering) return
+      const own = members.get(id)
+      const hasSuccessor = workforceOf(members.values()).some((one) => one.hasWorker && one !== own)
+      if (!own?.hasWorker || !hasSuccessor || this.#replica.head?.recovering) return undefined
       return { members: [{ ...own, hasWorker: false, workerStopped: true }] }
     }
     if (draft(this.#replica.view)) await this.#replica.change(draft)

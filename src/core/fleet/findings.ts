@@ -24,6 +24,8 @@ export const FINDINGS = {
   'cut-off': row('is linked with no other node', 'SkerryPeerAway'),
   keeper: row('misses a keeper of the registry', 'SkerryKeeperMissing'),
   cluster: row('misses the registry or members of its cluster'),
+  jobs: row('has jobs that fail or are overdue'),
+  'jobs-waiting': row('waits for its registry before it starts jobs'),
   'cannot-merge': row('can’t pass counts and patches through its pivot peers'),
   'refused-writes': row('refuses writes that clients keep'),
   files: row('has files that its leader does not get'),

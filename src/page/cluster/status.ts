@@ -15,6 +15,18 @@ export interface Member {
   readonly hasWorker?: boolean
 }
 
+export interface JobsStatus {
+  readonly running: number
+  readonly failing: number
+  readonly overdue: number
+  readonly problems: readonly {
+    readonly key: string
+    readonly state: string
+    readonly attempts: number
+    readonly error: string
+  }[]
+}
+
 interface ClusterStatus {
   readonly name: string
   readonly registry: string
@@ -24,6 +36,7 @@ interface ClusterStatus {
   readonly term?: number
   readonly recovering?: boolean
   readonly keepers?: readonly { readonly url: string; readonly state: string }[]
+  readonly jobs?: JobsStatus
   readonly members?: readonly Member[]
 }
 

@@ -2,6 +2,7 @@ import { countOf, counted, listed } from '../../features/status/words.ts'
 import { Failure } from '../parts.tsx'
 import { RequestError } from '../session.ts'
 import type { FeatureView, ViewProps } from '../status.ts'
+import { Jobs } from './jobs.tsx'
 import { Members, workforceOf } from './members.tsx'
 import { Owner } from './owner.tsx'
 import type { Member } from './status.ts'
@@ -13,7 +14,7 @@ export const cluster: FeatureView = {
 }
 
 function Work({ session, status }: ViewProps) {
-  const { name, state, leader, recovering, members = [], lastError } = status.cluster!
+  const { name, state, leader, recovering, members = [], lastError, jobs } = status.cluster!
   return (
     <>
       <section class="panel" aria-labelledby="work-title">
@@ -24,11 +25,13 @@ function Work({ session, status }: ViewProps) {
           Cluster {name}, {leader ? `led by ${leader}` : 'led by nobody now'}.
           {state === 'joining' && ' This node can’t reach the registry, and goes on trying.'}
           {state === 'left' && ' This node is no member now.'}
-          {recovering === true && ' Its registry restarts: work is dealt out again in a moment.'}
+          {recovering === true &&
+            ' Its registry is new or has restarted, so new jobs wait until earlier leases have run out.'}
         </p>
         {lastError !== undefined && <Failure error={new RequestError('CLUSTER', 0, lastError)} />}
         <Members session={session} members={members} />
       </section>
+      {jobs && <Jobs jobs={jobs} />}
       {members.length > 0 && <Owner session={session} />}
     </>
   )

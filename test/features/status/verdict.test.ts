@@ -422,8 +422,10 @@ test.each(table)('to look into: %s', (_what, given, says) => {
 
 test('the table has each kind', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
-  // Real nodes show these, in findings.test.ts and in the tests of people, PostgreSQL and other programs.
+  // Real nodes show these, in findings.test.ts and in the tests of workers, people, PostgreSQL and other programs.
   expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
+    'jobs',
+    'jobs-waiting',
     'files',
     'long-reader',
     'people',
