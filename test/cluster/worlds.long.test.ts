@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { RegistryState } from '../../src/cluster/registry/state.ts'
 import type { ClaimAnswer, Snapshot } from '../../src/cluster/registry/registry.ts'
+import { runDeploys, type Sabotage } from './sim/deploys.ts'
 import { runClusterScenario } from './sim/scenario.ts'
 
 test('the same seed gives the same trace', async () => {
@@ -59,4 +60,38 @@ test.each([
 test('only C15 notices a registry that takes back its members but not their slots', async () => {
   const { violations } = await runClusterScenario(4, ShufflingState)
   expect(violations).toEqual([expect.stringContaining('C15')])
+})
+
+test('the same seed gives the same deploys', async () => {
+  expect(await runDeploys(3)).toEqual(await runDeploys(3))
+})
+
+/** Closes the session as the worker stops, whether or not jobs are finishing. */
+const closeEarly: Sabotage = ({ host }, { state }) => {
+  for (const { session, worker } of state.sessions()) {
+    if (worker === host.name) state.closeSession(session)
+  }
+}
+
+/** Holds all slots of a stopping worker for as long as a hanging job would. */
+const holdAll: Sabotage = ({ worker }) => {
+  worker!.on('revoked', ({ waitUntil }) => waitUntil(new Promise(() => {})))
+}
+
+/** Goes on reporting the jobs that it had before a stop. */
+const hideJobs: Sabotage = ({ cluster }) => {
+  const status = cluster.status()
+  cluster.status = () => status
+}
+
+test.each([
+  [closeEarly, 'C20'],
+  [holdAll, 'C21'],
+  [hideJobs, 'C22'],
+])('a broken stop, %o, is noticed', async (sabotage, rule) => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const { violations } = await runDeploys(seed, sabotage)
+    if (violations.some((text) => text.includes(rule))) return
+  }
+  expect.fail(`20 worlds, and no violation of ${rule}`)
 })

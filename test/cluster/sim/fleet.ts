@@ -3,6 +3,7 @@ import type { ClusterEvent } from '../../../src/cluster/view/events.ts'
 import { resolveClusterOptions } from '../../../src/cluster/options.ts'
 import type { ClusterOptions } from '../../../src/cluster/options.ts'
 import type { Prober, ProbeResult } from '../../../src/cluster/health/prober.ts'
+import type { JobFunction } from '../../../src/cluster/work/jobs.ts'
 import type { Worker } from '../../../src/cluster/work/worker.ts'
 import type { Registry, Snapshot } from '../../../src/cluster/registry/registry.ts'
 import type { RegistryFaults, RegistryServer } from './registry.ts'
@@ -64,8 +65,15 @@ export class Fleet<Server extends RegistryHost = RegistryServer> {
     this.#timing = timing
   }
 
-  /** Starts a simulated process called `name`. A monitor runs health checks; a worker runs a member's jobs. */
-  async start(name: string, kind: 'monitor' | 'worker'): Promise<Process> {
+  /**
+   * Starts a simulated process called `name`. A monitor runs health checks; a worker runs a member's jobs.
+   * @param jobOn makes the worker's job function; without it, the worker only listens for events
+   */
+  async start(
+    name: string,
+    kind: 'monitor' | 'worker',
+    jobOn?: (host: Host) => JobFunction,
+  ): Promise<Process> {
     const host = new Host(this.world, name)
     const options = resolveClusterOptions(
       {
@@ -88,7 +96,7 @@ export class Fleet<Server extends RegistryHost = RegistryServer> {
       await cluster.join({ id: name, address: 'simulated', port: 1, path: `/${name}` })
       process.worker = cluster.worker(name)
       process.worker.on('revoked', ({ waitUntil }) => waitUntil(this.#finishWork(host)))
-      await process.worker.start()
+      await (jobOn ? process.worker.run(jobOn(host)) : process.worker.start())
     }
     return process
   }

@@ -62,6 +62,13 @@ export class RegistryServer {
     })
   }
 
+  /** Restarts the registry at once. It keeps its data, and forgets all sessions. */
+  restart(): void {
+    const data = copyOf(this.state.data)
+    this.state = new this.#StateClass(`run-${++this.#runs}`, () => this.#nowMs(), 'whole', data)
+    this.world.note('restarted')
+  }
+
   empty(): void {
     if (!this.up) return
     this.#runs++
