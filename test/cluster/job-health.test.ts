@@ -85,7 +85,7 @@ test('the log takes 20 failures a minute, counts the rest, and still takes overd
   log.write({ ...problem, state: 'overdue' }, 'late')
   env.advance(60_000)
   log.write(problem, 'no')
-  expect(warn.mock.calls.slice(20).map(([fields]) => fields)).toEqual([
+  expect(warn.mock.calls.slice(20).map(([fields]) => fields as object)).toEqual([
     { key: 'k', attempts: 1, err: 'late' },
     { key: 'k', attempts: 1, err: 'no', omitted: 80 },
   ])
@@ -102,14 +102,14 @@ test('a node shows failing and overdue jobs in its log, findings and metrics', a
   await pass(30_500)
   expect(findingsOf(node).map(({ kind, says }) => `${kind} ${says}`)).toEqual([
     "jobs has an overdue job, 'hangs', in attempt 1: the job has not returned 30000 ms after its signal was aborted.",
-    ...Array(3).fill(
+    ...Array<unknown>(3).fill(
       expect.stringMatching(
         /^jobs has a failing job, '[a-e]', after \d+ attempts: the supplier answers 401\.$/,
       ),
     ),
     'jobs has 2 more failing jobs.',
   ])
-  const logged = logger.warn.mock.calls.map(([{ key }]) => key)
+  const logged = logger.warn.mock.calls.map(([{ key }]) => key as string)
   expect(logged).toEqual(expect.arrayContaining([...failing, 'hangs']))
   const metrics = await node.metrics.metrics()
   expect(metrics).toContain('skerry_cluster_jobs{state="failing"} 5')
@@ -133,7 +133,7 @@ test('a node with a worker says that a new registry starts no jobs yet', async (
   await node.cluster.worker('ada').run(() => {})
   await passTime(env, 1000, 500)
   expect(findingsOf(node)).toMatchObject([
-    { kind: 'jobs-waiting', says: expect.stringContaining('about 13 s') },
+    { kind: 'jobs-waiting', says: expect.stringContaining('about 13 s') as string },
   ])
   await passTime(env, 14_000, 500)
   expect(findingsOf(node).filter(({ kind }) => kind === 'jobs-waiting')).toEqual([])

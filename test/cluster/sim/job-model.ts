@@ -90,7 +90,7 @@ export class JobModel {
       const isServed =
         (latest !== undefined && latest.abortedAt === undefined && !latest.host.crashed) ||
         busySlots.has(slotOf(key, this.#slots)) ||
-        finishing.some((call) => call.key === key && call.wasReleased)
+        finishing.some((call) => call.wasReleased && this.#holdsUp(call, key))
       if (isServed || !this.#servedAt.has(key)) this.#servedAt.set(key, now)
       else if (now - this.#servedAt.get(key)! > IDLE_MS) {
         this.#violate(`C21 ${key} is idle, though no job of its slot is finishing`)
@@ -133,6 +133,14 @@ export class JobModel {
     }
     this.#running.add(call)
     this.#latest.set(key, call)
+  }
+
+  /** A released job that still runs holds up its own key, and the next handover of its slot until that times out. */
+  #holdsUp(released: Call, key: string): boolean {
+    if (released.key === key) return true
+    const latest = this.#latest.get(key)
+    const isMoving = latest === undefined || this.#abortedFor(latest) < HANDOVER_MS
+    return isMoving && slotOf(released.key, this.#slots) === slotOf(key, this.#slots)
   }
 
   #live(): Call[] {
