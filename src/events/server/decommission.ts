@@ -61,6 +61,8 @@ export class DecommissionJob {
       (report) => {
         const consumers = this.#coordinator.status().consumers?.map(({ name }) => name) ?? []
         end({ id, phase: 'verified', consumers, ...report })
+        // A run that the program had started itself reports no progress here.
+        begun.resolve()
       },
       (error: Error) => {
         const code = error instanceof SkerryError ? error.code : 'SKERRY_INTERNAL'

@@ -409,6 +409,20 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
     status([report('office', [])], { events: { underReplicated: 1 } }),
     ['later events:  1 event has fewer copies than it should. [Copy them now]'],
   ],
+  [
+    'members that come and go, and a stuck consumer',
+    status([report('office', [])], {
+      events: {
+        ...{ underReplicated: 0, refillingPeers: ['west'], leavingPeers: ['east'] },
+        consumers: [{ name: 'billing', lagMs: 9, stuck: { key: 'K', failures: 3, forMs: 9 } }],
+      },
+    }),
+    [
+      "now consumer: office has a consumer, 'billing', that is stuck at the event K: its handler has failed 3 times. [What to do]",
+      'later refilling:  Events are being copied to the new or restored disk of west. [What to do]',
+      'later leaving:  The member east takes no events, since its decommission has begun. [What to do]',
+    ],
+  ],
 ]
 
 test.each(table)('to look into: %s', (_what, given, says) => {
