@@ -3,13 +3,18 @@ import { skerryError } from '../../core/errors.ts'
 
 export const POSTGRES_URL = /^postgres(ql)?:\/\//
 
-const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^/?]*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s
+const AFTER_LOGIN = String.raw`([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$`
+/** Ends the login before a `?`, so that an `@` may stand in a parameter that follows the host directly. */
+const URL_PARTS = new RegExp(`^postgres(?:ql)?://(?:([^/?]*)@)?${AFTER_LOGIN}`, 's')
+/** Lets the login have a `?`, as libpq does. */
+const LIBPQ_PARTS = new RegExp(`^postgres(?:ql)?://([^/@]*(?:@[^/?]*)?)@${AFTER_LOGIN}`, 's')
 const HOST_AND_PORT = /^(?:\[([^\]]+)\]|([^:[\]]*))(?::(\d*))?$/
 const FORM = 'give postgres://[user[:password]@]host[:port][,host[:port]…]/database'
 
 const ANY = /^/
 const FILE = /./
 const SECONDS = /^\d{0,6}$/
+const NUMBER = /^\d{0,10}$/
 const TLS_VERSION = ['TLSv1.2', 'TLSv1.3'] as const
 
 /**
@@ -29,6 +34,10 @@ const PARAMETERS = {
   connect_timeout: ['PGCONNECT_TIMEOUT', SECONDS],
   keepalives: ['', ['0', '1']],
   keepalives_idle: ['', SECONDS],
+  keepalives_interval: ['', SECONDS],
+  keepalives_count: ['', NUMBER],
+  tcp_user_timeout: ['', NUMBER],
+  load_balance_hosts: ['', ['disable', 'random']],
   target_session_attrs: ['PGTARGETSESSIONATTRS', ['any', 'primary', 'read-write']],
   sslmode: ['PGSSLMODE', ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full']],
   sslrootcert: ['PGSSLROOTCERT', FILE],
@@ -36,6 +45,8 @@ const PARAMETERS = {
   sslkey: ['PGSSLKEY', FILE],
   sslpassword: ['', ANY],
   sslcrl: ['PGSSLCRL', FILE],
+  sslcompression: ['', ['0', '1']],
+  sslcertmode: ['', ['allow']],
   sslsni: ['PGSSLSNI', ['1']],
   sslnegotiation: ['PGSSLNEGOTIATION', ['postgres', 'direct']],
   ssl_min_protocol_version: ['PGSSLMINPROTOCOLVERSION', TLS_VERSION],
@@ -50,6 +61,9 @@ const PARAMETERS = {
 } as const satisfies Record<string, readonly [variable: string, values: RegExp | readonly string[]]>
 
 type Name = keyof typeof PARAMETERS
+
+/** The parameters that Node's sockets have no setting for. They only tune how soon a dead connection is noticed. */
+const NOT_APPLIED = ['keepalives_interval', 'keepalives_count', 'tcp_user_timeout'] as const
 
 export interface Host {
   /** A name, an IP address, or the folder of a Unix socket. */
@@ -71,7 +85,10 @@ export interface Address extends Readonly<Partial<Record<Name, string>>> {
 export function parseAddress(url: string, option: string): Address {
   // Show no value: in a malformed address, the password may be anywhere.
   const invalid = (why: string) => skerryError('OPTION_INVALID', option, 'given', why)
-  const given = parametersIn(url)
+  const usual = parametersIn(URL_PARTS.exec(url))
+  const isSound = usual?.every(([name]) => Object.hasOwn(PARAMETERS, name))
+  const asLibpq = isSound ? null : LIBPQ_PARTS.exec(url)
+  const given = asLibpq ? parametersIn(asLibpq) : usual
   if (given === undefined) throw invalid(FORM)
   const all = new Map([...parametersInEnvironment(), ...given])
   for (const [name, value] of all) {
@@ -97,15 +114,22 @@ export function parseAddress(url: string, option: string): Address {
   return { ...parameters, sslmode, hosts }
 }
 
+/** Words a warning if the address has parameters that are accepted, but have no effect. 0 means the default anyway. */
+export function warningOf(address: Address): string | undefined {
+  const names = NOT_APPLIED.filter((name) => Number(address[name] ?? 0) !== 0)
+  if (names.length === 0) return undefined
+  return `the driver of PostgreSQL can't apply ${names.join(', ')}; a dead connection is noticed by the timeout of its statement`
+}
+
 /** Lists the parameters of an address, of which the last of each name counts. Undefined if it is malformed. */
-function parametersIn(url: string): [name: string, value: string][] | undefined {
-  const [isUrl, login = '', servers = '', dbname = '', query = ''] = URL_PARTS.exec(url) ?? []
+function parametersIn(parts: RegExpExecArray | null): [name: string, value: string][] | undefined {
+  const [isUrl, login = '', servers = '', dbname = '', query = ''] = parts ?? []
   const hosts = servers.split(',').map((server) => HOST_AND_PORT.exec(server))
   const pairs = query.split('&').filter(Boolean)
   if (!isUrl || hosts.includes(null) || !pairs.every((pair) => /^\w+=/.test(pair))) return undefined
   const [user = '', password = ''] = login.split(/:(.*)/s)
-  const host = hosts.map((parts) => parts![1] ?? parts![2]).join()
-  const port = hosts.map((parts) => parts![3]).join()
+  const host = hosts.map((each) => each![1] ?? each![2]).join()
+  const port = hosts.map((each) => each![3]).join()
   const found = Object.entries({ user, password, host, port, dbname }).filter(([, text]) => text)
   for (const pair of pairs) {
     const [name = '', value = ''] = pair.split(/=(.*)/s)

@@ -1,5 +1,6 @@
 import type { Client } from 'pg'
 import { FairSemaphore } from '../../core/fair-semaphore.ts'
+import { destroy } from './driver.ts'
 import type { Primary } from './primary.ts'
 
 /** How long the server has to confirm the end of a connection. A silent one never does. */
@@ -72,7 +73,7 @@ export class Pool {
 }
 
 async function end(client: Client): Promise<void> {
-  const timer = setTimeout(() => client.connection.stream.destroy(), GOODBYE_MS)
+  const timer = setTimeout(() => destroy(client), GOODBYE_MS)
   await client.end()
   clearTimeout(timer)
 }

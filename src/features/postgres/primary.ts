@@ -3,6 +3,7 @@ import type { ConnectionOptions, SecureVersion } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Address, Host } from './address.ts'
+import { destroy, lacksTls, openClient } from './driver.ts'
 
 /** An SQL expression that tells why a server takes no writes, or is NULL. */
 export const READ_ONLY = `CASE
@@ -12,9 +13,6 @@ END`
 
 /** The SQLSTATE with which `pg_hba.conf` turns a connection down, for example because it has TLS or lacks it. */
 const NOT_LET_IN = '28000'
-
-const NO_PASSWORD = 'it asks for a password, and none was given; set PGPASSWORD'
-const NOT_BOUND = 'channel_binding=require needs TLS, and a password that is checked by SCRAM'
 
 class ReadOnly extends Error {}
 
@@ -56,49 +54,35 @@ export class Primary {
     try {
       return await this.#open(host, usesTls)
     } catch (error) {
-      const isDeclined = codeOf(error) === NOT_LET_IN || reasonOf(error).includes('not support SSL')
+      const isDeclined = codeOf(error) === NOT_LET_IN || lacksTls(error)
       if (!isDeclined || (mode !== 'allow' && mode !== 'prefer')) throw error
-      return this.#open(host, !usesTls)
+      return this.#open(host, !usesTls).catch((second: unknown) => {
+        throw usesTls ? failureOfBoth(error, second) : failureOfBoth(second, error)
+      })
     }
   }
 
   async #open(host: Host, usesTls: boolean): Promise<Client> {
-    // Load the driver late, since most nodes never need it.
-    const { default: pg } = await import('pg')
     const ssl = usesTls && (await tlsOf(this.#address))
-    const client = new pg.Client({ ...configOf(this.#address, this.#timeoutMs), ...host, ssl })
-    // A broken connection fails its next statement, or leaves the pool.
-    client.on('error', () => undefined)
+    const config = { ...configOf(this.#address, this.#timeoutMs), ...host, ssl }
+    const client = await openClient(config, this.#address.channel_binding === 'require')
     try {
-      await logIn(client, this.#address.channel_binding === 'require')
       const { rows } = await client.query<{ why: string | null }>(`SELECT ${READ_ONLY} AS why`)
       if (rows[0]!.why !== null) throw new ReadOnly(rows[0]!.why)
       return client
     } catch (error) {
-      // The driver leaves the socket open after a login that failed on its side.
-      client.connection.stream.destroy()
+      destroy(client)
       throw error
     }
   }
 }
 
-/** The driver offers channel binding, but can't insist on it. So this watches the login, and ends any other kind. */
-async function logIn(client: Client, mustBind: boolean): Promise<void> {
-  const { connection } = client
-  let [isAsked, isProven] = [false, false]
-  const asked = ({ mechanisms }: { mechanisms?: string[] }): void => {
-    isAsked = true
-    // This runs before the driver answers, so the password stays here.
-    if (mustBind && !(client.ssl && mechanisms?.includes('SCRAM-SHA-256-PLUS')))
-      connection.stream.destroy(new Error(NOT_BOUND))
-  }
-  for (const kind of ['CleartextPassword', 'MD5Password', 'SASL'])
-    connection.on(`authentication${kind}`, asked)
-  connection.on('authenticationSASLFinal', () => (isProven = true))
-  await client.connect().catch((error: unknown) => {
-    throw isAsked && !client.password ? new Error(NO_PASSWORD) : error
-  })
-  if (mustBind && !isProven) throw new Error(NOT_BOUND)
+/** Makes one error of two attempts. Either may have the real reason, such as a role that may not log in. */
+function failureOfBoth(withTls: unknown, without: unknown): unknown {
+  if (withTls instanceof ReadOnly) return withTls
+  const [first, second] = [reasonOf(withTls), reasonOf(without)]
+  if (without instanceof ReadOnly || lacksTls(withTls) || first === second) return without
+  return new Error(`with TLS: ${first}; without TLS: ${second}`, { cause: withTls })
 }
 
 function configOf(address: Address, timeoutMs: number): ClientConfig {

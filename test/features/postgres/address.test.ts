@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { parseAddress } from '../../../src/features/postgres/address.ts'
+import { parseAddress, warningOf } from '../../../src/features/postgres/address.ts'
 
 function parsed(url: string, variables: Record<string, string> = {}) {
   onTestFinished(() => void vi.unstubAllEnvs())
@@ -27,6 +27,24 @@ test('user, password and database are decoded, and a plus stays a plus', () => {
 })
 
 test.each([
+  ['me:a?b@h/db', { user: 'me', password: 'a?b', dbname: 'db' }],
+  ['me:12?x=y&z@h:7?sslmode=require', { password: '12?x=y&z', port: '7', sslmode: 'require' }],
+  ['me:?@h?application_name=a@b', { password: '?', host: 'h', application_name: 'a@b' }],
+  ['h:7?user=me@corp', { host: 'h', port: '7', user: 'me@corp' }],
+  ['h/db?password=a@b?c', { host: 'h', password: 'a@b?c' }],
+])('postgres://%s means %o', (rest, meaning) => {
+  expect(parsed(`postgres://${rest}`)).toMatchObject(meaning)
+})
+
+test('a parameter that the driver has no setting for is accepted with a warning', () => {
+  const warning = (query: string) => warningOf(parsed(`postgres://h/db?${query}`))
+  expect(warning('keepalives_interval=10&keepalives_count=3&tcp_user_timeout=9000')).toContain(
+    "can't apply keepalives_interval, keepalives_count, tcp_user_timeout;",
+  )
+  expect(warning('keepalives_idle=30&keepalives_interval=0&sslcompression=0')).toBeUndefined()
+})
+
+test.each([
   ['', {}, 'prefer'],
   ['ssl=true', {}, 'require'],
   ['requiressl=1', {}, 'require'],
@@ -51,6 +69,8 @@ test.each([
   ['h/db', { PGSERVICE: 'office' }, "can't honour service"],
   ['a,b,c/db?port=1,2', {}, 'one for each host'],
   ['h:70000/db', {}, 'give postgres://'],
+  ['me:1?hush=1@h/db?sslMode=require', {}, "no parameter 'sslMode'"],
+  ['h/db?keepalives_interval=soon', {}, 'has a bad value'],
   ['me:hush/hush@h/db', {}, 'give postgres://'],
 ])('postgres://%s with %o is refused: %s', (rest, variables, why) => {
   const parse = () => parsed(`postgres://${rest}`, variables)
