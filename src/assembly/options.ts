@@ -1,3 +1,4 @@
+import { skerryError } from '../core/errors.ts'
 import {
   combineOptions,
   completeOptions,
@@ -20,5 +21,9 @@ export const nodeOptions = Object.assign(
  */
 export function resolveOptions(options: ServerConfig): ResolvedOptions {
   const all = completeOptions({ ...nodeOptions }, options)
+  if (all.storeLeaseMs !== undefined && (all.postgres ?? all.redis) === undefined) {
+    const why = "it needs 'postgres' or 'redis'; postgresStore and redisStore take 'leaseMs'"
+    throw skerryError('OPTION_INVALID', 'storeLeaseMs', all.storeLeaseMs, why)
+  }
   return combineOptions(plugins.reduce((sofar, plugin) => plugin.adjust?.(sofar) ?? sofar, all))
 }

@@ -50,7 +50,7 @@ export const clusterOptions = group('Cluster', {
   },
   leaseMs: {
     kind: duration,
-    text: 'How long a silent leader or worker keeps its right.',
+    text: 'How long a silent leader or worker keeps its right. A shared store has `--store-lease-ms`.',
     into: 'cluster.leaseMs',
     unset: '10000',
   },

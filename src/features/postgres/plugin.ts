@@ -8,11 +8,12 @@ export const postgres: Plugin = {
   options: postgresOptions,
   adjust(options) {
     const { postgres: url, postgresName: name, postgresReplace: replace } = options
-    const { data, memory, store, leavePostgres } = options
+    const { data, memory, store, leavePostgres, storeLeaseMs: leaseMs } = options
     if (url === undefined) return options
     if (leavePostgres)
       throw skerryError('OPTION_INVALID', 'leavePostgres', true, "leave out 'postgres' with it")
-    if (!memory && !store) return { ...options, store: postgresStore(url, { name, data, replace }) }
+    if (!memory && !store)
+      return { ...options, store: postgresStore(url, { name, data, replace, leaseMs }) }
     const why = `${memory ? "'memory'" : 'another store'} is set too; leave one of them out`
     throw skerryError('OPTION_INVALID', 'postgres', 'given', why)
   },

@@ -48,6 +48,11 @@ const basics = group('Basics', {
     text: 'Keeps the data elsewhere, as `redisStore` of `skerry/redis` does.',
     isStorage: true,
   },
+  storeLeaseMs: {
+    kind: whole('<ms>', 100, 3_600_000),
+    text: 'How long a silent server of a store on PostgreSQL or Redis keeps the links. [Lengthen it](features/postgres.md#links) if servers stall.',
+    unset: '3000 on PostgreSQL, 5000 on Redis',
+  },
   id: {
     kind: text('<name>', '1 to 64 of A-Z a-z 0-9 _ . -', /^[A-Za-z0-9_.-]{1,64}$/),
     text: 'Name of the node among its peers. It has 1 to 64 of `A-Z a-z 0-9 _ . -`, and no two nodes may have the same.',

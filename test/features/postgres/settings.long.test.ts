@@ -1,6 +1,7 @@
 import { generate } from 'selfsigned'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
+import { LeaseWatch } from '../../../src/core/lease.ts'
 import { Database } from '../../../src/features/postgres/database.ts'
 import { freePort } from '../../free-port.ts'
 import { Line } from './line.ts'
@@ -17,6 +18,8 @@ test('bad options are refused, and no message has the password', async () => {
     [{ postgres: url.replace('postgres', 'mysql') }, 'give postgres://'],
     [{ postgres: `${url}?sslmode=maybe` }, 'sslmode'],
     [{ postgres: url, memory: true }, 'memory'],
+    [{ postgres: url, storeLeaseMs: 5 }, 'storeLeaseMs'],
+    [{ memory: true, storeLeaseMs: 5000 }, "needs 'postgres' or 'redis'"],
     [{ postgres: url, postgresName: "it's" }, 'postgresName'],
   ]
   for (const [options, text] of refusals) {
@@ -24,6 +27,28 @@ test('bad options are refused, and no message has the password', async () => {
   }
   await expect(open(url)).rejects.toThrow(/^(?!.*hush).*out of reach.*ECONNREFUSED/)
   expect(() => serverOn(url, { leaseMs: 9000, timeoutMs: 9000 })).toThrow('timeoutMs')
+})
+
+test('an address with keepalives_interval works, and is warned of once', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  onTestFinished(() => warn.mockRestore())
+  await ready(await open(`${postgres.url}?keepalives_interval=10`))
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("can't apply keepalives_interval")]])
+})
+
+test('the option storeLeaseMs sets the lease after which another server takes over', async () => {
+  const leases = vi.spyOn(LeaseWatch.prototype, 'isFree')
+  onTestFinished(() => leases.mockRestore())
+  await ready(
+    await started({ postgres: postgres.url, postgresName: newName(), storeLeaseMs: 60_000 }),
+  )
+  const watch = leases.mock.contexts[0] as LeaseWatch
+  const record = { holder: 'silent', term: 9, beat: 0 }
+  const freeAt = [0, 10, 20, 30, 40, 50, 60].map((seconds) => {
+    watch.observe(record, 1000 * seconds)
+    return watch.isFree(record)
+  })
+  expect(freeAt.indexOf(true)).toBe(6)
 })
 
 test('a user needs no more than a schema of its own', async () => {
@@ -120,6 +145,13 @@ test('sslmode and the PG variables mean what they mean to psql', async () => {
     await expect(as(login!, bound + more!)).rejects.toThrow(`${bound} needs TLS`)
   for (const user of ['scram', 'clear']) await expect(as(user)).rejects.toThrow('none was given')
   await expect(as('scram:wrong')).rejects.toThrow('authentication failed')
+  await sql(server.url, "ALTER USER scram PASSWORD 'a?b'; ALTER USER clear NOLOGIN")
+  expect(await as('scram:a?b')).toBe(true)
+  for (const mode of ['prefer', 'allow']) {
+    await expect(as('clear:hush', `sslmode=${mode}`)).rejects.toThrow(
+      /with TLS: .*not permitted to log in; without TLS: no pg_hba.conf entry/,
+    )
+  }
 
   onTestFinished(() => void vi.unstubAllEnvs())
   const variables = {
