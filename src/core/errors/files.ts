@@ -3,7 +3,10 @@ import { excerpt } from './excerpt.ts'
 export const fileErrors = {
   FILE_NOT_HERE: {
     status: 503,
-    message: (path: string) => `the file of '${excerpt(path)}' is not here yet; try again later`,
+    message: (path: string, isLost = false) =>
+      isLost
+        ? `the file of '${excerpt(path)}' was lost on this node, and no linked node has sent it back; put it again`
+        : `the file of '${excerpt(path)}' is not here yet; try again later`,
   },
   FILE_UNKNOWN: {
     status: 404,

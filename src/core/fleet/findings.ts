@@ -39,6 +39,7 @@ export const FINDINGS = {
   unshared: row('has entries that no shared key covers'),
   'leader-lacks': row('keeps pulled entries that its leader lacks'),
   'in-doubt': row('has counts that are in doubt'),
+  'lost-files': row('has lost files that entries refer to'),
   damaged: row('has damaged records', 'SkerryDataDamaged'),
   withheld: row('knows of withheld versions'),
   index: row('has an index with duplicates, or out of use'),

@@ -158,7 +158,8 @@ export class Attachments {
       const known = ledger.open.get(ledger.nameOf(fact))
       if (known && (isAhead || !known.isAhead)) return []
       if ((await this.sizeAt(path, file)) !== undefined) return []
-      return [{ from: (await store.placed(path))?.from ?? '', ...fact }]
+      const from = (await store.placed(path))?.from ?? ''
+      return [{ from, ...(known?.loss && { loss: known.loss }), ...fact }]
     })
   }
 

@@ -7,6 +7,7 @@ import type { Link } from '../../sync/link/link.ts'
 import { isReferred } from './collection.ts'
 import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
+import { confirmLoss } from './losses.ts'
 import { type Answer, type Asked, requestMessage } from './messages.ts'
 
 /** The pause before refused jobs are tried again. It doubles each time. */
@@ -162,6 +163,7 @@ export class Courier {
     const { complete } = await this.#ask(job, { does: job.answered ? 'inquire' : 'want' })
     if (job.answered && !complete) return this.#end(job)
     job.answered?.(true)
+    if (!complete) confirmLoss(this.#context.ledger, job.name).catch(this.#context.failed)
     // Keep the job known until the file is here, so that the peer is asked once.
     if (this.#lanes[job.lane].delete(job) && complete) this.#coming.add(job.name)
   }

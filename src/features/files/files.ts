@@ -5,6 +5,7 @@ import { filesIn } from '../../core/file.ts'
 import type { Diagnosis } from '../../core/fleet/findings.ts'
 import { matches } from '../../core/path.ts'
 import { PeriodicTask } from '../../core/periodic-task.ts'
+import { JOINED } from '../../store/stored-version.ts'
 import type { Link } from '../../sync/link/link.ts'
 import { supports } from '../../sync/protocol/messages.ts'
 import type { SyncExtension } from '../../sync/sync.ts'
@@ -12,8 +13,9 @@ import { Attachments } from './attachments.ts'
 import { collect } from './collection.ts'
 import type { FileContext } from './context.ts'
 import { Exchange, type ExchangeContext } from './exchange.ts'
-import { diagnoseFiles } from './findings.ts'
+import { diagnoseFiles, diagnoseLosses } from './findings.ts'
 import type { Fact } from './ledger.ts'
+import { confirmLoss, Losses, lostFiles, needsSearch } from './losses.ts'
 import { Uploads } from './uploads.ts'
 
 const MAX_COLLECTION_INTERVAL_MS = 3_600_000
@@ -50,6 +52,8 @@ export class Files {
   readonly #exchanges = new Map<Link, Exchange>()
   /** The open links to leaders, also to those that take no files. */
   readonly #toLeaders = new Set<Link>()
+  /** The ids of the leaders so far. Their entries may still be merged after their links have ended. */
+  readonly #leaderIds = new Set<string>()
   readonly #stops: (() => unknown)[] = []
   /** Cancels the timer of each running or recent search, by `HASH PATH`. */
   readonly #searches = new Map<string, CancelTimer>()
@@ -64,7 +68,8 @@ export class Files {
     this.#settings = settings
     context.ledger.listeners.add((fact) => {
       this.#startCollecting()
-      if (fact.kind === 'owed') context.changed()
+      if (fact.kind === 'owed' || fact.loss === 'known') context.changed()
+      if (needsSearch(fact)) search(fact.path!, fact.file)
       for (const exchange of this.#exchanges.values()) exchange.follow(fact)
     })
   }
@@ -74,7 +79,10 @@ export class Files {
     const [exchanges, toLeaders] = [this.#exchanges, this.#toLeaders]
     return {
       opened: async (link) => {
-        if (isLeader(link)) toLeaders.add(link)
+        if (isLeader(link)) {
+          toLeaders.add(link)
+          this.#leaderIds.add(link.peer!.nodeId)
+        }
         if (supports(link.peer!, 'files'))
           exchanges.set(link, new Exchange(this.parts, link, isLeader(link)))
       },
@@ -95,6 +103,7 @@ export class Files {
     this.#settleAll().catch(failed)
     if (this.#settings.keepFiles.length > 0) this.#keepAhead().catch(failed)
     if (this.#settings.hasFilters) this.#followRemovals()
+    this.#followLosses()
     if (store.lead === undefined) return
     this.#every(POLL_MS, async () => {
       if (store.available === false || !(await ledger.load())) return
@@ -129,7 +138,7 @@ export class Files {
 
   diagnose(): Diagnosis {
     const leaders = [...this.#toLeaders]
-    return diagnoseFiles(this.parts, {
+    const { findings = [], onlyHere } = diagnoseFiles(this.parts, {
       isOffering: leaders.some((link) => this.#exchanges.get(link)?.isOffering),
       obstacle: (owed) => {
         const link = leaders.find(({ session }) => session!.sharing.sends(owed.path!))
@@ -139,6 +148,7 @@ export class Files {
         return exchange ? exchange.courier.refusalOf(owed) : 'SKERRY_FILES_UNAVAILABLE'
       },
     })
+    return { findings: [...findings, ...diagnoseLosses(this.parts)], onlyHere }
   }
 
   /** Resolves to the size of a path's file. If it is not here, asks other nodes, and waits up to `waitMs`. */
@@ -159,7 +169,11 @@ export class Files {
   /** Makes the error for a file that {@link fetch} did not get. */
   async absence(path: string, file: string): Promise<Error> {
     const isDamaged = await this.parts.attachments.isDamagedAt(path, file)
-    return isDamaged ? skerryError('FILE_DAMAGED', file) : skerryError('FILE_NOT_HERE', path)
+    if (isDamaged) return skerryError('FILE_DAMAGED', file)
+    const isLost = lostFiles(this.parts.ledger).some(
+      (one) => one.file === file && one.path === path,
+    )
+    return skerryError('FILE_NOT_HERE', path, isLost)
   }
 
   /** Asks the followers for a wanted file that does not come, one after the other, so that only one sends it. */
@@ -170,12 +184,18 @@ export class Files {
     const later = (delayMs: number, step: () => unknown): void => {
       if (!this.#isStopped) searches.set(key, env.setTimer(delayMs, step))
     }
-    const askAll = async (): Promise<void> => {
+    const name = ledger.nameOf({ kind: 'wanted', file, path })
+    const isFound = async (): Promise<boolean> => {
       for (const exchange of [...this.#exchanges.values()]) {
-        const wanted = ledger.open.get(ledger.nameOf({ kind: 'wanted', file, path }))
-        if (!wanted || this.arrived(path, file) > 0 || (await exchange.inquire(wanted))) break
+        const wanted = ledger.open.get(name)
+        if (!wanted || this.arrived(path, file) > 0 || (await exchange.inquire(wanted))) return true
       }
+      return false
+    }
+    const askAll = async (): Promise<void> => {
+      const isMissing = !(await isFound())
       later(SEARCH.pauseMs, () => searches.delete(key))
+      if (isMissing && ledger.open.get(name)?.from === JOINED) await confirmLoss(ledger, name)
     }
     later(SEARCH.delayMs, () => askAll().catch(failed))
   }
@@ -207,6 +227,15 @@ export class Files {
   async #settleAll(): Promise<void> {
     const claims = [...this.parts.ledger.open.values()].filter(({ kind }) => kind === 'claim')
     await this.parts.attachments.settle([...new Set(claims.map(({ file }) => file))])
+  }
+
+  #followLosses(): void {
+    const isLeader = (id: string) => this.#leaderIds.has(id)
+    const losses = new Losses(this.parts, this.parts.attachments, isLeader)
+    const stop = this.parts.store.watch(({ changes }) => {
+      if (this.#settings.leads()) losses.follow(changes)
+    })
+    this.#stops.push(stop)
   }
 
   #followRemovals(): void {

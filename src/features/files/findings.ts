@@ -2,6 +2,10 @@ import type { Diagnosis, Finding, OnlyHere } from '../../core/fleet/findings.ts'
 import { counted, sizeWords } from '../../core/fleet/words.ts'
 import type { FileContext } from './context.ts'
 import type { Fact } from './ledger.ts'
+import { lostFiles } from './losses.ts'
+
+/** The most entries that the finding on lost files names. */
+const MAX_NAMED = 5
 
 const REMEDIES: Readonly<Record<string, string>> = {
   SKERRY_FILE_TOO_LARGE: 'Raise --max-file-bytes at the leader.',
@@ -51,6 +55,22 @@ export function diagnoseFiles(context: FileContext, deliveries: Deliveries): Dia
     advice: `${REMEDIES[first.code] ?? 'The log has the reason.'} The node tries again at each new link, and at least once an hour.`,
   }
   return { findings: [finding], onlyHere }
+}
+
+/** Reports the files that this node has lost, and that no peer has sent back. */
+export function diagnoseLosses({ ledger, store }: FileContext): Finding[] {
+  const lost = lostFiles(ledger)
+  if (lost.length === 0) return []
+  const all = [...new Set(lost.map(({ path }) => path!))].sort()
+  const paths = all.slice(0, MAX_NAMED)
+  const more = all.length > paths.length ? ` and ${all.length - paths.length} more` : ''
+  const finding: Finding = {
+    ...{ kind: 'lost-files', urgency: 'later', node: store.nodeId, paths },
+    says: `has lost ${counted(lost.length, 'file')} that no linked node has sent back, of ${paths.join(', ')}${more}.`,
+    advice:
+      'Put each again by skerry file put FILE --path PATH, or take its reference out of the entry. The manifest of a new backup lists them all.',
+  }
+  return [finding]
 }
 
 /** Counts the files of entries that go to no leader. Other peers have such a file only if they have fetched it. */

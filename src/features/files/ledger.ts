@@ -28,6 +28,8 @@ export interface Fact {
   readonly isPassedOn?: boolean
   /** For `wanted`: true if no reader has asked for it. */
   readonly isAhead?: boolean
+  /** For `wanted`: set if this node has, or may have, lost the file. See `losses.ts`. */
+  readonly loss?: 'suspected' | 'known'
   /** For `wanted`: the peer that sent the entry. For `claim`: the equal peer that passed it on. */
   readonly from?: string
   /** The running time for which the collector has found no use for it. */

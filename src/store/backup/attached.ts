@@ -1,8 +1,9 @@
 import { readText, unpack } from '../../core/codec.ts'
 import { noteKey } from '../layout.ts'
 
-/** The prefix of the notes in which `features/files/ledger.ts` records that the file of a path is on this node. */
-const ATTACHMENTS = noteKey('files/attachment/')
+/** The prefix of the notes in which `features/files/ledger.ts` records what a node knows of files. */
+const FACTS = noteKey('files/')
+const READ_FACTS = /^(attachment|claim|wanted)\//
 
 /** A file that is not as its entry says. */
 export interface FaultyFile {
@@ -16,17 +17,21 @@ export interface FaultyFile {
 /** Learns from the records of a store which files its node should have, and compares that with those that are there. */
 export class AttachedFiles {
   readonly #paths = new Map<string, string>()
+  readonly #lost: (readonly [file: string, path: string])[] = []
+  readonly #claimed = new Set<string>()
   readonly #isWhole = new Map<string, boolean>()
 
   /** Looks at a record of the store. */
   record(key: string, value: Uint8Array): void {
-    if (!key.startsWith(ATTACHMENTS)) return
-    const { file, path, idleMs } = JSON.parse(readText(unpack(value), 'fact')) as Record<
-      string,
-      string | undefined
-    >
+    if (!key.startsWith(FACTS) || !READ_FACTS.test(key.slice(FACTS.length))) return
+    const { kind, file, path, loss, idleMs } = JSON.parse(
+      readText(unpack(value), 'fact'),
+    ) as Record<string, string | undefined>
     // Nothing refers to an idle file, so the node may remove it at any time.
-    if (idleMs === undefined) this.#paths.set(file!, path!)
+    if (idleMs !== undefined) return
+    if (kind === 'attachment') this.#paths.set(file!, path!)
+    else if (kind === 'claim') this.#claimed.add(`${file} ${path}`)
+    else if (loss === 'known') this.#lost.push([file!, path!])
   }
 
   /** Takes note of a file that is there, with the SHA-256 of its bytes. */
@@ -35,12 +40,15 @@ export class AttachedFiles {
   }
 
   get faulty(): FaultyFile[] {
+    // The writer of a claim has yet to send its file.
+    const lost = this.#lost.filter(([file, path]) => !this.#claimed.has(`${file} ${path}`))
+    const paths = new Map([...lost, ...this.#paths])
     const damaged = [...this.#isWhole].filter(([, isWhole]) => !isWhole).map(([file]) => file)
-    const missing = [...this.#paths.keys()].filter((file) => !this.#isWhole.has(file))
+    const missing = [...paths.keys()].filter((file) => !this.#isWhole.has(file))
     return [...damaged, ...missing].map((file) => ({
       file,
       fault: this.#isWhole.has(file) ? 'damaged' : 'missing',
-      ...(this.#paths.has(file) && { path: this.#paths.get(file) }),
+      ...(paths.has(file) && { path: paths.get(file) }),
     }))
   }
 }

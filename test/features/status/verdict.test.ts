@@ -443,6 +443,7 @@ test('the table has each kind', () => {
     'files',
     'long-reader',
     'people',
+    'lost-files',
     'standby',
   ])
 })

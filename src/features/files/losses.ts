@@ -1,0 +1,90 @@
+import { filesIn } from '../../core/file.ts'
+import { hasLostEntries } from '../../store/disk-health.ts'
+import type { Change } from '../../store/entry-store.ts'
+import { JOINED } from '../../store/stored-version.ts'
+import type { Attachments } from './attachments.ts'
+import type { FileContext } from './context.ts'
+import type { Fact, Ledger } from './ledger.ts'
+
+/**
+ * Finds the files that a node has lost along with their entries, as by a restore or a failover to a lagging replica.
+ * Peers give the entries back, but most never had the bytes. The ledger went back too, so only those entries tell.
+ */
+export class Losses {
+  readonly #context: FileContext
+  readonly #attachments: Attachments
+  readonly #isLeader: (nodeId: string) => boolean
+
+  constructor(context: FileContext, attachments: Attachments, isLeader: (id: string) => boolean) {
+    this.#context = context
+    this.#attachments = attachments
+    this.#isLeader = isLeader
+  }
+
+  /** Asks for the files of entries that may have come back, and forgets those to which nothing refers any more. */
+  follow(changes: readonly Change[]): void {
+    const { store, ledger, failed } = this.#context
+    const hasLoss = hasLostEntries(store) || store.disk?.unrescued !== undefined
+    const returned: Fact[] = []
+    const dropped: Fact[] = []
+    for (const { before, after, entry, from } of changes) {
+      // A version that was merged here may bear this node's name beside a shop's new file.
+      const isOwn = entry.origin === store.nodeId && from !== JOINED
+      // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their files.
+      const isSuspect =
+        from !== '' && (isOwn || hasLoss) && (!this.#isLeader(from) || (isOwn && hasLoss))
+      if (!isSuspect && ledger.open.size === 0) continue
+      const [old, now] = [new Set(filesIn(before?.data)), new Set(filesIn(after?.data))]
+      const { path } = entry
+      for (const file of old) if (!now.has(file)) dropped.push({ kind: 'wanted', file, path })
+      // Others are in doubt until a peer has said that it lacks the file: most are new, and on their way.
+      const loss = isOwn && !this.#isLeader(from) ? 'known' : 'suspected'
+      for (const file of isSuspect ? now : [])
+        if (!old.has(file)) returned.push({ kind: 'wanted', file, path, from, loss, isAhead: true })
+    }
+    if (returned.length > 0) this.#want(returned).catch(failed)
+    if (dropped.length > 0) this.#drop(dropped).catch(failed)
+  }
+
+  #want(facts: readonly Fact[]): Promise<void> {
+    const { ledger, store } = this.#context
+    return ledger.inShortTurns(facts, async (fact) => {
+      const [path, file] = [fact.path!, fact.file]
+      if ((await this.#attachments.sizeAt(path, file)) !== undefined) return []
+      if (!(await store.read(path))?.data?.includes(file)) return []
+      return [{ ...fact, ...ledger.open.get(ledger.nameOf(fact)), loss: fact.loss! }]
+    })
+  }
+
+  #drop(facts: readonly Fact[]): Promise<void> {
+    const { ledger, changed } = this.#context
+    return ledger.inTurn(async () => {
+      const lost = facts.filter((fact) => ledger.open.get(ledger.nameOf(fact))?.loss)
+      await ledger.save([], lost)
+      if (lost.length > 0) changed()
+    })
+  }
+}
+
+/** True if all peers are to be asked for a wanted file, since its sender lacks it or is not known. */
+export function needsSearch({ loss, from }: Fact): boolean {
+  return loss === 'known' || (loss === 'suspected' && from === JOINED)
+}
+
+/** Records that a peer lacks a wanted file. If its loss was suspected, it is known now. */
+export function confirmLoss(ledger: Ledger, name: string): Promise<void> {
+  return ledger.inTurn(async () => {
+    const fact = ledger.open.get(name)
+    if (fact?.loss === 'suspected') await ledger.save([{ ...fact, loss: 'known' }])
+  })
+}
+
+/** Lists the lost files. One with a claim is not among them: its writer has yet to send it. */
+export function lostFiles(ledger: Ledger): Fact[] {
+  const lost = [...ledger.open.values()].filter(({ loss }) => loss === 'known')
+  if (lost.length === 0) return lost
+  const keyOf = ({ file, path }: Fact) => `${file} ${path}`
+  const claims = [...ledger.open.values()].filter(({ kind }) => kind === 'claim')
+  const claimed = new Set(claims.map(keyOf))
+  return lost.filter((fact) => !claimed.has(keyOf(fact)))
+}

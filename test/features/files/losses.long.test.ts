@@ -1,0 +1,80 @@
+// A node goes back in time. Its peers give back the entries, but not the files that they never had.
+import { cpSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { checkData, restingBackup, type Server, writeBackup } from '../../../src/index.ts'
+import { scratchDir } from '../../cli/command.ts'
+import { arrives, onDisk, PATIENT, photo, stored } from './scene.ts'
+
+const losses = (node: Server) =>
+  node.status().fleet[0]!.findings!.filter(({ kind }) => kind === 'lost-files')
+
+const has = (node: Server, path: string) =>
+  expect.poll(() => node.state.get(path), PATIENT).toBeDefined()
+
+test(
+  'a restored office names the files that no shop has, until they are put again or given up',
+  PATIENT,
+  async () => {
+    const [data, earlier] = [scratchDir(), scratchDir()]
+    await (await onDisk({ id: 'office', data })).close()
+    cpSync(data, earlier, { recursive: true })
+    let office = await onDisk({ data })
+    const port = Number(new URL(office.url).port)
+    const shop = await onDisk({ leader: office.url })
+    const lamp = photo()
+    await office.state.set('articles/lamp', await office.putFile(lamp.blob))
+    const [desk, seen] = [
+      await stored(office, 'articles/desk'),
+      await stored(office, 'articles/seen'),
+    ]
+    const door = await stored(shop, 'checks/door')
+    await arrives(shop, 'articles/seen', seen)
+    await has(shop, 'articles/lamp')
+    await arrives(office, 'checks/door', door)
+    expect(losses(office)).toEqual([])
+    await office.close()
+
+    office = await onDisk({ data: earlier, port })
+    const named = () => losses(office).flatMap(({ paths }) => paths)
+    await has(office, 'articles/seen')
+    await expect.poll(named, PATIENT).toEqual(['articles/desk', 'articles/lamp'])
+    await arrives(office, 'checks/door', door)
+    await arrives(office, 'articles/seen', seen)
+    const answer = await fetch(`${office.url}/_skerry/files/articles/lamp?waitMs=0`)
+    expect(await answer.text()).toContain('was lost on this node')
+    await office.close()
+
+    const { faultyFiles } = await writeBackup(`${scratchDir()}/night`, restingBackup(earlier))
+    expect(faultyFiles).toHaveLength(2)
+    expect(faultyFiles).toContainEqual({
+      file: desk.$file,
+      fault: 'missing',
+      path: 'articles/desk',
+    })
+    expect(JSON.stringify(await checkData(earlier))).toContain('a file of articles/lamp')
+
+    office = await onDisk({ data: earlier, port })
+    expect(named()).toEqual(['articles/desk', 'articles/lamp'])
+    await office.state.set('articles/desk', {})
+    await expect.poll(named, PATIENT).toEqual(['articles/lamp'])
+    await fetch(`${office.url}/_skerry/files?path=articles/lamp`, {
+      method: 'POST',
+      body: lamp.blob,
+    })
+    await expect.poll(named, PATIENT).toEqual([])
+    await arrives(shop, 'articles/lamp', lamp.file)
+  },
+)
+
+test('a shop on a new machine has lost nothing, and fetches no file unasked', PATIENT, async () => {
+  const office = await onDisk()
+  const old = await onDisk({ id: 'shop', leader: office.url })
+  await arrives(office, 'checks/door', await stored(old, 'checks/door'))
+  await old.close()
+  const data = scratchDir()
+  const shop = await onDisk({ id: 'shop', data, leader: office.url })
+  await has(shop, 'checks/door')
+  await office.state.set('later', 1)
+  await has(shop, 'later')
+  expect([losses(shop), shop.status().fileTransfers]).toEqual([[], undefined])
+})
