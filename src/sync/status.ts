@@ -150,8 +150,8 @@ export function linkStatus(
     peer!.bounded ? key !== EVERYTHING : session.sharing.follows(key),
   )
   return {
-    ...repairStatus(link),
     url: dialer?.url,
+    ...repairStatus(link),
     leads,
     keys,
     pulled: keys.filter((key) => !sent.includes(key)),

@@ -128,8 +128,9 @@ export function overviewOf(status: FleetStatus, nowMs: number): FleetOverview {
     // A link without a recorded end ended before the start of the reporting node.
     const atLeast = state === 'away' && peer?.sinceMs === undefined
     return {
+      id,
       ...lagIn(peer, self.madeMs),
-      ...{ id, state, via: by, atLeast, isLeader: routes.leaders.has(id), isStranger: false },
+      ...{ state, via: by, atLeast, isLeader: routes.leaders.has(id), isStranger: false },
       sinceMs: atLeast ? reports.get(by!)?.startedMs : peer?.sinceMs,
       endedMs: peer?.endedMs,
       replacedBy: peer?.replacedBy,
@@ -255,11 +256,13 @@ class Routes {
       return peers.map((peer) => ({ by, base, peer }))
     })
     missed.sort((a, b) => (b.peer.sinceMs ?? 0) - (a.peer.sinceMs ?? 0))
+    const successors = new Map<string, string>()
+    for (const { peer } of missed)
+      if (peer.replacedBy && !successors.has(peer.id)) successors.set(peer.id, peer.replacedBy)
     for (const { by, base, peer } of missed) {
       const offsetMs = peer.clockOffsetMs === undefined ? undefined : this.#offset(by, base, peer)
-      const { replacedBy } =
-        missed.find((one) => one.peer.id === peer.id && one.peer.replacedBy)?.peer ?? {}
-      this.#add({ id: peer.id, state: 'away', by, peer: { ...peer, replacedBy }, offsetMs })
+      const told = Object.assign({}, peer, { replacedBy: successors.get(peer.id) })
+      this.#add({ id: peer.id, state: 'away', by, peer: told, offsetMs })
     }
   }
 

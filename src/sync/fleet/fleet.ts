@@ -257,7 +257,9 @@ export class Fleet {
     const { clockOffset, replacedBy } = this.#departures.get(id) ?? {}
     const endedMs = this.endedMs(id)
     return {
-      ...{ id, durable, linked: link !== undefined },
+      id,
+      durable,
+      linked: link !== undefined,
       ...(link === undefined
         ? { sinceMs: endedMs, clockOffsetMs: msOf(clockOffset), replacedBy }
         : { sinceMs: msOf(since), endedMs, leads: link.leads, clockOffsetMs: link.clockOffsetMs }),

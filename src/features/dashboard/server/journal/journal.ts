@@ -37,6 +37,8 @@ export class Journal {
   #loading: Promise<unknown> | undefined
   #isRecording = false
   #isFailing = false
+  /** False if the disk refused writes at the last survey. */
+  #isWritable = true
   /** The time of the next save, by the monotonic clock; undefined until the nodes' status was first polled. */
   #saveDueMs: number | undefined
 
@@ -80,6 +82,7 @@ export class Journal {
     const { nowMs } = this
     if (status.leads && !this.#isRecording) this.incidents.begin(status.id, nowMs)
     this.#isRecording = status.leads
+    this.#isWritable = (status.disk ?? 'ok') === 'ok'
     if (!status.leads) return
     const overview = overviewOf(status, nowMs)
     this.incidents.observe(overview)
@@ -111,11 +114,11 @@ export class Journal {
   }
 
   async #saveIfDue(isLast: boolean): Promise<void> {
-    const { env, status } = this.#options
+    const { env } = this.#options
     const hasNews = this.incidents.hasUnsaved || this.conflicts.hasUnsaved
     if (!isLast && !hasNews && env.monotonicMs() < this.#saveDueMs!) return
     // Leaves the last space of a full disk for deletes.
-    if ((status().disk ?? 'ok') !== 'ok') return
+    if (!this.#isWritable) return
     await Promise.all([this.incidents.save(isLast), this.samples.save(), this.conflicts.save()])
     this.#saveDueMs = env.monotonicMs() + SAVE_INTERVAL_MS
   }
