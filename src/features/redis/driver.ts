@@ -1,12 +1,7 @@
-// The only file that loads ioredis, so that programs without Redis never do.
-import {
-  Cluster,
-  Redis,
-  type RedisOptions as ClientOptions,
-  type SentinelAddress,
-  SentinelConnector,
-} from 'ioredis'
+// Only this file and its imports load ioredis, so that programs without Redis never do.
+import { Cluster, Redis, type RedisOptions as ClientOptions } from 'ioredis'
 import { backoff, type Client, clientSettings, type RedisOptions } from './connection.ts'
+import { NamingSentinelConnector } from './sentinel.ts'
 import { guarded, named } from './tls.ts'
 
 type Nodes = { host: string; port: number }[]
@@ -55,7 +50,7 @@ function sentinelClient(
     // ioredis needs these to use TLS for the sentinels and for their master.
     ...(tls ? { sentinelTLS: guarded(tls) } : {}),
     enableTLSForSentinelMode: true,
-    Connector: NamingSentinelConnector,
+    ...(tls || common.tls ? { Connector: NamingSentinelConnector } : {}),
     name,
     sentinels,
     sentinelRetryStrategy: backoff,
@@ -63,24 +58,3 @@ function sentinelClient(
     sentinelCommandTimeout: common.commandTimeout! / Math.min(sentinels.length, 3),
   })
 }
-
-/** The methods of ioredis's connector that learn each host. Its types declare them private. */
-const Connector = SentinelConnector as unknown as new (options: unknown) => {
-  readonly options: ClientOptions
-  connectToSentinel(address: SentinelAddress, options?: ClientOptions): Redis
-  resolveMaster(sentinel: Redis): Promise<SentinelAddress | null>
-}
-
-/** Sends each sentinel and each master its own server name. The options of ioredis have only one for all. */
-const NamingSentinelConnector = class extends Connector {
-  override connectToSentinel(address: SentinelAddress, options?: ClientOptions): Redis {
-    const { sentinelTLS } = this.options
-    const tls = sentinelTLS && named(sentinelTLS, address.host)
-    return super.connectToSentinel(address, { ...options, tls })
-  }
-
-  override async resolveMaster(sentinel: Redis): Promise<SentinelAddress | null> {
-    const master = await super.resolveMaster(sentinel)
-    return master && { ...named({}, master.host), ...master }
-  }
-} as unknown as ClientOptions['Connector']

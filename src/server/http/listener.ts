@@ -25,7 +25,8 @@ export function listenerFactory({ http, tls, failed, around }: ListenerOptions) 
     server.once('listening', () => server.on('error', failed))
     server.keepAliveTimeout = keepAliveTimeout!
     // Node counts a connection as idle while its response is still being flushed, and would cut it off. The node's
-    // own stop waits for responses, and then closes all connections.
+    // own stop waits for responses, and then closes all connections. Node has no option for this, and its `close()`
+    // calls this method; `test/server/stop.test.ts` shows whether it still does.
     server.closeIdleConnections = () => undefined
     return server
   }

@@ -8,6 +8,10 @@ import type { Payload } from './fragments.ts'
 
 // Messages to clients with permessage-deflate (RFC 7692). `ws` would compress a frame anew for each subscriber. Here it
 // is compressed once, without reference to earlier messages, and the same bytes go to all.
+//
+// `ws` has no API for a frame that is compressed already, so this file, and no other, writes frames to its socket. They
+// keep their order only while `ws` writes its own frames at once, as it does if it compresses none. package.json admits
+// only the versions of `ws` with which `test/server/raw-frames.test.ts` has passed.
 
 /**
  * Options with which the library `ws` negotiates compression and inflates incoming messages. It never compresses
