@@ -7,19 +7,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { cpus, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { machineEnv } from '../src/server/machine/env.ts'
-import { socketTransport } from '../src/server/sockets/transport.ts'
-import { VERSION } from '../src/server/version.ts'
-import { LocalStore } from '../src/store/local.ts'
-import { MemoryEngine } from '../src/store/memory.ts'
 import { PING_INTERVAL_MS } from '../src/sync/link/wire.ts'
-import { Sync } from '../src/sync/sync.ts'
 import { freePort } from '../test/free-port.ts'
 import { PostgresServer, sql } from '../test/features/postgres/server.ts'
 import { until } from '../test/redis-server.ts'
 import { median } from './lib/figures.ts'
 import { type ServedNode, startNode } from './lib/node.ts'
 import { cpuSeconds, heldBytes } from './lib/process.ts'
+import { leads, openShop, post, priceEverywhere, type Shop, writeTokens } from './lib/region.ts'
 
 const SIZES = (process.env['SHOPS'] ?? '50,500').split(',').map(Number)
 const PAGE = new URL('../docs/operate/sizing.md', import.meta.url)
@@ -32,75 +27,6 @@ const ENTRIES = 20
 const SALES_PER_SECOND = 20
 
 const SALE = JSON.stringify({ name: 'x'.repeat(188) })
-const tokenOf = (name: string) => `${name}-0123456789abcdef`
-
-interface Shop {
-  readonly store: LocalStore
-  readonly sync: Sync
-}
-
-async function openShop(nodeId: string, leader: string, other: string): Promise<Shop> {
-  // A region keeps more of a peer that has a disk.
-  const engine = Object.assign(new MemoryEngine(machineEnv), { durable: true })
-  const store = await LocalStore.open(engine, machineEnv, { nodeId })
-  const headers = () => ({ authorization: `Bearer ${tokenOf(nodeId)}` })
-  const directions = new Map([
-    ['prices/*', 'pull'],
-    [`sales/${nodeId}/*`, 'push'],
-  ] as const)
-  const sync = new Sync({
-    ...{ store, env: machineEnv, transport: socketTransport(headers, machineEnv) },
-    ...{
-      leader,
-      otherLeaders: [other],
-      keys: [...directions.keys()],
-      directions,
-    },
-    about: () => ({ version: VERSION, findings: [], onlyHere: [] }),
-  })
-  return { store, sync }
-}
-
-function writeTokens(folder: string, ids: readonly string[]): string {
-  const rights = [
-    { verbs: ['read'], paths: ['prices/*'] },
-    { verbs: ['read', 'write', 'delete'], paths: ['sales/{node}/*'] },
-    { verbs: ['admin'], paths: ['link'] },
-  ]
-  const tokens = [
-    { name: 'operator', token: tokenOf('operator'), rights: [{ verbs: ['read', 'write'] }] },
-    ...ids.map((name) => ({ name, token: tokenOf(name), nodes: [name], rights })),
-  ]
-  writeFileSync(join(folder, 'tokens.json'), JSON.stringify({ tokens }), { mode: 0o600 })
-  return join(folder, 'tokens.json')
-}
-
-async function post({ url }: ServedNode, path: string, value: number): Promise<void> {
-  const headers = { authorization: `Bearer ${tokenOf('operator')}` }
-  const answer = await fetch(`${url}/${path}`, { method: 'POST', headers, body: `${value}` })
-  const text = await answer.text()
-  if (!answer.ok) throw new Error(text)
-}
-
-async function leads({ url }: ServedNode): Promise<boolean> {
-  return (await fetch(`${url}/readyz?leads`, { method: 'HEAD' })).ok
-}
-
-/** Sets a price, and resolves to the milliseconds until each shop has it. */
-async function priceEverywhere(server: ServedNode, shops: readonly Shop[], price: number) {
-  const arrivals = shops.map(({ store }) => {
-    return new Promise<void>((resolve) => {
-      const stop = store.watch(({ changes }) => {
-        if (!changes.some(({ entry }) => entry.data === `${price}`)) return
-        stop()
-        resolve()
-      })
-    })
-  })
-  const fromMs = performance.now()
-  await Promise.all([post(server, 'prices/tea', price), ...arrivals])
-  return performance.now() - fromMs
-}
 
 /** Seconds of processor time of the leading server, the other one, and PostgreSQL, while `work` runs. */
 async function costOf(servers: readonly ServedNode[], url: string, work: () => Promise<unknown>) {

@@ -38,6 +38,7 @@ import type { SteadyClock } from './machine/steady.ts'
 import { addNodeHeader } from './http/ending.ts'
 import { httpTimeouts, listenerFactory } from './http/listener.ts'
 import { Links } from './links/links.ts'
+import { LinkPacer } from './links/pacer.ts'
 import { isAlone, standingOf } from './links/standing.ts'
 import { type Logger, silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
@@ -365,6 +366,7 @@ export class Server {
       this.store,
       () => new Sync(options),
       (error) => this.#logger.error({ err: error }, 'links were not closed in order'),
+      this.store.lead && new LinkPacer(this.#env),
     )
   }
 

@@ -189,13 +189,15 @@ export class Sync {
    * @param holder the rights in the peer's access token. A peer without a token must know the cluster secret, if one is
    * set.
    */
-  accept(channel: Channel, holder?: TokenHolder): void {
-    if (this.#stopped) return channel.close('stopped')
+  accept(channel: Channel, holder?: TokenHolder): Link | undefined {
+    if (this.#stopped) return void channel.close('stopped')
     const opened = holder === undefined ? this.#sealed(channel, false) : channel
     const offer = offerToOthers(this.#keys, this.#options.directions)
     const place = opened instanceof SealedChannel ? EVERYTHING : holder?.place
     const origin = { ...holder, place, offer, dialed: false }
-    this.#links.set(new Link(this.#host, opened, origin), undefined)
+    const link = new Link(this.#host, opened, origin)
+    this.#links.set(link, undefined)
+    return link
   }
 
   status(): SyncStatus {
@@ -226,7 +228,10 @@ export class Sync {
     return this.#known.all.map((known) => {
       const { nodeId: peer, durable, forgotten } = known
       return {
-        ...{ peer, durable, forgotten, sinceMs: Number(known.since / NS_PER_MS) },
+        peer,
+        durable,
+        forgotten,
+        sinceMs: Number(known.since / NS_PER_MS),
         keys: [...known.keys, ...known.receiveOnlyKeys],
         linked: this.#admitted.has(peer),
         endedMs: this.fleet.endedMs(peer),

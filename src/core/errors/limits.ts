@@ -64,6 +64,10 @@ export const limitErrors = {
     message: (limit: number) =>
       `you have ${limit} sockets open already; close some, or watch more on one by '_skerry/live'`,
   },
+  LINKS_BUSY: {
+    status: 503,
+    message: () => 'many nodes are linking at once; try again later',
+  },
   RATE_LIMITED: {
     status: 429,
     message: (limit: number) =>

@@ -4,7 +4,10 @@ import type { Audit, Diagnosis } from '../../core/fleet/findings.ts'
 import type { Store } from '../../store/store.ts'
 import { diagnoseSync } from '../../sync/findings.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
+import type { Link, TokenHolder } from '../../sync/link/link.ts'
+import type { Channel } from '../../sync/protocol/transport.ts'
 import type { Sync, SyncExtension } from '../../sync/sync.ts'
+import type { LinkPacer } from './pacer.ts'
 
 /** Upper limit on the count of future-dated versions that the node's status reports. */
 const MAX_DEFERRED = 1000
@@ -18,6 +21,9 @@ export class Links {
   readonly #createSync: () => Sync
   readonly #failed: (error: unknown) => void
   readonly #extenders: ((sync: Sync) => void)[] = []
+  readonly #pacer: LinkPacer | undefined
+  /** The function that ends the turn of each paced link. */
+  readonly #turns = new WeakMap<Link, () => void>()
   #sync: Sync
   #running = false
   #stopped = false
@@ -29,12 +35,23 @@ export class Links {
   #mayHavePeers = true
   #hasPeers = false
 
-  /** @param failed called with the error if shutting down the replication connections fails */
-  constructor(store: Store, make: () => Sync, failed: (error: unknown) => void) {
+  /**
+   * @param failed called with the error if shutting down the replication connections fails
+   * @param pacer paces incoming links. Without one, all are accepted at once.
+   */
+  constructor(store: Store, make: () => Sync, failed: (error: unknown) => void, pacer?: LinkPacer) {
     this.#store = store
     this.#createSync = make
     this.#failed = failed
+    this.#pacer = pacer
     this.#sync = make()
+    if (pacer === undefined) return
+    const ended = (link: Link) => this.#turns.get(link)?.()
+    this.extend(() => ({
+      ended,
+      opened: async (link) => ended(link),
+      receive: async () => undefined,
+    }))
   }
 
   get running(): boolean {
@@ -102,9 +119,20 @@ export class Links {
     else this.#unwatch = this.#store.lead((leads) => (leads ? this.#run() : this.#end()))
   }
 
-  accept(...[channel, holder]: Parameters<Sync['accept']>): void {
-    if (this.#running) this.#sync.accept(channel, holder)
-    else channel.close('another server of this node runs its links')
+  /**
+   * Waits until the handshake of an incoming link may begin; undefined if it need not wait. See {@link LinkPacer.turn}.
+   * @throws SKERRY_LINKS_BUSY, or SKERRY_LEASE_LOST if replication ends meanwhile
+   */
+  turn(): Promise<() => void> | undefined {
+    return this.#running ? this.#pacer?.turn() : undefined
+  }
+
+  /** @param endTurn called once the handshake has succeeded or failed */
+  accept(channel: Channel, holder?: TokenHolder, endTurn?: () => void): void {
+    if (!this.#running) channel.close('another server of this node runs its links')
+    const link = this.#running ? this.#sync.accept(channel, holder) : undefined
+    if (link === undefined) endTurn?.()
+    else if (endTurn) this.#turns.set(link, endTurn)
   }
 
   /**
@@ -177,6 +205,7 @@ export class Links {
   #end(): void {
     if (!this.#running) return
     this.#running = false
+    this.#pacer?.refuseAll(skerryError('LEASE_LOST'))
     if (this.#store.relay) this.#store.relay.handler = undefined
     const sync = this.#sync
     this.#sync = this.#createSync()

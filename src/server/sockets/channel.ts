@@ -60,6 +60,8 @@ export class SocketChannel implements Channel {
 
   close(reason: string): void {
     this.#end(reason)
+    // A paused socket would not read the peer's answer, and so keep both sides waiting for a timeout.
+    this.#socket.resume()
     this.#socket.close(CLOSED_NORMALLY, closeReason(reason))
   }
 

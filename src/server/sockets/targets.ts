@@ -97,8 +97,12 @@ export class SocketTargets {
     this.#clock.add(socket, tick)
   }
 
-  link(socket: WebSocket, stream: Duplex, principal: Principal): void {
-    this.#parts.links.accept(new SocketChannel(socket, stream), holderOf(principal))
+  linkTurn(): Promise<() => void> | undefined {
+    return this.#parts.links.turn()
+  }
+
+  link(socket: WebSocket, stream: Duplex, principal: Principal, endTurn?: () => void): void {
+    this.#parts.links.accept(new SocketChannel(socket, stream), holderOf(principal), endTurn)
   }
 }
 

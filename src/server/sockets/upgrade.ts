@@ -116,7 +116,23 @@ export class Upgrades {
       throw skerryError('CLIENT_SOCKETS_FULL', this.#bounds.maxSocketsPerClient)
     }
     upgrade.stream.once('close', () => this.#perClient.release(client))
-    this.#route({ ...upgrade, principal, client }, pattern)
+    if (pattern === LINK_PATH) await this.#admitLink({ ...upgrade, principal, client })
+    else this.#route({ ...upgrade, principal, client }, pattern)
+  }
+
+  /** A link waits for its turn before the upgrade, since the time limits of its handshake begin there. */
+  async #admitLink(upgrade: Admitted): Promise<void> {
+    const { principal, stream } = upgrade
+    assertMay(principal, 'admin', LINK_RIGHT)
+    const turn = this.#targets.linkTurn()
+    const endTurn = turn && (await turn)
+    if (stream.destroyed) return endTurn?.()
+    // An invalid upgrade makes no link that could end the turn.
+    if (endTurn) stream.once('close', endTurn)
+    this.#assertServing()
+    this.#accept(this.#links, upgrade, (socket) =>
+      this.#targets.link(socket, stream, principal, endTurn),
+    )
   }
 
   #assertServing(): void {
@@ -128,11 +144,6 @@ export class Upgrades {
     if (pattern === LIVE_PATH) {
       this.#accept(this.#live, upgrade, (socket) =>
         this.#targets.live.add(socket, upgrade.stream, principal),
-      )
-    } else if (pattern === LINK_PATH) {
-      assertMay(principal, 'admin', LINK_RIGHT)
-      this.#accept(this.#links, upgrade, (socket) =>
-        this.#targets.link(socket, upgrade.stream, principal),
       )
     } else if (pattern === '') {
       this.#accept(this.#clients, upgrade, (socket) => this.#targets.subscribeToClock(socket))

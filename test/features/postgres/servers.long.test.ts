@@ -1,16 +1,22 @@
+import { once } from 'node:events'
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import { openPostgresEngine } from '../../../src/features/postgres/store/engine.ts'
 import { resolveSettings } from '../../../src/features/postgres/store/options.ts'
+import { Tables } from '../../../src/features/postgres/store/tables.ts'
 import { type NodeStatus, openStore, type Server } from '../../../src/index.ts'
 import { postgresStore } from '../../../src/postgres.ts'
+import { LINK_PATH } from '../../../src/server/http/address.ts'
+import { LinkPacer } from '../../../src/server/links/pacer.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { rangeDeleteOp } from '../../../src/store/range-delete.ts'
 import { connect } from '../../../src/store/sqlite/driver.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { expectFoldsKept } from '../../members/fleet.ts'
 import { runningNode } from '../../server/running.ts'
+import { arrives, stored } from '../files/scene.ts'
 import { Line } from './line.ts'
 import { answerOf, dataOf, type Options, ready, serverOn, started } from './nodes.ts'
 import { copyStore, leaseMs, newName, timeoutMs, withPostgres } from './scene.ts'
@@ -157,6 +163,31 @@ describe('servers of one store', () => {
     look.pass()
   })
 
+  test('renew the lease by each commit of its holder, and by no other', async () => {
+    const name = newName()
+    const [a, b] = [await serverOn(postgres.url, { name }), await serverOn(postgres.url, { name })]
+    const renewals = vi.spyOn(Tables.prototype, 'beat').mockResolvedValue()
+    onTestFinished(() => renewals.mockRestore())
+    const beatAfter = async (server: Server, path: string) => {
+      await server.state.set(path, 1)
+      return Number(
+        (await sql(postgres.url, `SELECT beat FROM skerry.stores WHERE store = '${name}'`))[0]![
+          'beat'
+        ],
+      )
+    }
+    const first = await beatAfter(a, 'p/1')
+    const second = await beatAfter(a, 'p/2')
+    expect(second).toBeGreaterThan(first)
+    expect(await beatAfter(b, 'p/3')).toBe(second)
+  })
+
+  test('send a shop away at once if another runs the links', async () => {
+    const { b } = await pair()
+    const shop = await started({ memory: true, leader: b.url })
+    await expect.poll(() => shop.status().sync.waiting[0]?.lastError).toContain('another server')
+  })
+
   test('are refused from the second on if they keep events', async () => {
     const [name, options] = [newName(), { events: { replicationFactor: 1 } }]
     const first = await serverOn(postgres.url, { name, data: scratchDir() }, options)
@@ -228,6 +259,31 @@ describe('servers of one store', () => {
     await expect.poll(() => b.status().leads).toBe(true)
     b.store.correctClock(hour)
     await expect.poll(paths).toEqual(['p/1'])
+  })
+
+  test('let links in a few at a time, and free the turn of each that opens or ends', async () => {
+    const office = await serverOn(postgres.url, { name: newName() })
+    const turns = vi.spyOn(LinkPacer.prototype, 'turn')
+    onTestFinished(() => turns.mockRestore())
+    const ends = new Set<unknown>()
+    turns.mockImplementation(async () => {
+      const end = () => void ends.add(end)
+      return end
+    })
+    const silent = new WebSocket(`${office.url}/${LINK_PATH}`)
+    await once(silent, 'open')
+    expect([turns.mock.calls.length, ends.size]).toEqual([1, 0])
+    silent.terminate()
+    await expect.poll(() => ends.size).toBe(1)
+    await started({ memory: true, leader: office.url })
+    await expect.poll(() => office.status().sync.links).toMatchObject([{ open: true }])
+    expect([turns.mock.calls.length, ends.size]).toEqual([2, 2])
+
+    turns.mockRestore()
+    await Promise.all(
+      Array.from({ length: 12 }, () => started({ memory: true, leader: office.url })),
+    )
+    await expect.poll(() => office.status().sync.links.filter(({ open }) => open)).toHaveLength(13)
   })
 
   test('hand the links over, and a shop goes on in the same epoch', async () => {
@@ -423,6 +479,23 @@ test.for(['running', 'stopped', 'replaced'])(
     expect(await restart()).toEqual([])
   },
 )
+
+test('a file that a failover has lost is named, also if a shop has changed its entry since', async () => {
+  const [name, backup] = [newName(), newName()]
+  const office = await serverOn(postgres.url, { name, data: scratchDir() })
+  const shop = await started({ data: scratchDir(), leader: office.url })
+  await copyStore(postgres.url, name, backup)
+  for (const path of ['articles/lamp', 'articles/desk']) await stored(office, path)
+  await expect.poll(() => shop.state.list('articles/*')).toHaveLength(2)
+  await shop.state.patch('articles/desk', { sold: true })
+  const door = await stored(shop, 'checks/door')
+  await arrives(office, 'checks/door', door)
+  await sql(postgres.url, `DELETE FROM skerry.files WHERE store = '${name}'`)
+  await copyStore(postgres.url, backup, name)
+  const named = () => office.status().fleet[0]!.findings!.find(({ kind }) => kind === 'lost-files')
+  await expect.poll(() => named()?.paths).toEqual(['articles/desk', 'articles/lamp'])
+  await arrives(office, 'checks/door', door)
+})
 
 describe('the view skerry.entries', () => {
   const shown = (...names: string[]) =>

@@ -134,7 +134,12 @@ export class PostgresSharing implements Sharing {
       ? { transaction: this.#transaction }
       : await this.#orUnavailable(this.#tables.lock())
     try {
-      const appended = this.#tables.append(transaction, this.#copy.label!, steps)
+      const appended = this.#tables.append(
+        transaction,
+        this.#copy.label!,
+        steps,
+        this.#lease.server,
+      )
       const end = await this.#orUnavailable(appended)
       await transaction.end('COMMIT').catch((error: unknown) => this.#resolve(end, error))
       await this.#copy.write(steps, end, shown).catch((error: unknown) => {

@@ -85,7 +85,8 @@ const APPEND = `${WRITE}, older_clock AS (
   ), logged AS (
     INSERT INTO skerry.commits VALUES ($1, $5, $6, $7, $8)
   )
-  UPDATE skerry.stores SET position = $9, id = $7 WHERE store = $1 AND position = $5 AND id = $6 RETURNING id`
+  UPDATE skerry.stores SET position = $9, id = $7, beat = beat + ($11 <> '' AND holder = $11)::int
+  WHERE store = $1 AND position = $5 AND id = $6 RETURNING id`
 
 // A backend that waits for replicas is not stuck, and has another kind of wait.
 const END_STUCK = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
@@ -188,8 +189,17 @@ export class Tables {
     }
   }
 
-  /** Writes the steps to the records and the log, provided that the log ends at `from`. Resolves to its new end. */
-  async append(transaction: Queryable, from: Mark, steps: readonly StoreStep[]): Promise<Mark> {
+  /**
+   * Writes the steps to the records and the log, provided that the log ends at `from`. Resolves to its new end.
+   * @param server the server that writes. If it holds the lease, the commit renews that. Otherwise a server that has
+   * waited for the lock behind a slow commit would take the lease of a holder that has just proved to be alive.
+   */
+  async append(
+    transaction: Queryable,
+    from: Mark,
+    steps: readonly StoreStep[],
+    server = '',
+  ): Promise<Mark> {
     const rows = rowsOf(steps)
     const items = pack(rows.map(({ item }) => item))
     const end = { position: from.position + items.length, id: randomUUID() }
@@ -204,7 +214,7 @@ export class Tables {
     const moved = await transaction.query(APPEND, [
       ...this.#parameters(pages.at(-1)!),
       ...[from.position, from.id, end.id, items.length > LOGGED_BYTES ? null : items, end.position],
-      clock !== undefined,
+      ...[clock !== undefined, server],
     ])
     if (moved.length === 0) throw new Error('another server has committed meanwhile')
     return end
