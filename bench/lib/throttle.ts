@@ -20,7 +20,8 @@ async function throttle(pid: number): Promise<void> {
     ;[atMs, usedMs] = [nowMs, nowUsedMs]
     if (creditMs >= 0) continue
     process.kill(pid, 'SIGSTOP')
-    await pause(PERIOD_MS - creditMs / share)
+    // What a late look has let it overrun is paid off in several stops. A control group makes no long ones either.
+    await pause(Math.min(3 * PERIOD_MS, PERIOD_MS - creditMs / share))
     process.kill(pid, 'SIGCONT')
   }
 }
