@@ -3,22 +3,19 @@
  * killed, and all shops dial the other two, which get only a share of a core each (Linux).
  * `SHOPS=500` and `CORE=0.1` are the defaults. Fails unless there is one takeover, and all shops link.
  */
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { PostgresServer, sql } from '../test/features/postgres/server.ts'
 import { startNode } from './lib/node.ts'
 import { cpuSeconds } from './lib/process.ts'
 import { leads, openShop, post, priceEverywhere, type Shop, writeTokens } from './lib/region.ts'
+import { throttle } from './lib/throttle.ts'
 
 const SHOPS = Number(process.env['SHOPS'] ?? 500)
 const CORE = Number(process.env['CORE'] ?? 0.1)
 const LIMIT_SECONDS = Number(process.env['SECONDS_AT_MOST'] ?? 300)
-const THROTTLE = fileURLToPath(new URL('lib/throttle.ts', import.meta.url))
 
 /** How long all shops must stay linked: more than one round of pings. */
 const STEADY_SECONDS = 15
@@ -54,10 +51,10 @@ async function isStable(url: string): Promise<boolean> {
 
   const term = async () => Number((await sql(url, 'SELECT term FROM skerry.stores'))[0]!['term'])
   const used = () => others.map(({ pid }) => cpuSeconds(pid))
-  const given = [CORE, ...others.map(({ pid }) => pid)].map(String)
-  const throttle = spawn(process.execPath, [...process.execArgv, THROTTLE, ...given], {
-    stdio: ['pipe', 'inherit', 'inherit'],
-  })
+  const release = throttle(
+    CORE,
+    others.map(({ pid }) => pid),
+  )
   await pause(3000)
   const [termBefore, usedBefore, fromMs] = [await term(), used(), performance.now()]
   const seconds = () => Math.round((performance.now() - fromMs) / 1000)
@@ -75,8 +72,7 @@ async function isStable(url: string): Promise<boolean> {
     `${SHOPS} shops, ${shares.join(' and ')} of a core: ${takeovers} takeovers, ${outcome}`,
   )
 
-  throttle.stdin.end()
-  await once(throttle, 'exit')
+  await release()
   await Promise.all(shops.map(({ sync }) => sync.stop()))
   await Promise.all(others.map((server) => server.stop()))
   rmSync(first.dir, { recursive: true })

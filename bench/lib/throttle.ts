@@ -1,19 +1,28 @@
-// A program that holds processes to a share of one core each: `throttle.ts SHARE PID…`. It stops and continues them, and
-// so needs no rights on control groups (Linux). It ends with its stdin.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { cpuSeconds } from './process.ts'
 
 /** The period of a control group's quota. A process can't save up more than its share of that. */
 const PERIOD_MS = 100
 const LOOK_MS = 5
 
-const [share = 1, ...pids] = process.argv.slice(2).map(Number)
-let isEnded = false
-process.stdin.resume().on('end', () => (isEnded = true))
+const PROGRAM = fileURLToPath(import.meta.url)
 
-async function throttle(pid: number): Promise<void> {
+/**
+ * Holds processes to a share of one core each, by stopping and continuing them (Linux). That needs no rights on control
+ * groups. It runs in a process of its own, since a busy caller would be late.
+ * @returns a function that lets them run freely again
+ */
+export function throttle(share: number, pids: readonly number[]): () => Promise<unknown> {
+  const child = fork(PROGRAM, [share, ...pids].map(String))
+  return () => (child.disconnect(), once(child, 'exit'))
+}
+
+async function hold(pid: number, share: number): Promise<void> {
   let [creditMs, atMs, usedMs] = [0, performance.now(), 1000 * cpuSeconds(pid)]
-  while (!isEnded) {
+  while (process.connected) {
     await pause(LOOK_MS)
     const [nowMs, nowUsedMs] = [performance.now(), 1000 * cpuSeconds(pid)]
     creditMs = Math.min(share * PERIOD_MS, creditMs + share * (nowMs - atMs) - (nowUsedMs - usedMs))
@@ -26,4 +35,7 @@ async function throttle(pid: number): Promise<void> {
   }
 }
 
-await Promise.all(pids.map(throttle))
+if (process.argv[1] === PROGRAM) {
+  const [share = 1, ...pids] = process.argv.slice(2).map(Number)
+  await Promise.all(pids.map((pid) => hold(pid, share)))
+}
