@@ -494,7 +494,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   #peerReturned(id: string): void {
     const placed = this.#peers.get(id) as PlacedPeer
     this.#puts.join(placed)
-    this.#conditions.resume()
+    this.#conditions.returned(id)
     this.#antiEntropy.runInBackground(async () => {
       await this.#opening
       this.#antiEntropy.peerReturned(id)

@@ -52,7 +52,7 @@ export class PeerConditions {
     if (isRefilling) this.#refilling.add(id)
     else this.#refilling.delete(id)
     peers.setLeaving(id, isLeaving === true)
-    if (isRefilling || isLeaving) this.resume()
+    if (isRefilling || isLeaving) this.#schedule()
   }
 
   /** Asks these peers now, since they may have come back with other disks. */
@@ -67,8 +67,13 @@ export class PeerConditions {
     this.#unanswered.delete(id)
   }
 
+  /** Goes on polling a peer that has returned, if its condition is still open. */
+  returned(id: string): void {
+    if (this.#isWatched(id)) this.#schedule()
+  }
+
   /** Schedules the next poll, if there is a peer to watch. */
-  resume(): void {
+  #schedule(): void {
     const { env, maxPauseMs } = this.#host
     if (this.#watched.length === 0) this.#polls = 0
     else if (!this.#isClosed) {
@@ -83,10 +88,11 @@ export class PeerConditions {
   }
 
   get #watched(): PlacedPeer[] {
-    const { peers } = this.#host
-    return peers.up.filter(
-      ({ id }) => this.#refilling.has(id) || this.#unanswered.has(id) || peers.isLeaving(id),
-    )
+    return this.#host.peers.up.filter(({ id }) => this.#isWatched(id))
+  }
+
+  #isWatched(id: string): boolean {
+    return this.#refilling.has(id) || this.#unanswered.has(id) || this.#host.peers.isLeaving(id)
   }
 
   #poll(): void {
@@ -99,6 +105,6 @@ export class PeerConditions {
       ask(peer).catch(() => this.#unanswered.has(peer.id) && this.#unanswered.set(peer.id, true))
     }
     this.#polls++
-    this.resume()
+    this.#schedule()
   }
 }

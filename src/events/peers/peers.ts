@@ -46,11 +46,10 @@ export class PeerBook {
   isComplete = true
   /** The peers as they were added and marked. */
   readonly #peers = new Map<string, PlacedPeer>()
-  /** The ids of the peers, from the least to the most recently added. */
-  readonly #added = new Set<string>()
+  /** The ids of the peers at each address, from the least to the most recently added. */
+  readonly #byAddress = new Map<string, readonly string[]>()
   /** The ids of the nodes that are being decommissioned. The local node may be among them. */
   readonly #leaving = new Set<string>()
-  #current: ReadonlyMap<string, PlacedPeer> | undefined
   #list: readonly PlacedPeer[] | undefined
   #up: readonly PlacedPeer[] | undefined
   #staying: readonly PlacedPeer[] | undefined
@@ -61,7 +60,7 @@ export class PeerBook {
 
   /** All peers in insertion order. The array is replaced on each change, so it can serve as a cache key. */
   get list(): readonly PlacedPeer[] {
-    return (this.#list ??= [...this.#distinct.values()])
+    return (this.#list ??= [...this.#peers.values()].map((peer) => this.#effective(peer)))
   }
 
   get up(): readonly PlacedPeer[] {
@@ -86,7 +85,8 @@ export class PeerBook {
   }
 
   get(id: string): PlacedPeer | undefined {
-    return this.#distinct.get(id)
+    const peer = this.#peers.get(id)
+    return peer && this.#effective(peer)
   }
 
   /**
@@ -101,10 +101,12 @@ export class PeerBook {
     assertName('zoneInRegion', zoneInRegion)
     assertWeight(weight)
     const { id } = peer
-    this.#added.delete(id)
-    this.#added.add(id)
+    const address = addressOf(peer)
+    this.#vacate(id)
+    if (address !== undefined)
+      this.#byAddress.set(address, [...(this.#byAddress.get(address) ?? []), id])
     this.#set({
-      ...{ id, peer, weight, zone, available: true, seed: hashOf(id), address: addressOf(peer) },
+      ...{ id, peer, weight, zone, available: true, seed: hashOf(id), address },
       region: zone === undefined ? region : undefined,
       zoneInRegion: zone === undefined && region !== undefined ? zoneInRegion : undefined,
     })
@@ -113,8 +115,8 @@ export class PeerBook {
   /** Removes a peer, and returns it if it was known. */
   drop(id: string): PlacedPeer | undefined {
     const dropped = this.#peers.get(id)
+    this.#vacate(id)
     this.#peers.delete(id)
-    this.#added.delete(id)
     this.#leaving.delete(id)
     this.#changed()
     return dropped
@@ -134,21 +136,23 @@ export class PeerBook {
   }
 
   #changed(): void {
-    this.#current = this.#list = this.#up = this.#staying = undefined
+    this.#list = this.#up = this.#staying = undefined
   }
 
-  /** The peers, of which at most one at each address is available. */
-  get #distinct(): ReadonlyMap<string, PlacedPeer> {
-    if (this.#current) return this.#current
-    const current = new Map(this.#peers)
-    const taken = new Set<string>()
-    for (const id of [...this.#added].toReversed()) {
-      const peer = this.#peers.get(id)!
-      if (!peer.available || peer.address === undefined) continue
-      if (taken.has(peer.address)) current.set(id, { ...peer, available: false })
-      taken.add(peer.address)
-    }
-    return (this.#current = current)
+  /** Returns a peer as unavailable if one that was added later is up at its address. */
+  #effective(peer: PlacedPeer): PlacedPeer {
+    const ids = peer.address === undefined ? undefined : this.#byAddress.get(peer.address)
+    if (ids === undefined || !peer.available) return peer
+    const occupant = ids.findLast((id) => this.#peers.get(id)!.available)
+    return occupant === peer.id ? peer : { ...peer, available: false }
+  }
+
+  #vacate(id: string): void {
+    const address = this.#peers.get(id)?.address
+    if (address === undefined) return
+    const others = this.#byAddress.get(address)!.filter((other) => other !== id)
+    if (others.length > 0) this.#byAddress.set(address, others)
+    else this.#byAddress.delete(address)
   }
 }
 
