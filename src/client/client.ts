@@ -1,5 +1,6 @@
 import type { Amounts } from '../core/members/members.ts'
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
+import { copyOf, isolated } from '../core/isolated.ts'
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'
@@ -276,7 +277,7 @@ export class Client {
     ]
     const shared = this.#watches.get(target) ?? this.#openWatch(target)
     shared.watches++
-    const watch = new Watch<unknown, ClientError>(shared, () => this.#unwatch(shared))
+    const watch = new Watch<unknown, ClientError>(isolated(shared), () => this.#unwatch(shared))
     if (listener ?? failed) watch.subscribe(listener, failed)
     return watch
   }
@@ -478,7 +479,7 @@ export class Client {
     this.#hello = hello
     this.#hasTriedConnecting = true
     const { principal, rights, leader } = hello
-    this.sync.change({ principal, rights, leader })
+    this.sync.change({ principal, rights: copyOf(rights), leader })
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
     this.sync.change({ online: this.#offline === undefined, lastError: undefined })

@@ -37,7 +37,7 @@ export class ClientError extends Error {
   constructor(refusal: Refusal, cause?: unknown) {
     const { code, status, message } = refusal
     super(message, cause === undefined ? undefined : { cause })
-    this.refusal = refusal
+    this.refusal = { ...refusal }
     this.name = 'ClientError'
     this.code = code
     this.status = status

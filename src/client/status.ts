@@ -91,7 +91,13 @@ export class SyncStatus {
   /** Starts as `ready` if there are no saved offline writes to load first. */
   constructor(decide: Decide, ready: boolean) {
     this.#decide = decide
-    this.#state = Object.freeze({ ...UNCONNECTED, ready })
+    this.#state = Object.freeze({
+      ...UNCONNECTED,
+      refused: [],
+      overruled: [],
+      noRoomFor: [],
+      ready,
+    })
   }
 
   /** Keeps Vue from wrapping this object in a Proxy, through which private members can't be read. */

@@ -1,5 +1,6 @@
 import { Copy } from '../../core/copy.ts'
 import { skerryError, type SkerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { isolated } from '../../core/isolated.ts'
 import { membersIn } from '../../core/json.ts'
 import type { Value } from '../../core/value.ts'
 import { Watch, type Watched } from '../../core/watch.ts'
@@ -62,7 +63,7 @@ export class Mirror implements Watched<SkerryError> {
   watch(listener?: (value: unknown) => void, failed?: (error: SkerryError) => void) {
     // The subscription itself waits on behalf of the first watch.
     const lag = this.#watchCount++ > 0 ? this.#subscription.lag() : undefined
-    const watch = new Watch<unknown, SkerryError>(lag ? this.#after(lag) : this, () => {
+    const watch = new Watch<unknown, SkerryError>(isolated(lag ? this.#after(lag) : this), () => {
       if (--this.#watchCount > 0 || this.ended) return
       this.#onEnd()
       this.#subscription.close()

@@ -1,6 +1,7 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts'
 import { sharedKeys } from '../../../core/path.ts'
+import type { Hello } from '../../connection.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import { FileTransport } from '../../files/transport.ts'
 import type { LocalFiles } from '../../files/transfers.ts'
@@ -54,6 +55,7 @@ export class DeviceFiles implements LocalFiles {
   #missing = new Map<string, [path: string, file: FileReference]>()
   /** Defined while the node knows the client as the user of this storage. */
   #transport: FileTransport | undefined
+  #writable: readonly string[] = []
   #noted: Promise<unknown> | undefined
   /** Resolves once the fetched file that is being stored is there, or is gone again. */
   #caching: Promise<unknown> = Promise.resolve()
@@ -194,7 +196,8 @@ export class DeviceFiles implements LocalFiles {
     if (this.#isUsed) this.#wake()
   }
 
-  opened(): void {
+  opened({ rights }: Hello): void {
+    this.#writable = rights?.write ?? ['**']
     if (this.#transport) return
     const transport: FileTransport = new FileTransport(this.#host.platform, () => {
       if (this.#transport !== transport) throw clientError('CONNECTION_LOST')
@@ -303,14 +306,13 @@ export class DeviceFiles implements LocalFiles {
     const isAhead = this.#written.has(hash)
     if (!row?.isUnsent || (isAhead && this.#sentAhead.has(hash))) return
     const tried = isAhead ? [] : row.paths.slice(0, MAX_PATHS)
-    const { write = ['**'] } = this.#host.status.state.rights ?? {}
     const progressed = (received: number): void => {
       this.#received.set(hash, received)
       this.#refused.delete(hash)
       this.#publish()
     }
     // A dismissed write may have left a path that the token can't write.
-    const paths = tried.filter((path) => areCovered([path], write))
+    const paths = tried.filter((path) => areCovered([path], this.#writable))
     await transport.upload({
       file: row.file,
       paths,

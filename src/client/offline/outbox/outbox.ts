@@ -1,4 +1,5 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
+import { copyOf } from '../../../core/isolated.ts'
 import type { Hello } from '../../connection.ts'
 import { ClientError, clientError } from '../../error.ts'
 import type { Broadcast } from '../../platform.ts'
@@ -260,7 +261,9 @@ export class Outbox {
   #publish(changes: Partial<Contents>): void {
     if (this.#isClosed) return
     const { writes, refused, overruled } = (this.#contents = { ...this.#contents, ...changes })
-    this.#host.status.change({ pending: writes.length, refused, overruled, ready: true })
+    // The app gets copies, since a storage in memory holds these very objects.
+    const lists = changes.refused && copyOf({ refused, overruled })
+    this.#host.status.change({ pending: writes.length, ...lists, ready: true })
     this.#host.changed(this.shown)
   }
 

@@ -64,5 +64,5 @@ export function versionsOf(value: Value, node: string, atMs: number): Version[] 
 export function entryOf({ path, created, updated, data, pending, refused }: Version): Entry {
   const index = lastSegment(path)
   const entry = { path, index, created, updated, data: JSON.parse(data!) as unknown }
-  return Object.assign(entry, pending && { pending }, refused && { refused })
+  return Object.assign(entry, pending && { pending }, refused && { refused: { ...refused } })
 }

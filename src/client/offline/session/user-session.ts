@@ -79,7 +79,7 @@ export class UserSession {
   /** Starts syncing. Resolves once the refused writes that a new connection tries again are pending. */
   connect(hello: Hello): Promise<void> {
     this.replica.opened(hello)
-    this.files.opened()
+    this.files.opened(hello)
     return this.outbox.opened(hello)
   }
 

@@ -37,6 +37,7 @@ export class Quota {
   readonly #allUsers: () => readonly Evictable[]
   readonly #inOrder = serial()
   readonly #retryTimer: Timer
+  readonly #unfit = new Set<Unfit>()
   #evictions = 0
   #retries = 0
   #isClosed = false
@@ -71,10 +72,9 @@ export class Quota {
       const pauseMs = backoffSpanMs(this.#retries++, RETRY_MS.least, RETRY_MS.most)
       this.#retryTimer.set(pauseMs, () => this.retry())
     }
-    const before = this.#status.state.noRoomFor
-    if (before.includes(what) === isUnfit) return
-    const noRoomFor = UNFIT.filter((each) => (each === what ? isUnfit : before.includes(each)))
-    this.#status.change({ noRoomFor })
+    if (this.#unfit.has(what) === isUnfit) return
+    this.#unfit[isUnfit ? 'add' : 'delete'](what)
+    this.#status.change({ noRoomFor: UNFIT.filter((each) => this.#unfit.has(each)) })
   }
 
   /** Stores again what was evicted, as far as it fits now. */

@@ -1,0 +1,92 @@
+import { isObject, type StateEntry, type Value } from './value.ts'
+import type { Watched } from './watch.ts'
+
+/**
+ * The longest list whose unchanged entries are checked for edits by the app at each change. In a longer one, that would
+ * cost far more than the change itself.
+ */
+const MAX_CHECKED_ENTRIES = 1000
+
+/**
+ * Gives one watch its own copy of a shared value, so that an app may sort or edit what it gets. Each new value is made
+ * from the original, and reuses the objects of the last copy that are still equal to it.
+ */
+export function isolated<E extends Error>(watched: Watched<E>): Watched<E> {
+  let original: Value | undefined
+  let copy: Value | undefined
+  /** The copied entries in their true order. The app may have reordered the array that it got. */
+  let entries: readonly StateEntry[] = []
+  return {
+    get value() {
+      const next = watched.value as Value | undefined
+      if (next === original) return copy
+      if (isList(next)) {
+        entries = copyOfList(next, isList(original) ? original : [], entries)
+        copy = [...entries]
+      } else {
+        // The entry itself is always new, since listeners are told only of a new object.
+        copy = next && { ...copyOf(next, copy) }
+      }
+      original = next
+      return copy
+    },
+    get live() {
+      return watched.live
+    },
+    get complete() {
+      return watched.complete !== false
+    },
+    get failure() {
+      return watched.failure
+    },
+    get ended() {
+      return watched.ended
+    },
+    subscribe: (listener) => watched.subscribe(listener),
+  }
+}
+
+/** Copies plain objects and arrays deeply. Parts of `spare` that are equal to the original are reused. */
+export function copyOf<T>(original: T, spare?: unknown): T {
+  if (!isObject(original)) return original
+  if (isEqual(original, spare)) return spare as T
+  const spareAt = (name: string | number): unknown =>
+    isObject(spare) && Object.hasOwn(spare, name) ? spare[name] : undefined
+  if (Array.isArray(original))
+    return original.map((part, at): unknown => copyOf(part, spareAt(at))) as T
+  const parts = Object.entries(original).map(([name, part]) => [name, copyOf(part, spareAt(name))])
+  return Object.fromEntries(parts) as T
+}
+
+/** @param copies the copy of each entry of `before` */
+function copyOfList(
+  list: readonly StateEntry[],
+  before: readonly StateEntry[],
+  copies: readonly StateEntry[],
+): StateEntry[] {
+  // Most changes leave both ends of a list alone, so only the middle needs a lookup by path.
+  const shorter = list.length > MAX_CHECKED_ENTRIES ? Math.min(list.length, before.length) : 0
+  let [head, tail] = [0, 0]
+  while (head < shorter && list[head] === before[head]) head++
+  while (head + tail < shorter && list[list.length - 1 - tail] === before[before.length - 1 - tail])
+    tail++
+  const places = new Map<string, number>()
+  for (let at = head; at < before.length - tail; at++) places.set(before[at]!.path, at)
+  const middle = list.slice(head, list.length - tail).map((entry) => {
+    const at = places.get(entry.path) ?? before.length
+    return shorter > 0 && before[at] === entry ? copies[at]! : copyOf(entry, copies[at])
+  })
+  return copies.slice(0, head).concat(middle, copies.slice(before.length - tail, before.length))
+}
+
+function isEqual(original: unknown, other: unknown): boolean {
+  if (!isObject(original) || !isObject(other)) return Object.is(original, other)
+  if (Array.isArray(original) !== Array.isArray(other)) return false
+  const names = Object.keys(original)
+  if (names.length !== Object.keys(other).length) return false
+  return names.every((name) => Object.hasOwn(other, name) && isEqual(original[name], other[name]))
+}
+
+function isList(value: Value | undefined): value is readonly StateEntry[] {
+  return Array.isArray(value)
+}
