@@ -29,10 +29,23 @@ export interface Broadcast {
   close(): void
 }
 
+export interface Frame {
+  hidden: boolean
+  readonly isConnected: boolean
+  readonly contentWindow: { readonly indexedDB?: unknown } | null
+  remove(): void
+}
+
+export interface PageDocument extends EventSource {
+  readonly visibilityState: string
+  readonly head?: { append(frame: Frame): void }
+  createElement(name: 'iframe'): Frame
+}
+
 /** The browser APIs that the client uses where they exist. */
 export interface Globals extends Partial<EventSource> {
   readonly WebSocket?: SocketClass
-  readonly document?: EventSource & { readonly visibilityState: string }
+  readonly document?: PageDocument
   readonly navigator?: {
     readonly onLine?: boolean
     readonly locks?: Locks

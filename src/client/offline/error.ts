@@ -8,7 +8,7 @@ export function refusalOf({ code, status, message }: ClientError): Refusal {
 export function storageError(error: unknown): ClientError {
   if (error instanceof ClientError) return error
   const why = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
-  const failure = clientError('STORAGE_FAILED', why)
+  const failure = clientError('STORAGE_FAILED', why, isFull(error))
   return new ClientError(refusalOf(failure), error)
 }
 

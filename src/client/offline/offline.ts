@@ -175,7 +175,9 @@ export class Offline {
 
   async decide(what: 'retry' | 'dismiss', pattern: string, only?: Undone): Promise<void> {
     const session = await this.#withSession((current) => current)
-    await session.decide(what, pattern, only)
+    await session
+      .decide(what, pattern, only)
+      .catch((error: unknown) => Promise.reject(storageError(error)))
   }
 
   async close(erase: boolean): Promise<void> {

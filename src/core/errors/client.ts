@@ -95,7 +95,7 @@ export const clientErrors = {
   },
   STORAGE_FAILED: {
     status: 507,
-    message: (why: string) =>
-      `the storage of this device failed: ${why}; nothing was written, make room and try again`,
+    message: (why: string, isFull: boolean) =>
+      `the storage of this device failed: ${why}; nothing was written, ${isFull ? 'make room and try again' : 'try again, and reload the app if it goes on failing'}`,
   },
 } as const

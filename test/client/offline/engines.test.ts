@@ -13,6 +13,8 @@ import { system } from '../../../src/client/system.ts'
 import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { Storages } from '../../../src/client/offline/session/storages.ts'
 import type { OfflineHost } from '../../../src/client/offline/host.ts'
+import { storageError } from '../../../src/client/offline/error.ts'
+import { BrowserDatabases } from '../../../src/client/offline/storage/browser.ts'
 
 const set = (path: string, stamp: bigint, data: unknown = 1): PendingWrite => {
   return { kind: 'set', path, stamp, data }
@@ -76,6 +78,48 @@ describe('the file of a storage', () => {
     second.close()
     await expect(put(second, 'c')).rejects.toMatchObject({ name: 'InvalidStateError' })
     await expect.poll(() => readdir(directory), { interval: 1 }).toEqual(['till.log'])
+  })
+})
+
+describe('IndexedDB that fails to open', () => {
+  async function opened(error: Error, browser = new BrowserDatabases(system)) {
+    vi.useFakeTimers({ toFake: ['setTimeout'] })
+    vi.stubGlobal('indexedDB', {})
+    const connect = vi.spyOn(IndexedEngine, 'connect').mockRejectedValue(error)
+    onTestFinished(() => {
+      connect.mockRestore()
+      vi.unstubAllGlobals().useRealTimers()
+    })
+    const opening = storageOf(system, 'till', '', { browser }).open()
+    const result = opening.then(
+      (lasts) => (lasts ? 'lasting' : 'memory'),
+      (failure) => storageError(failure).message,
+    )
+    await vi.advanceTimersByTimeAsync(2000)
+    return result
+  }
+
+  test.each([
+    ['SecurityError', 'access is not allowed', /^memory$/],
+    ['InvalidStateError', 'the database does not allow mutations', /^memory$/],
+    ['UnknownError', 'The user denied permission to access the database.', /^memory$/],
+    [
+      'UnknownError',
+      'Connection to Indexed Database server lost.',
+      /reload the app if it goes on failing$/,
+    ],
+    ['QuotaExceededError', '', /make room and try again$/],
+  ])('with %s (%s) gives %s', async (name, message, expected) => {
+    expect(await opened(new DOMException(message, name))).toMatch(expected)
+  })
+
+  test("gives no memory to the next user after the first one's storage was durable", async () => {
+    const browser = new BrowserDatabases({ ...system, globals: { indexedDB: {} } })
+    vi.spyOn(IndexedEngine, 'connect').mockResolvedValueOnce(new MemoryEngine() as never)
+    await storageOf(system, 'first', '', { browser }).open()
+    expect(await opened(new DOMException('closing', 'InvalidStateError'), browser)).toMatch(
+      'failed',
+    )
   })
 })
 

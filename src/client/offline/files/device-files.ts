@@ -394,7 +394,7 @@ export class DeviceFiles implements LocalFiles {
       error:
         this.#failures.get(waiting.find((hash) => this.#failures.has(hash)) ?? '') ??
         (lacksRoom
-          ? clientError('STORAGE_FAILED', 'it has no room for all kept files')
+          ? clientError('STORAGE_FAILED', 'it has no room for all kept files', true)
           : undefined),
     }
     if (JSON.stringify(files) === JSON.stringify(status.state.files)) return

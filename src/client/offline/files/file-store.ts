@@ -88,7 +88,7 @@ export class FileStore {
     const spare = rows.filter(
       (row) => isSpare(row, nowMs) && (excess -= row.file.size) > -row.file.size,
     )
-    if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files')
+    if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files', true)
     await this.evict(spare)
     await this.#storage.withEviction(() => this.#add(file, blob, true))
   }

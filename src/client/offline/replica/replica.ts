@@ -117,7 +117,8 @@ export class Replica {
   async save(): Promise<void> {
     if (this.#lacksKept) this.#store.restore()
     await this.#store.save()
-    if (this.#lacksKept) throw clientError('STORAGE_FAILED', 'it has no room for the kept entries')
+    if (this.#lacksKept)
+      throw clientError('STORAGE_FAILED', 'it has no room for the kept entries', true)
   }
 
   /** Saves like {@link save}, but reports a failure in the sync state instead of throwing it. */

@@ -1,4 +1,5 @@
 import type { OfflineHost } from '../host.ts'
+import { BrowserDatabases } from '../storage/browser.ts'
 import { storageOf } from '../storage/open.ts'
 import { STORAGE_MAP_KEY, type StorageMap, type Tables } from '../storage/schema.ts'
 import type { Storage, WithEviction } from '../storage/storage.ts'
@@ -8,12 +9,14 @@ import { UserStorage } from './user-storage.ts'
 export class Storages {
   readonly #host: OfflineHost
   readonly #withEviction: WithEviction
+  readonly #browser: BrowserDatabases
   readonly #databases = new Map<string, Storage>()
   readonly #users = new Map<string, UserStorage>()
   #map: StorageMap = {}
 
   constructor(host: OfflineHost, withEviction: WithEviction) {
     this.#host = host
+    this.#browser = new BrowserDatabases(host.platform)
     this.#withEviction = withEviction
   }
 
@@ -84,8 +87,8 @@ export class Storages {
   }
 
   #database(name: string): Storage {
-    const { platform, directory, storage: open, name: base } = this.#host
-    const settings = { open, withEviction: this.#withEviction, isFirst: name === base }
+    const { platform, directory, storage: open } = this.#host
+    const settings = { open, withEviction: this.#withEviction, browser: this.#browser }
     const database = this.#databases.get(name) ?? storageOf(platform, name, directory, settings)
     this.#databases.set(name, database)
     return database

@@ -1,3 +1,4 @@
+import { isFull } from '../error.ts'
 import { type Engine, type Step, type Table, type TableName, TABLES } from './engine.ts'
 
 // Structural types for the parts of IndexedDB in use.
@@ -71,7 +72,8 @@ export class IndexedEngine implements Engine {
   }
 
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
-    return run(tablesOf(this.#database.transaction(names, 'readonly'), names))
+    const tables = tablesOf(this.#database.transaction(names, 'readonly'), names)
+    return run(tables).catch((error: unknown) => this.#fail(error))
   }
 
   async change<T>(names: readonly TableName[], run: Step<T>, isRepeatable = false): Promise<T> {
@@ -89,12 +91,18 @@ export class IndexedEngine implements Engine {
       return result
     } catch (error) {
       done.catch(() => undefined)
-      throw error
+      return this.#fail(error)
     }
   }
 
   close(): void {
     this.#database.close()
+  }
+
+  /** WebKit reports the loss of its storage process as UnknownError. Closing makes the next transaction reopen. */
+  #fail(error: unknown): never {
+    if ((error as Error | undefined)?.name === 'UnknownError' && !isFull(error)) this.close()
+    throw error
   }
 }
 

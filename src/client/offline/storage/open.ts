@@ -1,14 +1,9 @@
-import { type Platform, sleep } from '../../platform.ts'
+import type { Platform } from '../../platform.ts'
 import type { SyncState } from '../../status.ts'
-import { isFull } from '../error.ts'
+import { BrowserDatabases } from './browser.ts'
 import { MemoryEngine, type OpenEngine } from './engine.ts'
-import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
 import { isNode } from './node.ts'
-import { Storage, type WithEviction } from './storage.ts'
-
-/** The number of attempts to reopen IndexedDB. Opening can fail while the browser is clearing the database. */
-const REOPEN_TRIES = 5
-const REOPEN_PAUSE_MS = 200
+import { type Connect, Storage, type WithEviction } from './storage.ts'
 
 /** Estimates the lifetime of stored data. Safari evicts it after a week unless the page is installed. */
 export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['storage'] {
@@ -22,8 +17,8 @@ export function lifetimeOf({ globals }: Platform, lasts: boolean): SyncState['st
 interface StorageSettings {
   readonly open?: OpenEngine | undefined
   readonly withEviction?: WithEviction
-  /** False if the client has opened another storage before, and so has told the app how long its data lasts. */
-  readonly isFirst?: boolean
+  /** Shared by all storages of a client, so that either all are in memory or none is. */
+  readonly browser?: BrowserDatabases
 }
 
 /** Creates an offline storage. Without `open`, Node.js keeps it in `directory`, and browsers in IndexedDB or memory. */
@@ -31,36 +26,15 @@ export function storageOf(
   platform: Platform,
   name: string,
   directory: string,
-  { open, withEviction, isFirst = true }: StorageSettings = {},
+  { open, withEviction, browser = new BrowserDatabases(platform) }: StorageSettings = {},
 ): Storage {
   if (open) return new Storage(platform, async (begin) => begin(await open(name)), withEviction)
-  const { globals } = platform
-  let wasOpen = false
-  return new Storage(
-    platform,
-    async (begin) => {
-      for (let tries = 1; ; tries++) {
-        try {
-          const factory = globals.indexedDB as DatabaseFactory | undefined
-          if (!factory) break
-          const engine = await begin(await IndexedEngine.connect(factory, name))
-          wasOpen = true
-          // Without persistence, the browser may clear the storage when the disk is full.
-          globals.navigator?.storage?.persist?.().catch(() => false)
-          return engine
-        } catch (error) {
-          if (isFull(error) && (wasOpen || !isFirst)) throw error
-          // Private windows and policies refuse IndexedDB: fall back to memory.
-          if (!wasOpen) break
-          // The page was promised durable writes, so don't fall back to memory.
-          if (tries === REOPEN_TRIES) throw error
-          await sleep(platform, tries * REOPEN_PAUSE_MS)
-        }
-      }
-      if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
-      const { diskEngine } = await import('./disk.ts')
-      return begin(await diskEngine(directory, name))
-    },
-    withEviction,
-  )
+  const connect: Connect = async (begin) => {
+    const engine = await browser.open(name, begin)
+    if (engine !== undefined) return engine
+    if (!isNode || platform.globals.indexedDB !== undefined) return begin(new MemoryEngine())
+    const { diskEngine } = await import('./disk.ts')
+    return begin(await diskEngine(directory, name))
+  }
+  return new Storage(platform, connect, withEviction)
 }
