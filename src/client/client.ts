@@ -296,7 +296,7 @@ export class Client {
   ): AsyncGenerator<FeedChange<T>, void> {
     this.#assertOpen()
     assertText(pattern)
-    const { follow } = await this.#platform.load(() => import('./follow.ts'))
+    const { follow } = await this.#platform.load(() => import('./follow.ts'), 'follow')
     const source = {
       platform: this.#platform,
       status: this.sync,
@@ -483,7 +483,8 @@ export class Client {
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
     this.sync.change({ online: this.#offline === undefined, lastError: undefined })
-    await this.#offline?.opened(hello)
+    // Without its code, offline mode reconnects once that is loaded.
+    if ((await this.#offline?.opened(hello)) === false) return
     // The connection may have been lost or replaced meanwhile.
     if (this.#hello !== hello) return
     if (!this.sync.state.online) this.sync.change({ online: true })

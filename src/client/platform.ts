@@ -90,8 +90,15 @@ export interface Platform {
   readonly timeout: (delayMs: number) => AbortSignal
   readonly randomHex: (digits: number) => string
   readonly fetch: (url: string, request: HttpRequest) => Promise<HttpResponse>
-  /** Runs an `import()` of code that is loaded on demand. */
-  readonly load: <Module extends object>(importer: () => Promise<Module>) => Promise<Module>
+  /**
+   * Runs an `import()` of code that is loaded on demand. A call after a failure tries again.
+   * @param name one of the module's exports
+   * @throws SKERRY_CLIENT_LOAD_FAILED
+   */
+  readonly load: <Module extends object>(
+    importer: () => Promise<Module>,
+    name: keyof Module,
+  ) => Promise<Module>
 }
 
 export function sleep({ after }: Platform, delayMs: number): Promise<void> {

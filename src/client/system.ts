@@ -1,3 +1,4 @@
+import { clientError } from './error.ts'
 import type { Globals, Platform } from './platform.ts'
 
 /** The real clocks, timers, randomness and network of a browser, a worker or Node. */
@@ -17,7 +18,33 @@ export const system: Platform = {
     return text.slice(0, digits)
   },
   fetch: async (url, request) => fetch(url, request),
-  load: (importer) => importer(),
+  load: (importer, name) =>
+    importer()
+      .catch((error: unknown) => importAgain<Awaited<ReturnType<typeof importer>>>(error, name))
+      .catch((error: unknown) => Promise.reject(clientError('CLIENT_LOAD_FAILED', String(error)))),
+}
+
+/** The number of failed tries for each module's address. */
+const failedImports = new Map<string, number>()
+
+/**
+ * Chromium remembers a failed `import()` until the page is reloaded. Its error names the address that the bundler has
+ * given to the module, so this asks for the same file under a new query.
+ */
+async function importAgain<Module extends object>(
+  error: unknown,
+  name: keyof Module,
+): Promise<Module> {
+  const url = /dynamically imported module: (https?:\S+)$/.exec(String(error))?.[1]
+  if (url === undefined) throw error
+  const failures = failedImports.get(url) ?? 0
+  const fresh = `${url}${url.includes('?') ? '&' : '?'}retry=${failures}`
+  const module = (await import(/* webpackIgnore: true */ /* @vite-ignore */ fresh).catch(() => {
+    failedImports.set(url, failures + 1)
+  })) as Module | undefined
+  // A bundler may have renamed the exports of its chunk.
+  if (module === undefined || !(name in module)) throw error
+  return module
 }
 
 /** Calls every listener. Rethrows an exception later, so that the other listeners and the client go on. */

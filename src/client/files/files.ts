@@ -22,10 +22,11 @@ export interface ClientFiles {
 export function clientFiles(host: FilesHost, isOffline: boolean): ClientFiles {
   let transfers: Transfers | undefined
   const loaded = async (): Promise<Transfers> => {
-    const { Transfers } = await host.platform.load(() => import('./transfers.ts'))
+    if (transfers) return transfers
+    const { Transfers } = await host.platform.load(() => import('./transfers.ts'), 'Transfers')
     return (transfers ??= new Transfers(host))
   }
-  // Load the code while there is a network. If that fails, the first call reports it.
+  // Load the code while there is a network. If that fails, each call tries again.
   if (isOffline) loaded().catch(() => undefined)
   return {
     put: async (blob) => (await loaded()).put(blob),

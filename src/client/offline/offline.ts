@@ -1,3 +1,4 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
 import type { Count, Found } from '../../core/query/options.ts'
 import { patternOf } from '../../core/query/target.ts'
 import type { Hello } from '../connection.ts'
@@ -20,6 +21,7 @@ import type { OfflineHost } from './host.ts'
 import type { Replica } from './replica/replica.ts'
 import type { Device } from './session/device.ts'
 import type { UserSession } from './session/user-session.ts'
+import { Timer } from './timer.ts'
 
 /**
  * A client's reads and writes in offline mode. It keeps them in the order of their calls, while the {@link Device} that
@@ -27,8 +29,11 @@ import type { UserSession } from './session/user-session.ts'
  */
 export class Offline {
   readonly #host: OfflineHost
-  /** Resolves once the code is loaded and the first token is known. */
-  readonly #starting: Promise<Device>
+  readonly #firstToken: Promise<void>
+  readonly #retryTimer: Timer
+  /** Resolves once the code is loaded and the first token is known. Undefined after a failure. */
+  #starting: Promise<Device> | undefined
+  #failedStarts = 0
   #identified!: { resolve(): void; reject(error: ClientError): void }
   #device: Device | undefined
   /** The newest token and the open connection, for a device that starts after them. */
@@ -42,8 +47,9 @@ export class Offline {
 
   constructor(host: OfflineHost) {
     this.#host = host
-    this.#starting = this.#start()
-    this.#starting.catch((error: unknown) => this.#failed(error))
+    this.#retryTimer = new Timer(host.platform)
+    this.#firstToken = new Promise((resolve, reject) => (this.#identified = { resolve, reject }))
+    void this.#start()
   }
 
   /** Switches to the storage of the token's user. Undefined keeps the last one, while the token is unavailable. */
@@ -53,11 +59,15 @@ export class Offline {
     this.#device?.identify(token)
   }
 
-  /** Handles a new connection. Resolves once the storage of the user whom the node has authenticated is open. */
-  async opened(greeting: Hello): Promise<void> {
+  /**
+   * Handles a new connection. Resolves once the storage of the user whom the node has authenticated is open.
+   * Resolves to false if the code can't be loaded.
+   */
+  async opened(greeting: Hello): Promise<boolean> {
     this.#greeting = greeting
-    const device = this.#device ?? (await this.#starting)
-    if (this.#greeting === greeting) await device.connect(greeting)
+    const device = this.#device ?? (await this.#start().catch(() => undefined))
+    if (this.#greeting === greeting) await device?.connect(greeting)
+    return device !== undefined
   }
 
   lost(): void {
@@ -182,25 +192,47 @@ export class Offline {
 
   async close(erase: boolean): Promise<void> {
     this.#isClosed = true
+    this.#retryTimer.cancel()
     // An erase has to wait for the token, which tells whose data to erase.
     if (!erase) this.#identified.reject(clientError('CLIENT_CLOSED'))
     try {
-      await (this.#device ?? (await this.#starting)).close(erase)
+      const device = this.#device ?? (await (erase ? this.#start() : this.#starting))
+      await device?.close(erase)
     } catch (error) {
       if (erase) throw storageError(error)
     }
   }
 
-  async #start(): Promise<Device> {
+  /** Starts the device, unless that is under way. After a failure, the next call or a timer tries again. */
+  #start(): Promise<Device> {
+    if (this.#starting) return this.#starting
+    this.#retryTimer.cancel()
+    this.#starting = this.#load()
+    this.#starting.catch((error: unknown) => {
+      this.#starting = undefined
+      if (this.#isClosed) return
+      this.#retryTimer.set(backoffSpanMs(this.#failedStarts++), () => void this.#start())
+      this.#failed(error)
+    })
+    return this.#starting
+  }
+
+  async #load(): Promise<Device> {
+    const host = this.#host
     const [{ Device }] = await Promise.all([
-      this.#host.platform.load(() => import('./session/device.ts')),
-      new Promise<void>((resolve, reject) => (this.#identified = { resolve, reject })),
+      host.platform.load(() => import('./session/device.ts'), 'Device'),
+      this.#firstToken,
     ])
-    return (this.#device = new Device(this.#host, this.#token))
+    this.#device = new Device(host, this.#token)
+    if (this.#failedStarts > 0 && !this.#isClosed) {
+      for (const shared of host.watches.values()) void this.openWatch(shared)
+      host.reconnect()
+    }
+    return this.#device
   }
 
   async #withSession<T>(use: (session: UserSession) => T | Promise<T>): Promise<T> {
-    return (this.#device ?? (await this.#starting)).withSession(use)
+    return (this.#device ?? (await this.#start())).withSession(use)
   }
 
   async #answer<T>(

@@ -41,6 +41,11 @@ export const clientErrors = {
     status: 410,
     message: () => "the user's data was erased from this device, as at a sign-out; connect anew",
   },
+  CLIENT_LOAD_FAILED: {
+    status: 503,
+    message: (why: string) =>
+      `a part of the client's code could not be loaded (${why}); try again when the page's server is in reach, or reload the page`,
+  },
   CLIENT_OPTION_INVALID: {
     status: 400,
     message: (name: string, why: string) => `option '${name}' of the client is not valid: ${why}`,
