@@ -78,12 +78,16 @@ export interface PendingWrite {
   readonly client?: string
   /** The id of the client that first queued this write. Set only if another user of this device took it over. */
   readonly outbox?: string
+  /** The name of the user who made this write. Set only if another user of this device took it over. */
+  readonly author?: string
 }
 
 /** A write that a node refused, and why. */
 export interface RefusedWrite {
   readonly write: PendingWrite
   readonly error: Refusal
+  /** Set if it was refused to another user of this device. It is then sent again only by `sync.retry()`. */
+  readonly held?: true
 }
 
 /** A write that lost to a newer one. */

@@ -3,6 +3,7 @@ import { HOUR_MS } from '../plans.ts'
 import type { Scenario } from '../scenario.ts'
 import { converge, stopAll } from '../settle.ts'
 import type { World } from '../world.ts'
+import { Prices } from './prices.ts'
 import { Sales, STOCK } from './sales.ts'
 import { Shop } from './shop.ts'
 import { KEPT, type Tab, Till, unlessRefused } from './till.ts'
@@ -22,6 +23,7 @@ class Season {
   readonly #cluster: Cluster
   readonly #shop: Shop
   readonly #sales: Sales
+  readonly #prices: Prices
   readonly #tills: readonly Till[]
   #isFilterBroken = false
 
@@ -37,6 +39,7 @@ class Season {
     this.#cluster = new Cluster(world, { topology: 'star', size: 2, state, ...base })
     const shop = (this.#shop = new Shop(this.#cluster.nodes[1]!))
     this.#sales = new Sales(world, shop)
+    this.#prices = new Prices(world)
     this.#tills = [new Till(world, 'shared', shop, true), new Till(world, 'personal', shop, false)]
   }
 
@@ -49,6 +52,7 @@ class Season {
       const till = random.pick(this.#tills)
       for (let sales = random.below(3); sales > 0; sales--)
         void this.#sales.sell(random.pick(till.tabs))
+      if (random.chance(0.5)) void this.#prices.tryToChange(random.pick(till.tabs))
       await this.#world.run(random.within([0, 150]))
       this.#injectFault(random.pick(till.tabs))
       if (random.chance(0.3)) void random.pick(till.tabs).snoop()
@@ -60,6 +64,7 @@ class Season {
     }
     await this.#heal()
     this.#sales.check(this.#cluster.nodes[0]!)
+    this.#prices.check(this.#cluster.nodes[0]!)
     await stopAll(this.#cluster)
   }
 
@@ -115,11 +120,16 @@ class Season {
 
   async #deliverAll(tab: Tab): Promise<void> {
     const { client, process, user } = tab
-    let isCaughtUp = false
-    void client.sync.caughtUp().then(() => (isCaughtUp = true))
+    const { sync } = client
+    const settle = async (): Promise<void> => {
+      await sync.caughtUp()
+      this.#prices.noteListed(sync.state.refused)
+      await sync.dismiss('prices/*')
+    }
+    await this.#resultOf(`${process.name} does not catch up`, settle())
     await this.#until(`${process.name} holds writes or lacks files of ${user}`, () => {
-      const { pending, refused, files } = client.sync.state
-      return isCaughtUp && pending + refused.length + files.unsent + files.missing === 0
+      const { pending, refused, files } = sync.state
+      return pending + refused.length + files.unsent + files.missing === 0
     })
     await this.#checkKept(tab)
     await this.#checkErase(tab)

@@ -24,6 +24,8 @@ export class Till {
   readonly browser: Browser
   readonly databases: Databases
   readonly tabs: Tab[] = []
+  /** Counts the reloads and sign-ins of all tabs. */
+  userChanges = 0
 
   constructor(world: World, name: string, shop: Shop, isShared: boolean) {
     this.world = world
@@ -36,6 +38,7 @@ export class Till {
 
   /** Kills the tab at this place, if there is one, and opens the page anew for a user. */
   open(place: number, user: string): Tab {
+    this.userChanges++
     this.tabs[place]?.kill()
     return (this.tabs[place] = new Tab(this, `${this.name}/${place}`, user))
   }
@@ -81,6 +84,7 @@ export class Tab {
     if (before === undefined) return
     this.till.world.note(`${name} signs in at ${this.process.name}`)
     this.user = undefined
+    this.till.userChanges++
     const signedIn = await unlessRefused(this.client.signIn({ name, password: '' }))
     this.user = signedIn ? name : before
   }

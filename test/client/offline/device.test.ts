@@ -4,8 +4,21 @@ import { Cutter } from '../../browser/cutter.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { runningNode } from '../../server/running.ts'
 import { connected, untilOnline } from '../connected.ts'
+import { tablet } from './tablet.ts'
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
+
+/** A token that the client takes for a person's. */
+const jwtOf = (sub: string) =>
+  `head.${Buffer.from(JSON.stringify({ sub })).toString('base64url')}.signature`
+
+const SELLING = [{ verbs: ['read', 'write'], paths: ['sales/*'] }]
+
+async function nodeWith(tokens: object[]) {
+  const tokenFile = `${scratchDir()}/tokens.json`
+  await writeFile(tokenFile, JSON.stringify({ tokens }))
+  return runningNode({ tokenFile })
+}
 
 test('a till that signs in as a device delivers what was left by the people before, with its own rights', async () => {
   const directory = scratchDir()
@@ -38,4 +51,46 @@ test('a till that signs in as a device delivers what was left by the people befo
   expect(till.sync.state).toMatchObject({ refused: [], principal: 'till' })
   const again = connected(host, { offline: true, directory, token: tokenOf('ada') })
   await expect.poll(() => again.sync.state).toMatchObject({ ready: true, pending: 0, refused: [] })
+})
+
+test('the refused write of a cashier waits for retry() when a supervisor signs in, and her sale goes out', async () => {
+  const node = await nodeWith([
+    { name: 'ada', token: jwtOf('ada'), rights: SELLING },
+    { name: 'sue', token: jwtOf('sue'), rights: [{ verbs: ['read', 'write'] }] },
+  ])
+  const till = tablet({ device: true })
+  const [ada, sue] = [{ token: jwtOf('ada') }, { token: jwtOf('sue') }]
+  await expect((await till.visit(node, ada)).set('prices/lamp', 1)).rejects.toMatchObject({
+    status: 403,
+  })
+  await (await till.start(undefined, ada)).set('sales/1', 1)
+  await till.visit(node, sue)
+  // Each connection retries the user's own refused writes.
+  const again = await till.visit(node, sue)
+  expect([await node.state.keys('sales/*'), await node.state.keys('prices/*')]).toEqual([
+    ['sales/1'],
+    [],
+  ])
+  expect(again.sync.state.refused).toMatchObject([
+    { held: true, write: { path: 'prices/lamp', author: 'ada' } },
+  ])
+  await again.sync.retry()
+  await again.sync.caughtUp()
+  expect(await node.state.keys('prices/*')).toEqual(['prices/lamp'])
+})
+
+test('a write made offline under a new token stays listed if the node refuses it', async () => {
+  const [old, fresh] = [tokenOf('old'), tokenOf('fresh')]
+  const nodeFor = (token: string) => nodeWith([{ name: 'ada', token, rights: SELLING }])
+  const phone = tablet()
+  await phone.visit(await nodeFor(old), { token: old })
+  await (await phone.start(undefined, { token: fresh })).set('prices/lamp', 1)
+  const node = await nodeFor(fresh)
+  // The first visit empties the storage of the unknown token, and the second opens her own.
+  await (await phone.visit(node, { token: fresh })).set('sales/1', 1)
+  const back = await phone.visit(node, { token: fresh })
+  await back.sync.caughtUp()
+  await expect
+    .poll(() => back.sync.state.refused)
+    .toMatchObject([{ write: { path: 'prices/lamp' } }])
 })

@@ -10,7 +10,7 @@ import { turnEnd } from '../../../src/runtime/event-loop.ts'
 import { VirtualEnv } from '../../../src/testing.ts'
 import { Quota } from './quota.ts'
 import { system } from '../../../src/client/system.ts'
-import { takeOver } from '../../../src/client/offline/session/takeover.ts'
+import { type Takeover, takeOver } from '../../../src/client/offline/session/takeover.ts'
 import type { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { UserStorage } from '../../../src/client/offline/session/user-storage.ts'
 import { openOutbox, storeOn } from './outboxes.ts'
@@ -26,6 +26,15 @@ async function storageWith(...writes: PendingWrite[]) {
     await storage.append((held) => [{ ...held, mark: write.stamp }, write])
   return storage
 }
+
+const move = (from: OutboxStore, into: OutboxStore, by: Partial<Takeover> = {}) =>
+  takeOver(from.storage, into.storage, {
+    platform: system,
+    author: 'ada',
+    taker: 'till',
+    isDevice: true,
+    ...by,
+  })
 
 async function recordOf(storage: OutboxStore) {
   let found = {}
@@ -77,19 +86,25 @@ describe('the storage', () => {
     expect((await storage.outgoing()).writes).toEqual([batch])
   })
 
-  test.each(['erase', 'recycle'] as const)('holds no copy and no refusal after %s', async (end) => {
-    const storage = await storageWith(set('a', 1n), set('b', 2n))
-    const bytes = { own: storeOn().storage, cache: storeOn().storage }
-    const user = new UserStorage(system, 'till', storage.storage, bytes)
-    await user.entries.save([], async ({ blocks }) => blocks.put({ pattern: 'c', lines: '[]' }))
-    await storage.settle({ ...landed(), overruled: [{ write: set('c', 3n), partly: false }] })
-    await storage.settle(refused(set('a', 1n)))
-    await user[end]()
-    await storage.storage.open()
-    const writes = end === 'erase' ? [] : [{ path: 'b' }]
-    expect(await storage.outgoing()).toMatchObject({ writes, refused: [] })
-    expect([await user.entries.rows(), (await storage.delivered()).overruled]).toEqual([[], []])
-  })
+  test.each(['erase', 'recycle'] as const)(
+    'holds no entries and no overruled writes after %s',
+    async (end) => {
+      const storage = await storageWith(set('a', 1n), set('b', 2n))
+      const bytes = { own: storeOn().storage, cache: storeOn().storage }
+      const user = new UserStorage(system, 'till', storage.storage, bytes)
+      await user.entries.save([], async ({ blocks }) => blocks.put({ pattern: 'c', lines: '[]' }))
+      await storage.settle({ ...landed(), overruled: [{ write: set('c', 3n), partly: false }] })
+      await storage.settle(refused(set('a', 1n)))
+      await user[end]()
+      await storage.storage.open()
+      const writes = end === 'erase' ? [] : [{ path: 'b' }]
+      expect(await storage.outgoing()).toMatchObject({
+        writes,
+        refused: end === 'erase' ? [] : [{ error }],
+      })
+      expect([await user.entries.rows(), (await storage.delivered()).overruled]).toEqual([[], []])
+    },
+  )
 
   test('merges the receipts of a path, and erases them together with its client id', async () => {
     const storage = await storageWith()
@@ -111,7 +126,7 @@ describe('the storage', () => {
     const { client } = await recordOf(from)
     await from.settle({ ...landed(set('a', 1n)), receipts: [{ client, path: 'c', members: {} }] })
     await from.settle(refused(set('b', 2n)))
-    expect(await takeOver(from, into, system)).toBe(2)
+    expect(await move(from, into)).toBe(2)
     const { writes } = await into.outgoing()
     expect(writes).toMatchObject([{ path: 'b' }, { path: 'c', client, outbox: client }])
     expect([await recordOf(into), await into.receipts(writes)]).toMatchObject([{ mark: 9n }, [{}]])
@@ -121,7 +136,7 @@ describe('the storage', () => {
 
   test('gets no second copy of a write from a refusal that comes after a takeover', async () => {
     const [from, into] = [await storageWith(set('a', 1n)), await storageWith()]
-    await takeOver(from, into, system)
+    await move(from, into)
     await from.settle(refused(set('a', 1n)))
     expect(await from.outgoing()).toMatchObject({ writes: [], refused: [] })
   })
@@ -129,16 +144,48 @@ describe('the storage', () => {
   test('keeps the outbox id of a write that is refused during a takeover', async () => {
     const storage = await storageWith(set('a', 1n))
     const { client } = await recordOf(storage)
-    await storage.release(() => 'next')
+    // A collision of stamps ends the takeover halfway.
+    await move(storage, await storageWith(set('b', 1n)))
     await storage.settle(refused(set('a', 1n)))
     expect((await storage.outgoing()).refused).toMatchObject([{ write: { outbox: client } }])
   })
 
+  test('loses no write if two users take over from each other at once', async () => {
+    for (let lag = 0; lag < 80; lag += 2) {
+      const [one, other] = [await storageWith(set('a', 1n)), await storageWith(set('b', 2n))]
+      const first = move(one, other)
+      for (let turn = 0; turn < lag; turn++) await Promise.resolve()
+      await Promise.all([first, move(other, one)])
+      const left = [...(await one.outgoing()).writes, ...(await other.outgoing()).writes]
+      expect(new Set(left.map(({ path }) => path)), `lag ${lag}`).toEqual(new Set(['a', 'b']))
+    }
+  })
+
+  test.each([
+    ['another person', { taker: 'sue' }, true],
+    ['an anonymous visitor', { taker: undefined }, true],
+    ['its author', { taker: 'ada' }, false],
+    ["the device's token", { isDevice: true }, false],
+  ])('that %s takes over holds a refused write, also in mid-retry: %j', async (_, by, isHeld) => {
+    const ada = await storageWith(set('a', 1n), set('b', 2n), set('c', 3n))
+    await ada.settle(refused(set('a', 1n)))
+    await ada.requeue(() => true, 'retry')
+    await ada.settle(refused(set('b', 2n)))
+    // The writes pass through the storage of a third person.
+    const [bob, last] = [await storageWith(), await storageWith()]
+    await move(ada, bob, { taker: 'bob', isDevice: false })
+    await move(bob, last, { author: 'bob', isDevice: false, ...by })
+    const { writes, refused: held } = await last.outgoing()
+    expect(writes.map(({ path }) => path)).toEqual(isHeld ? ['c'] : ['a', 'b', 'c'])
+    const expected = { held: true, error, write: { author: 'ada' } }
+    expect(held).toMatchObject(isHeld ? [expected, expected] : [])
+  })
+
   test('takes over nothing while a stamp collides with one of its own', async () => {
     const [from, into] = [await storageWith(set('a', 1n)), await storageWith(set('b', 1n))]
-    expect(await takeOver(from, into, system)).toBe(0)
+    expect(await move(from, into)).toBe(0)
     await into.settle(refused(set('b', 1n)))
-    expect(await takeOver(from, into, system)).toBe(0)
+    expect(await move(from, into)).toBe(0)
     expect((await from.outgoing()).writes).toMatchObject([{ path: 'a' }])
   })
 })

@@ -115,13 +115,14 @@ export class FileStore {
       if (!(await this.#storage.read(RECORD, ({ files }) => files.get(draft.key))))
         throw new Error('the storage became full while the file was written')
       const atMs = isUnsent ? draft.atMs : 0
-      await this.#adopt({
+      const row = {
         ...draft,
         key: `file ${file.$file}`,
         isUnsent,
         isUnreferenced: isUnsent,
         atMs,
-      })
+      }
+      await this.#storage.changeIfRoom(RECORD, (tables) => putFileRow(tables, row))
     } catch (error) {
       if (this.#adding.has(draft)) await this.evict([draft])
       throw error
@@ -242,29 +243,18 @@ export class FileStore {
       rows.forEach(({ key }) => files.delete(key)),
     )
   }
+}
 
-  /** Moves another user's unsent files here. */
-  async takeOver(from: FileStore): Promise<void> {
-    for (const row of await from.rows()) {
-      if (!row.isUnsent) continue
-      await this.#storage.withEviction(() => this.#adopt(row))
-      await from.#storage.change(RECORD, async ({ files }) => files.delete(row.key))
-    }
-  }
-
-  /** Saves a row in place of any other of its file, and keeps that one's duties. */
-  #adopt(row: FileRow): Promise<void> {
-    return this.#storage.changeIfRoom(RECORD, async ({ files }) => {
-      const known = (await files.get(row.key)) ?? row
-      if (known.id !== row.id) files.put(draftOf(known))
-      files.delete(`draft ${row.id}`)
-      files.put({
-        ...row,
-        isUnsent: row.isUnsent || known.isUnsent,
-        paths: [...new Set([...row.paths, ...known.paths])],
-      })
-    })
-  }
+/** Saves a row in place of any other of its file. What that one had yet to send, this one sends. */
+export async function putFileRow({ files }: Tables, row: FileRow): Promise<void> {
+  const known = (await files.get(row.key)) ?? row
+  if (known.id !== row.id) files.put(draftOf(known))
+  files.delete(`draft ${row.id}`)
+  files.put({
+    ...row,
+    isUnsent: row.isUnsent || known.isUnsent,
+    paths: [...new Set([...row.paths, ...known.paths])],
+  })
 }
 
 function chunkKeys({ id, file }: FileRow): string[] {

@@ -1,7 +1,7 @@
 import { serial } from '../../../core/serial.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
 import { isFull } from '../error.ts'
-import { byStamp, partsOf } from '../parts.ts'
+import { partsOf } from '../parts.ts'
 import {
   CLIENT_KEY,
   type ClientRecord,
@@ -19,7 +19,7 @@ import type { Settlement } from './settlement.ts'
 /** Limit on the overruled writes that wait to be dismissed. An app that never looks must not fill the disk. */
 const MAX_OVERRULED = 10_000
 
-const WRITE_TABLES = ['record', 'outbox', 'refused'] as const
+export const WRITE_TABLES = ['record', 'outbox', 'refused'] as const
 
 export interface Outgoing {
   readonly client: string
@@ -146,61 +146,11 @@ export class OutboxStore {
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.storage.change(['outbox', 'refused'], async ({ outbox, refused }) => {
       const found = (await refused.all()).filter(chosen)
-      for (const { key, write } of found) {
-        outbox.put(outboxRowOf({ ...write, client }))
+      for (const { key, write, error } of found) {
+        outbox.put(outboxRowOf({ ...write, client, refusal: error }))
         refused.delete(key)
       }
       return found.length
-    })
-  }
-
-  /**
-   * Prepares all pending and refused writes for a move to another user's storage, and returns them. They keep their
-   * client id, while this storage switches to a new one. The refused ones become pending, as by {@link requeue}.
-   *
-   * Two storages must not write under one id. The server would skip the writes with lower timestamps as duplicates.
-   */
-  release(newId: () => string): Promise<readonly PendingWrite[]> {
-    return this.storage.change(WRITE_TABLES, async (tables) => {
-      const before = await recordIn(tables)
-      const { client } = before
-      const [rows, failed] = [await pendingIn(tables), await tables.refused.all()]
-      const retryId = newId()
-      const writes = [...rows, ...failed.map(({ write }) => ({ ...write, client: retryId }))]
-        .sort(byStamp)
-        .map((write) => ({ client, outbox: client, ...withoutRowFields(write) }))
-      if (writes.length > 0) putRecord(tables, { ...before, client: newId() })
-      for (const { key } of failed) tables.refused.delete(key)
-      for (const write of writes) tables.outbox.put(outboxRowOf(write))
-      return writes
-    })
-  }
-
-  /** Removes writes that another storage has adopted, also if a tab has had them refused meanwhile. */
-  remove(writes: readonly PendingWrite[]): Promise<void> {
-    return this.storage.change(WRITE_TABLES, async ({ outbox, refused }) => {
-      for (const write of writes) outbox.delete(keyOf(write))
-      for (const part of writes.flatMap(partsOf)) refused.delete(keyOf(part))
-    })
-  }
-
-  /**
-   * Atomically adds another user's pending writes to this user's queue. Returns false and adds nothing if a different
-   * queued or refused write has the same timestamp as one of them.
-   */
-  adopt(writes: readonly PendingWrite[], receipts: readonly Receipt[]): Promise<boolean> {
-    return this.storage.change(WRITE_TABLES, async (tables) => {
-      const before = await recordIn(tables)
-      const rows = await tables.outbox.all()
-      const failed = (await tables.refused.all()).map(({ write }) => write)
-      const held = new Map([...rows, ...failed].map((write) => [write.stamp, write.outbox]))
-      const fresh = writes.filter((write) => held.get(write.stamp) !== write.outbox)
-      if (fresh.some(({ stamp }) => held.has(stamp))) return false
-      if (fresh.length > 0) await saveReceipts(tables, receipts)
-      for (const write of fresh) tables.outbox.put(outboxRowOf(write))
-      const mark = fresh.at(-1)?.stamp ?? 0n
-      if (mark > before.mark) putRecord(tables, { ...before, mark })
-      return true
     })
   }
 
@@ -228,7 +178,11 @@ export class OutboxStore {
         pendingIn(tables),
         tables.refused.all(),
       ])
-      const refused = failed.map(({ write, error }) => ({ write, error }))
+      const refused = failed.map(({ write, error, held }) => ({
+        write,
+        error,
+        ...(held && { held }),
+      }))
       return { client, writes: rows.map(withoutRowFields), refused }
     })
     this.storage.backup = found.writes
@@ -267,20 +221,24 @@ async function apply(tables: Tables, settlement: StoredSettlement): Promise<void
     // Another tab may have settled, moved or renamed the write meanwhile. A stale copy would be delivered twice.
     const row = stored[at]
     if (row === undefined || row.landed) continue
-    const named = { ...write, ...(row.outbox && { outbox: row.outbox }) }
+    const named = {
+      ...write,
+      ...(row.outbox && { outbox: row.outbox }),
+      ...(row.author && { author: row.author }),
+    }
     tables.refused.put({ key: keyOf(write), write: withoutRowFields(named), error })
   }
 }
 
 /** Reads the client record. {@link Storage.change} has checked that it exists. */
-async function recordIn({ client }: Tables): Promise<ClientRecord> {
+export async function recordIn({ client }: Tables): Promise<ClientRecord> {
   return (await client.get(CLIENT_KEY))!
 }
 
-function putRecord({ client }: Tables, record: ClientRecord): void {
+export function putRecord({ client }: Tables, record: ClientRecord): void {
   client.put({ ...record, key: CLIENT_KEY })
 }
 
-async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {
+export async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {
   return (await outbox.all()).filter(({ landed }) => !landed)
 }

@@ -199,7 +199,9 @@ export class Outbox {
   /** Retries the writes that a node refused for lack of the entry at `path`. */
   async arrived(path: string): Promise<void> {
     const waits = (refused: RefusedWrite): boolean =>
-      lacksEntry(refused) && partsOf(refused.write).some((part) => part.path === path)
+      !refused.held &&
+      lacksEntry(refused) &&
+      partsOf(refused.write).some((part) => part.path === path)
     if (this.refused.some(waits)) await this.retry(waits)
   }
 
@@ -303,7 +305,8 @@ export class Outbox {
 }
 
 /** True if a refused write may succeed later without being changed, for instance after its access rights are fixed. */
-function isRetryable({ error: { status, code } }: RefusedWrite): boolean {
+function isRetryable({ error: { status, code }, held }: RefusedWrite): boolean {
+  if (held) return false
   return (
     status === 403 ||
     /^SKERRY_(FILTER_REFUSED|SCHEMA_VIOLATED|BATCH_UNSUPPORTED|STAMP_PASSED|NOT_FOUND)$/.test(code)

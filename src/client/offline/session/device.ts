@@ -11,6 +11,8 @@ import { Quota } from '../storage/quota.ts'
 import type { StorageMap } from '../storage/schema.ts'
 import { Timer } from '../timer.ts'
 import {
+  isPersonal,
+  ownerOf,
   selectByPrincipal,
   selectByToken,
   storagesOfNobody,
@@ -111,7 +113,7 @@ export class Device implements Users {
         : selectByPrincipal(map, user, { holder, ...before }),
     )
     if (this.#host.device || holder)
-      await this.#takeOver().catch((error: unknown) => this.failed(error))
+      await this.#takeOverOthers(holder).catch((error: unknown) => this.failed(error))
   }
 
   isDraining(principal: string): boolean {
@@ -229,7 +231,12 @@ export class Device implements Users {
       )
       if (next === stored) return open
       await open.close()
-      if (!Object.values(this.#storages.map).includes(stored.name)) await stored.recycle()
+      if (!Object.values(this.#storages.map).includes(stored.name)) {
+        // The writes that were refused while it was emptied go to their user's own storage.
+        await next.storage.open()
+        await this.#takeOver(stored, next)
+        await stored.recycle()
+      }
       return await this.#open(next)
     } catch (error) {
       this.#latest = undefined
@@ -262,19 +269,25 @@ export class Device implements Users {
   }
 
   /** Takes the unsent work that was made while nobody was signed in, and with `device` that of all other users. */
-  async #takeOver(): Promise<void> {
+  async #takeOverOthers(principal: string | undefined): Promise<void> {
     const { stored, outbox, files } = await this.#opening
     const { map } = this.#storages
+    // The open storage may be one that is only being emptied, or already that of the next user.
+    if (principal !== undefined && map[`h${principal}`] !== stored.name) return
     const names = new Set(this.#host.device ? Object.values(map) : storagesOfNobody(map))
     names.delete(stored.name)
     if (names.size === 0) return
     let taken = 0
-    for (const name of names) {
-      const other = this.#storages.named(name)
-      await stored.files.takeOver(other.files)
-      taken += await takeOver(other.writes, stored.writes, this.#host.platform)
-    }
+    for (const name of names) taken += await this.#takeOver(this.#storages.named(name), stored)
     if (taken > 0) await outbox.adopted()
     await files.load()
+  }
+
+  #takeOver(from: UserStorage, into: UserStorage): Promise<number> {
+    const { platform, device } = this.#host
+    const { map } = this.#storages
+    const [author, taker] = [ownerOf(map, from.name), ownerOf(map, into.name)]
+    const isDevice = device && taker !== undefined && !isPersonal(map, into.name)
+    return takeOver(from.storage, into.storage, { platform, author, taker, isDevice })
   }
 }

@@ -21,6 +21,17 @@ export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser
   return { ...storageMap, [known]: name, last: name }
 }
 
+/** Returns the name of the user whose storage this is; undefined if no node has named one. */
+export function ownerOf(storageMap: StorageMap, name: string): string | undefined {
+  const isOwner = (key: string) => key[0] === 'h' && key !== 'h' && storageMap[key] === name
+  return Object.keys(storageMap).find(isOwner)?.slice(1)
+}
+
+/** True if the storage's user has a JWT with a subject, as a sign-in or an identity provider gives it to a person. */
+export function isPersonal(storageMap: StorageMap, name: string): boolean {
+  return Object.entries(storageMap).some(([key, value]) => key[0] === 'j' && value === name)
+}
+
 /** Lists the storages that were used without a token or as an anonymous visitor, and belong to no named user. */
 export function storagesOfNobody(storageMap: StorageMap): string[] {
   const { h: anonymous, ...named } = storageMap

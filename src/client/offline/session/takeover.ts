@@ -1,18 +1,140 @@
+import { referencesIn } from '../../../core/file.ts'
 import type { Platform } from '../../platform.ts'
-import type { OutboxStore } from '../outbox/outbox-store.ts'
+import { awaitsWrite, putFileRow } from '../files/file-store.ts'
+import { pendingIn, putRecord, recordIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
+import { readReceipts, receiptKeys, saveReceipts } from '../outbox/receipts.ts'
+import { byStamp, partsOf } from '../parts.ts'
+import {
+  type FileRow,
+  keyOf,
+  outboxRowOf,
+  type QueuedWrite,
+  type Receipt,
+  type Tables,
+  withoutRowFields,
+} from '../storage/schema.ts'
+import type { Storage } from '../storage/storage.ts'
+
+// No transaction spans two storages, so a takeover has three: release, adopt, remove. If the tab dies between them,
+// both storages have the writes. That is safe, since a node recognises a write by its outbox id and stamp.
+
+export interface Takeover {
+  readonly platform: Platform
+  /** The user whose storage is emptied; undefined if nobody was signed in. */
+  readonly author: string | undefined
+  /** The user who takes over; undefined if anonymous. */
+  readonly taker: string | undefined
+  /** True if the taker has the device's own token, under which all refused writes are sent again. */
+  readonly isDevice: boolean
+}
+
+interface UnsentWork {
+  /** The id of this takeover. */
+  readonly id: string
+  /** The pending and refused writes, oldest first. */
+  readonly writes: readonly QueuedWrite[]
+  readonly receipts: readonly Receipt[]
+  readonly files: readonly FileRow[]
+}
+
+/** Moves unsent writes and files from one user's storage to another's. Returns the number of writes. */
+export async function takeOver(from: Storage, into: Storage, takeover: Takeover): Promise<number> {
+  await from.open()
+  const work = await from.change(WRITE_TABLES, (tables) => release(tables, takeover))
+  if (work === undefined) return 0
+  if (!(await into.change(WRITE_TABLES, (tables) => adopt(tables, work, takeover)))) return 0
+  from.backup = []
+  await from.change(WRITE_TABLES, (tables) => remove(tables, work, takeover))
+  return work.writes.length
+}
 
 /**
- * Moves unsent writes from one user's offline storage to another's, and returns their number. The writes keep their
- * client id, so the server detects a duplicate if both storages send one.
+ * Writes the client id into each write, and gives the storage a new one. Two storages must not write under one id: the
+ * node would skip the writes with lower timestamps as duplicates.
  */
-export async function takeOver(
-  from: OutboxStore,
-  into: OutboxStore,
-  { randomHex }: Platform,
-): Promise<number> {
-  await from.storage.open()
-  const writes = await from.release(() => randomHex(32))
-  if (writes.length === 0 || !(await into.adopt(writes, await from.receipts(writes)))) return 0
-  await from.remove(writes)
-  return writes.length
+async function release(
+  tables: Tables,
+  { platform, author }: Takeover,
+): Promise<UnsentWork | undefined> {
+  const record = await recordIn(tables)
+  const [pending, refused] = [await pendingIn(tables), await tables.refused.all()]
+  const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
+  if (pending.length + refused.length + files.length === 0) return undefined
+  const named = <W extends QueuedWrite>(write: W): W => ({
+    ...{ client: record.client, outbox: record.client, ...(author && { author }) },
+    ...write,
+  })
+  const writes = [...pending, ...refused.map(({ write, error }) => ({ ...write, refusal: error }))]
+    .map(named)
+    .sort(byStamp)
+  const receipts = await readReceipts(tables, receiptKeys(writes))
+  const id = platform.randomHex(32)
+  putRecord(tables, { ...record, ...(writes.length > 0 && { client: id }), takeover: id })
+  for (const row of pending) tables.outbox.put(named(row))
+  for (const row of refused) tables.refused.put({ ...row, write: named(row.write) })
+  return { id, writes, receipts, files }
+}
+
+/** Returns false and adds nothing if another write of this storage has the timestamp of one of them. */
+async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Promise<boolean> {
+  const record = await recordIn(tables)
+  const own = [
+    ...(await tables.outbox.all()),
+    ...(await tables.refused.all()).map(({ write }) => write),
+  ]
+  const outboxes = new Map(own.map(({ stamp, outbox }) => [stamp, outbox]))
+  const fresh = work.writes.filter(({ stamp, outbox }) => outboxes.get(stamp) !== outbox)
+  if (fresh.some(({ stamp }) => outboxes.has(stamp))) return false
+  if (fresh.length > 0) await saveReceipts(tables, work.receipts)
+  // A retry needs a new client id, as in `OutboxStore.requeue`.
+  const client = takeover.platform.randomHex(32)
+  for (const write of fresh) {
+    const { refusal } = write
+    if (refusal === undefined) tables.outbox.put(outboxRowOf(write))
+    else if (mayRetry(write, takeover)) tables.outbox.put(outboxRowOf({ ...write, client }))
+    else
+      tables.refused.put({
+        key: keyOf(write),
+        write: withoutRowFields(write),
+        error: refusal,
+        held: true,
+      })
+  }
+  for (const row of work.files) await putFileRow(tables, row)
+  const last = fresh.at(-1)?.stamp ?? 0n
+  // Cancel any takeover of this storage. Two that run in opposite directions would each remove the other's copy.
+  putRecord(tables, {
+    ...record,
+    mark: last > record.mark ? last : record.mark,
+    takeover: undefined,
+  })
+  return true
+}
+
+/** False if a retry would lend the taker's rights to another person. Status 401 means that nobody was signed in. */
+function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeover): boolean {
+  return isDevice || author === undefined || author === taker || refusal?.status === 401
+}
+
+/** Removes all writes or none. A node takes a write for known if a later one of its outbox says that none waits. */
+async function remove(
+  tables: Tables,
+  { id, writes, files }: UnsentWork,
+  { platform }: Takeover,
+): Promise<void> {
+  if ((await recordIn(tables)).takeover !== id) return
+  const parts = writes.flatMap(partsOf)
+  const stamps = new Set(parts.map(({ stamp }) => stamp))
+  const hashes = new Set(parts.flatMap(({ data }) => referencesIn(data).map(({ $file }) => $file)))
+  const [refused, rows] = [await tables.refused.all(), await tables.files.all()]
+  for (const write of writes) tables.outbox.delete(keyOf(write))
+  for (const { key, write } of refused) if (stamps.has(write.stamp)) tables.refused.delete(key)
+  for (const row of rows) {
+    // A tab of the author may have just written another reference to the file, or be about to write the first.
+    const isCopied = files.some(
+      (each) => each.id === row.id && each.paths.length === row.paths.length,
+    )
+    const isInUse = awaitsWrite(row, platform.nowMs()) && !hashes.has(row.file.$file)
+    if (isCopied && !isInUse) tables.files.delete(row.key)
+  }
 }

@@ -29,10 +29,10 @@ export class UserStorage implements Evictable {
     return this.entries.evict()
   }
 
-  /** Removes all but the pending writes and the client id, so that the next unknown user can have the storage. */
+  /** Removes all but undelivered writes and the client id, so that the next unknown user can have the storage. */
   async recycle(): Promise<void> {
     const forget = async (): Promise<void> => {
-      await this.writes.dismiss(() => true)
+      await this.writes.dismiss((kept) => 'partly' in kept)
       await this.entries.clear()
     }
     await Promise.all([forget(), this.files.erase()])

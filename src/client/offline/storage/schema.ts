@@ -1,6 +1,7 @@
 import type { FileReference } from '../../../core/file.ts'
 import type { Visible } from '../../../core/hash-tree.ts'
 import type { Value } from '../../../core/value.ts'
+import type { Refusal } from '../../error.ts'
 import type { OverruledWrite, PendingWrite, RefusedWrite } from '../../writes.ts'
 import type { Table, TableName } from './engine.ts'
 
@@ -20,6 +21,8 @@ export interface ClientRecord {
   readonly offset: bigint
   /** The client id with which this record was made. A tab that finds another knows that the storage was erased. */
   readonly firstClient?: string
+  /** The id of the takeover that may remove this storage's unsent work, once it has copied that. */
+  readonly takeover?: string | undefined
 }
 
 type ClientRow = ClientRecord & { readonly key: typeof CLIENT_KEY }
@@ -37,8 +40,13 @@ interface StorageMapRow {
   readonly places: StorageMap
 }
 
+export interface QueuedWrite extends PendingWrite {
+  /** The last refusal, while the write is being retried. To another user it is still a refused write. */
+  readonly refusal?: Refusal
+}
+
 /** A pending write. Sorting the rows by `key` puts them in timestamp order. */
-export interface OutboxRow extends PendingWrite {
+export interface OutboxRow extends QueuedWrite {
   readonly key: string
   /** True once a node has acknowledged this write. It stays in the outbox until the saved entries have it. */
   readonly landed?: true
@@ -192,12 +200,13 @@ export function keyOf({ stamp }: PendingWrite): string {
   return stamp.toString(16).padStart(16, '0')
 }
 
-export function outboxRowOf(write: PendingWrite): OutboxRow {
-  return { key: keyOf(write), ...withoutRowFields(write) }
+export function outboxRowOf(write: QueuedWrite): OutboxRow {
+  const { refusal } = write
+  return { key: keyOf(write), ...withoutRowFields(write), ...(refusal && { refusal }) }
 }
 
 export function withoutRowFields(write: PendingWrite): PendingWrite {
-  const { kind, path, data, stamp, setBack, client, outbox } = write
+  const { kind, path, data, stamp, setBack, client, outbox, author } = write
   return {
     kind,
     path,
@@ -206,5 +215,6 @@ export function withoutRowFields(write: PendingWrite): PendingWrite {
     ...(setBack && { setBack }),
     ...(client && { client }),
     ...(outbox && { outbox }),
+    ...(author && { author }),
   }
 }
