@@ -1,12 +1,13 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import { Joining, separated } from '../core/joined.ts'
 import { membersIn } from '../core/json.ts'
-import { CONNECT_TIMEOUT_MS, dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
-import { clientError, ClientError } from './error.ts'
+import { dial, type Dialed, type DialTarget, type Tokens } from './dial.ts'
+import { clientError, type ClientError } from './error.ts'
 import type { LeaderStanding } from '../core/fleet/report.ts'
 import type { Endpoint } from './files/transport.ts'
 import type { Rights } from './status.ts'
 import type { EventSource, Platform, SocketLike } from './platform.ts'
+import { findRefusal } from './token-check.ts'
 import { httpUrlOf } from './url.ts'
 
 /** The time to wait for a device's token. After that, the client opens the offline storage that was used last. */
@@ -85,6 +86,8 @@ export class Connection {
   readonly #platform: Platform
   readonly #host: ConnectionHost
   readonly #unwatchPage: () => void
+  /** The token with which each node was last connected. */
+  readonly #acceptedTokens = new Map<string, string | undefined>()
   #socket: SocketLike | undefined
   /** Ends the running try to reach a node, or the wait for a return to a preferred one. */
   #cancelDial: (() => void) | undefined
@@ -184,6 +187,7 @@ export class Connection {
     const members = membersIn(greeting.slice(2))
     const hello = JSON.parse(members.get('hello')!) as Omit<Hello, 'time'>
     this.#socket = socket
+    this.#acceptedTokens.set(url, tokens(url))
     this.#ended = new AbortController()
     let renewal: Promise<void> | undefined
     const renew = async (): Promise<void> => {
@@ -255,22 +259,11 @@ export class Connection {
     })
   }
 
-  /** Checks over HTTP whether authentication failed, since WebSockets hide the reason of a refusal. */
   async #checkTokens(tokens: Tokens): Promise<void> {
     const target = this.#target
-    const ask = async (url: string) =>
-      this.#platform.fetch(url.replace('ws', 'http'), {
-        headers: tokens(url) === undefined ? {} : { authorization: `Bearer ${tokens(url)}` },
-        signal: this.#platform.timeout(CONNECT_TIMEOUT_MS),
-      })
-    // A network failure is reported already.
-    const answers = await Promise.all(
-      this.#target.urls.map((url) => ask(url).catch(() => undefined)),
-    )
-    const refused = answers.find((answer) => answer?.status === 401)
-    const refusal = refused && (await unauthenticated(refused))
-    if (this.#socket || this.#closed || target !== this.#target || !answers.some(Boolean)) return
-    if (refusal?.message !== this.#refusal?.message) this.#refusal = refusal
+    const found = await findRefusal(target, tokens, this.#acceptedTokens)
+    if (this.#socket || this.#closed || target !== this.#target || found === undefined) return
+    if (found.refusal?.message !== this.#refusal?.message) this.#refusal = found.refusal
     if (this.#refusal !== undefined) this.#host.refused(this.#refusal)
   }
 
@@ -326,17 +319,6 @@ export class Connection {
     this.#cancelTimer()
     socket?.close()
   }
-}
-
-async function unauthenticated(answer: { json(): Promise<unknown> }): Promise<ClientError> {
-  let message = 'the node needs a token that is valid; sign in again'
-  try {
-    // Replace the node's advice, which is about HTTP headers.
-    message = ((await answer.json()) as Error).message.replace(/(;[^;]*)?$/, '; sign in again')
-  } catch {
-    // A proxy has answered in the node's place.
-  }
-  return new ClientError({ code: 'SKERRY_UNAUTHENTICATED', status: 401, message })
 }
 
 /** Computes a backoff with full jitter, so that clients don't reconnect in step. */

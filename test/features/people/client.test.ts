@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers'
 import { runInThisContext } from 'node:vm'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { type Client, type ClientOptions, connect, signIn } from '../../../src/client.ts'
 import { MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
@@ -11,6 +11,7 @@ import { runningNode } from '../../server/running.ts'
 import { machineEnv } from '../../../src/server/machine/env.ts'
 import { ManualEnv } from '../../state/manual-env.ts'
 import { officeWith, passwordOf, person, statusWith, tokenFileWith } from './fleet.ts'
+import { system } from '../../../src/client/system.ts'
 
 const people = [await person('ada'), await person('bob')]
 const as = (name: string) => ({ name, password: passwordOf(name) })
@@ -186,4 +187,25 @@ test.each([
   expect(await statusWith(office, token)).toBe(401)
   env.advance(5000)
   await expect.poll(() => client.sync.state.lastError?.status).toBe(401)
+})
+
+test('a person stays signed in while the only node that gave a token is out of reach', async () => {
+  const [{ office: depot }, { office }] = [
+    await officeWith({ people }),
+    await officeWith({ people: [people[1]!] }),
+  ]
+  const line = await lineTo(depot.url)
+  const client = opened([line.url, office.url], { offline: true, directory: await directory() })
+  await client.signIn(as('ada'))
+  await client.sync.caughtUp()
+  const statuses = new Set<number | undefined>()
+  client.sync.subscribe(({ lastError }) => statuses.add(lastError?.status))
+  const asked = vi.spyOn(system, 'fetch')
+  onTestFinished(() => asked.mockRestore())
+  line.cut()
+  await expect
+    .poll(() => asked.mock.settledResults.filter(({ type }) => type === 'fulfilled').length)
+    .toBeGreaterThan(2)
+  line.heal()
+  expect(statuses).not.toContain(401)
 })

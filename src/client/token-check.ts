@@ -1,0 +1,55 @@
+import { CONNECT_TIMEOUT_MS, type DialTarget, type Tokens } from './dial.ts'
+import { ClientError } from './error.ts'
+import type { HttpResponse } from './platform.ts'
+
+/**
+ * Asks over HTTP whether the nodes refuse the client's tokens, since WebSockets hide the reason of a failure.
+ * Resolves to undefined if no node answers.
+ * @param accepted the token with which each node was last connected
+ */
+export async function findRefusal(
+  { urls, platform }: DialTarget,
+  tokens: Tokens,
+  accepted: ReadonlyMap<string, string | undefined>,
+): Promise<{ refusal: ClientError | undefined } | undefined> {
+  const ask = async (url: string) =>
+    platform.fetch(url.replace('ws', 'http'), {
+      headers: tokens(url) === undefined ? {} : { authorization: `Bearer ${tokens(url)}` },
+      signal: platform.timeout(CONNECT_TIMEOUT_MS),
+    })
+  // A network failure is reported already.
+  const answers = await Promise.all(urls.map((url) => ask(url).catch(() => undefined)))
+  if (!answers.some(Boolean)) return undefined
+  const otherTokens = urls.filter((_, at) => answers[at]?.status !== 401).map(tokens)
+  for (const [at, url] of urls.entries()) {
+    if (answers[at]?.status !== 401) continue
+    const [token, refusal] = [tokens(url), await refusalIn(answers[at])]
+    // A sign-in holds only at the node that gave it. So this refusal is no news if another node may be that one.
+    const isForeign = token
+      ? isOfSignIn(token) && otherTokens.includes(token) && accepted.get(url) !== token
+      : otherTokens.some(Boolean)
+    if (!isForeign || refusal.message.includes('expired')) return { refusal }
+  }
+  return { refusal: undefined }
+}
+
+/** Nodes sign the tokens of a sign-in with a shared key, which identity providers never do. */
+function isOfSignIn(token: string): boolean {
+  try {
+    const header = atob(token.split('.')[0]!.replaceAll('-', '+').replaceAll('_', '/'))
+    return (JSON.parse(header) as { alg?: string }).alg === 'HS256'
+  } catch {
+    return false
+  }
+}
+
+async function refusalIn(answer: HttpResponse): Promise<ClientError> {
+  let message = 'the node needs a token that is valid; sign in again'
+  try {
+    // Replace the node's advice, which is about HTTP headers.
+    message = ((await answer.json()) as Error).message.replace(/(;[^;]*)?$/, '; sign in again')
+  } catch {
+    // A proxy has answered in the node's place.
+  }
+  return new ClientError({ code: 'SKERRY_UNAUTHENTICATED', status: 401, message })
+}
