@@ -6,6 +6,7 @@ import {
   type FollowOptions,
   followPages,
   isPassingStatus,
+  isRightsChange,
   isWithoutFeed,
   retryDelayMs,
 } from '../core/follow.ts'
@@ -49,7 +50,8 @@ export function follow(source: FeedSource, pattern: string, options: FollowOptio
         await endpoint!.renewToken()
         if (endpoint!.token !== token) continue
       }
-      if (answer && !isPassingStatus(answer.status)) throw errorOf(answer)
+      if (answer && !isPassingStatus(answer.status) && !isRightsChange(answer.status, answer.text))
+        throw errorOf(answer)
       if (source.isClosed() || signal?.aborted) break
       await pause(source, retryDelayMs(failures++), signal)
     }

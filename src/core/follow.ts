@@ -65,6 +65,17 @@ export function isPassingStatus(status: number): boolean {
   return [408, 429, 502, 503, 504].includes(status)
 }
 
+/** Nodes of all releases say this, and their callers look for it. */
+export const RIGHTS_CHANGED = 'its rights have changed'
+
+/**
+ * True for the answer by which a node ends a waiting request once its caller's rights change. The token may still be
+ * good, and the next request tells.
+ */
+export function isRightsChange(status: number, message: string): boolean {
+  return status === 401 && message.includes(RIGHTS_CHANGED)
+}
+
 export function retryDelayMs(failures: number): number {
   return backoffSpanMs(failures, FIRST_RETRY_MS, MAX_RETRY_MS)
 }

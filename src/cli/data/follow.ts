@@ -9,6 +9,7 @@ import {
   feedTarget,
   followPages,
   isPassingStatus,
+  isRightsChange,
   isWithoutFeed,
   retryDelayMs,
 } from '../../core/follow.ts'
@@ -72,7 +73,8 @@ async function follow(glob: string, flags: FollowFlags): Promise<void> {
   for await (const change of followPages(ask, options)) await print(oneLine(change))
 }
 
-function isPassing({ code, status }: SkerryError): boolean {
+function isPassing({ code, status, message }: SkerryError): boolean {
+  if (isRightsChange(status, message)) return true
   return code !== 'SKERRY_NODE_FOREIGN' && isPassingStatus(status)
 }
 

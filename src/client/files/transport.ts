@@ -10,6 +10,7 @@ import {
   UNKNOWN_TYPE,
   type UploadProgress,
 } from '../../core/file.ts'
+import { isRightsChange } from '../../core/follow.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
 import { type HttpResponse, type Platform, sleep } from '../platform.ts'
 
@@ -244,7 +245,8 @@ async function exchange(
         endpoint.renewToken().then(resolve, reject)
       })
       step = `the request to ${url}`
-      if (endpoint.token !== token) answer = await send(endpoint.token)
+      const isWorthRetry = endpoint.token !== token || isRightsChange(401, await answer.body.text())
+      if (isWorthRetry) answer = await send(endpoint.token)
     }
     const { status } = answer.response
     return [429, 502, 504].includes(status) ? `${url} answers with the status ${status}` : answer

@@ -1,11 +1,12 @@
 import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { RIGHTS_CHANGED } from '../../core/follow.ts'
 import type { Open, Principal } from '../access/access.ts'
 
 /** The interval between checks for ended tokens of streaming HTTP responses, and of sockets after a jump of the clock. */
 const LOOK_MS = 5_000
 
 const EXPIRED = 'the token has expired; connect again with a new one'
-const WITHDRAWN = 'the token was withdrawn, or its rights have changed'
+const WITHDRAWN = `the token was withdrawn, or ${RIGHTS_CHANGED}`
 
 /** A client or peer connection that was authenticated by a token. */
 export interface Tracked {
