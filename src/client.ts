@@ -11,7 +11,14 @@ export type { ClientOptions } from './client/options.ts'
 export type { SocketClass, SocketLike } from './client/platform.ts'
 export { type Credentials, type SignedIn, signIn } from './client/sign-in.ts'
 export type { LeaderStanding } from './core/fleet/report.ts'
-export type { FileProgress, Rights, SyncState, SyncStatus, Unfit } from './client/status.ts'
+export type {
+  FileProgress,
+  Rights,
+  Stranded,
+  SyncState,
+  SyncStatus,
+  Unfit,
+} from './client/status.ts'
 export type { BatchWrite, PathTo, TypedClient, TypedEntry } from './client/typed.ts'
 export type {
   Conditions,

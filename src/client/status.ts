@@ -32,6 +32,14 @@ export const NO_FILES: FileProgress = Object.freeze({
 /** What a full device may lack room for: `files` of kept entries, `entries` that were only read, and those of `keep`. */
 export type Unfit = 'files' | 'entries' | 'keep'
 
+/** Unsent work in a storage that `offline: true` has named after another address. */
+export interface Stranded {
+  /** The value of the option `offline` that opens this storage. */
+  readonly storage: string
+  /** The number of its pending writes, refused writes and unsent files. */
+  readonly unsent: number
+}
+
 /** A frozen snapshot of a client's connection and pending writes. */
 export interface SyncState {
   /** True while there is a connection. In offline mode, the pending writes must have been loaded too. */
@@ -52,6 +60,8 @@ export interface SyncState {
   readonly refused: readonly RefusedWrite[]
   /** Writes that lost to newer ones, wholly or in part, oldest first. They stay on this device until dismissed. */
   readonly overruled: readonly OverruledWrite[]
+  /** Unsent work that this client will not deliver, as after a change of the address. It is found soon after the start. */
+  readonly stranded: readonly Stranded[]
   /** True once this device has all entries of the option `keep`, as of some connection. False without that option. */
   readonly complete: boolean
   /** The progress in entries while kept globs are loaded or brought up to date; otherwise undefined. */
@@ -68,7 +78,7 @@ export interface SyncState {
 
 export const UNCONNECTED: SyncState = Object.freeze({
   ...{ online: false, ready: false, pending: 0, files: NO_FILES },
-  ...{ refused: [], overruled: [], complete: false, loading: undefined },
+  ...{ refused: [], overruled: [], stranded: [], complete: false, loading: undefined },
   ...{ principal: undefined, rights: undefined, leader: undefined },
   ...{ storage: undefined, noRoomFor: [], lastError: undefined },
 })
@@ -95,6 +105,7 @@ export class SyncStatus {
       ...UNCONNECTED,
       refused: [],
       overruled: [],
+      stranded: [],
       noRoomFor: [],
       ready,
     })

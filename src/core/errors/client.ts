@@ -98,6 +98,11 @@ export const clientErrors = {
     message: (count: number) =>
       `this device has the only copy of unsent writes or files (${count}); have them delivered first, or remove them with { unsent: true }`,
   },
+  WRITES_STRANDED: {
+    status: 409,
+    message: (count: number, storage: string) =>
+      `unsent writes or files (${count}) wait in a storage that is named after another address; if they are this app's, connect with { offline: '${storage}' } to deliver them, and always name the storage, as in { offline: 'name' }`,
+  },
   STORAGE_FAILED: {
     status: 507,
     message: (why: string, isFull: boolean) =>

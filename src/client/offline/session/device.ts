@@ -20,6 +20,7 @@ import {
   tokenKey,
 } from './storage-map.ts'
 import { Storages } from './storages.ts'
+import { StrandedWork } from './stranded.ts'
 import { SyncSession, type Users } from './sync-session.ts'
 import { takeOver } from './takeover.ts'
 import { UserSession } from './user-session.ts'
@@ -45,6 +46,7 @@ export class Device implements Users {
   readonly #host: OfflineHost
   readonly #storages: Storages
   readonly #quota: Quota
+  readonly #stranded: StrandedWork
   readonly #reopenTimer: Timer
   /** Identifies the user of the newest token. */
   #tokenKey: string
@@ -63,10 +65,11 @@ export class Device implements Users {
     this.#host = host
     this.#quota = new Quota(host.platform, host.status, () => this.#storages.all)
     this.#storages = new Storages(host, (write) => this.#quota.run(write))
+    this.#stranded = new StrandedWork(host)
     this.#reopenTimer = new Timer(host.platform)
     this.#tokenKey = token === undefined ? 'last' : tokenKey(token)
     this.#opening = this.#openForToken()
-    void this.#activate(this.#opening)
+    void this.#activate(this.#opening).then(() => this.#reportStranded())
   }
 
   get latest(): UserSession | undefined {
@@ -96,6 +99,8 @@ export class Device implements Users {
   /** Handles a new connection. Resolves once the storage of its user is open, or has failed to open. */
   connect(greeting: Hello): Promise<void> {
     this.#sync = new SyncSession(this.#host, this, greeting)
+    // A new connection has cleared the last error.
+    void this.#sync.started.then(() => this.#reportStranded())
     return this.#sync.started
   }
 
@@ -157,6 +162,7 @@ export class Device implements Users {
 
   async close(erase: boolean): Promise<void> {
     this.#isClosed = true
+    this.#stranded.close()
     this.#sync?.end()
     this.#reopenTimer.cancel()
     try {
@@ -256,6 +262,12 @@ export class Device implements Users {
     })
     await session.load()
     return (this.#latest = session)
+  }
+
+  #reportStranded(): void {
+    // A storage in memory means that the browser forbids a look at its databases.
+    if (this.#latest === undefined || this.#host.status.state.storage === 'memory') return
+    this.#stranded.report().catch((error: unknown) => this.failed(error))
   }
 
   get #user(): StorageUser {

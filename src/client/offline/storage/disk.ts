@@ -241,8 +241,7 @@ const sharedEngines = new Map<string, SharedEngine>()
  * @throws if another process has the database open, or the database file can't be read or written
  */
 export async function diskEngine(directory: string, name: string): Promise<Engine> {
-  const { join, resolve } = node('node:path')
-  const path = join(resolve(directory), `${encodeURIComponent(name).replaceAll('*', '%2A')}.log`)
+  const path = pathOf(directory, name)
   let shared = sharedEngines.get(path)
   if (shared === undefined || shared.engine.isClosed) {
     shared = openShared(path, shared)
@@ -267,6 +266,38 @@ export async function diskEngine(directory: string, name: string): Promise<Engin
     purge: (...given) => engine.purge(...given),
     close,
   }
+}
+
+/** Lists the names of the databases in a directory. */
+export async function namesOnDisk(directory: string): Promise<string[]> {
+  const files = await node('node:fs')
+    .promises.readdir(directory)
+    .catch((error: Error) => {
+      if ((error as { code?: string }).code !== 'ENOENT') throw error
+      return []
+    })
+  return files.flatMap((file) =>
+    /^skerry%20.*\.log$/.test(file) ? decodeURIComponent(file.slice(0, -4)) : [],
+  )
+}
+
+/** Reads a database into memory, without its saved entries. It takes no lock and repairs nothing. */
+export async function peekOnDisk(directory: string, name: string): Promise<Engine> {
+  const text = await node('node:fs').promises.readFile(pathOf(directory, name), 'utf8')
+  const lines = text.split('\n').filter((line) => /\["(record|outbox|refused)",/.test(line))
+  return new Snapshot(lines.flatMap((line) => changesIn(line) ?? []))
+}
+
+class Snapshot extends MemoryEngine {
+  constructor(changes: readonly Change[]) {
+    super()
+    this.apply(changes)
+  }
+}
+
+function pathOf(directory: string, name: string): string {
+  const { join, resolve } = node('node:path')
+  return join(resolve(directory), `${encodeURIComponent(name).replaceAll('*', '%2A')}.log`)
 }
 
 function openShared(path: string, before: SharedEngine | undefined): SharedEngine {

@@ -42,6 +42,8 @@ interface Database {
 }
 
 export interface DatabaseFactory {
+  /** Firefox lacks it before version 126. */
+  databases?(): Promise<{ readonly name: string }[]>
   open(name: string, version: number): Request<Database> & { onupgradeneeded: (() => void) | null }
 }
 
