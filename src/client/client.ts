@@ -359,7 +359,10 @@ export class Client {
     const left = unsent ? 0 : await this.#offline?.unsent()
     if (left) throw clientError('WRITES_UNSENT', left)
     this.#closed = true
-    for (const shared of this.#watches.values()) shared.end()
+    for (const shared of this.#watches.values()) {
+      shared.clear()
+      shared.end()
+    }
     await this.#end(true)
   }
 
@@ -479,6 +482,9 @@ export class Client {
     this.#hello = hello
     this.#hasTriedConnecting = true
     const { principal, rights, leader } = hello
+    // Offline mode clears its watches when it changes storages.
+    if (this.#offline === undefined && principal !== (this.sync.state.principal ?? principal))
+      for (const shared of this.#watches.values()) shared.clear()
     this.sync.change({ principal, rights: copyOf(rights), leader })
     this.#requests.opened()
     // Report `online` only once the outbox is read: online with no pending writes must mean delivered.

@@ -3,7 +3,15 @@ import type { FileReference } from '../core/file.ts'
 import type { ListOptions } from '../core/query/options.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
-import { fileStore, NO_FILE, NOTHING, type Seen, type SeenFile, watchStore } from './stores.ts'
+import {
+  fileStore,
+  keyOf,
+  NO_FILE,
+  NOTHING,
+  type Seen,
+  type SeenFile,
+  watchStore,
+} from './stores.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import { targetFor } from './find.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
@@ -40,8 +48,11 @@ export function useWatch<S, P extends string>(
 ): Seen<ListAt<S, P>>
 export function useWatch(client: object, path: string, options?: object): Seen<unknown> {
   // Memoise by the target's text, since the options are a new object at each render.
-  const pattern = targetFor(path, options)
-  const store = useMemo(() => watchStore(client as Client, pattern), [client, pattern])
+  const target = () => targetFor(path, options)
+  const store = useMemo(
+    () => watchStore(() => (client as Client).watch(target())),
+    [client, keyOf(target)],
+  )
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)
 }
 

@@ -1,7 +1,8 @@
 import { backoffSpanMs } from '../core/backoff.ts'
 import type { FileReference } from '../core/file.ts'
+import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
-import type { ClientError } from './error.ts'
+import { ClientError, clientError } from './error.ts'
 import { system } from './system.ts'
 
 // What components see of watches and files, for React and Vue alike.
@@ -19,7 +20,7 @@ export interface Seen<V> {
   readonly live: boolean
   /** False while there is no value, or while the device may lack some entries of the list. */
   readonly complete: boolean
-  /** The error, if the node refused the watch. */
+  /** The error, if the node refused the watch or its arguments are invalid. */
   readonly failure: ClientError | undefined
 }
 
@@ -30,10 +31,32 @@ export const NOTHING: Seen<unknown> = Object.freeze({
   failure: undefined,
 })
 
-export function watchStore(client: Client, target: string): Store<Seen<unknown>> {
+/** Describes what was thrown while the arguments of a hook were read, as when one is undefined after a sign-out. */
+export function argumentFailure(error: unknown): ClientError {
+  if (error instanceof ClientError) return error
+  return clientError('CLIENT_OPTION_INVALID', 'arguments', String(error))
+}
+
+/** Returns a text that changes with what `read` returns or throws. */
+export function keyOf(read: () => string): string {
+  try {
+    return read()
+  } catch (error) {
+    return `\0${String(error)}`
+  }
+}
+
+/** Shows a watch. If `open` throws, shows no value and that failure. */
+export function watchStore(open: () => Watch<unknown, ClientError>): Store<Seen<unknown>> {
   let seen = NOTHING
   const subscribe = (onChange: () => void): (() => void) => {
-    const watch = client.watch<unknown>(target)
+    let watch: Watch<unknown, ClientError>
+    try {
+      watch = open()
+    } catch (error) {
+      seen = Object.freeze({ ...NOTHING, failure: argumentFailure(error) })
+      return () => undefined
+    }
     const refresh = (): void => {
       const { value, live, complete, failure } = watch
       seen = Object.freeze({ value, live, complete, failure })

@@ -3,7 +3,10 @@ import {
   type ComputedRef,
   getCurrentInstance,
   type MaybeRefOrGetter,
+  nextTick,
   onMounted,
+  onUnmounted,
+  type Ref,
   shallowRef,
   toValue,
   watch,
@@ -12,10 +15,13 @@ import type { FileReference } from '../core/file.ts'
 import type { ListOptions } from '../core/query/options.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
+import type { ClientError } from './error.ts'
 import { targetFor } from './find.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import {
+  argumentFailure,
   fileStore,
+  keyOf,
   NO_FILE,
   NOTHING,
   type Seen,
@@ -28,25 +34,53 @@ import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 /** A read-only ref for each member, so that the result can be destructured. */
 export type Refs<T> = { readonly [Name in keyof T]: ComputedRef<T[Name]> }
 
+/** Becomes true once the current component is mounted; true at once outside of a component. */
+function useMounted(): Readonly<Ref<boolean>> {
+  const instance = getCurrentInstance()
+  const isMounted = shallowRef(instance?.isMounted ?? true)
+  if (isMounted.value) return isMounted
+  const activate = () => (isMounted.value = true)
+  // A shared store may first be used while the component renders, which is too late for `onMounted`.
+  if (instance?.update) void nextTick(activate)
+  else onMounted(activate)
+  // It may also outlive a component that is discarded before it is mounted.
+  onUnmounted(activate, instance)
+  return isMounted
+}
+
 /**
- * Shows a store in refs until the component or effect scope ends, and opens it anew whenever one of `sources` changes.
- * A component waits until it is mounted: so a server opens nothing, and hydration finds what the server has rendered.
+ * Shows a store in refs until the component or effect scope ends, and opens it anew whenever the client or the key
+ * changes. A component waits until it is mounted: so a server opens nothing, and hydration finds what the server has
+ * rendered.
+ * @param failed makes the value to show if the arguments can't be read
  */
 function useStore<T extends object>(
   empty: T,
-  sources: (() => unknown)[],
+  source: { client: MaybeRefOrGetter<object>; key?: () => string },
   open: () => Store<T>,
+  failed: (error: ClientError) => Partial<T>,
 ): Refs<T> {
   const seen = shallowRef(empty)
-  const isActive = shallowRef(getCurrentInstance() === null)
-  if (!isActive.value) onMounted(() => (isActive.value = true))
+  const isMounted = useMounted()
+  // Vue skips the callback if a source throws, and the last user's data would stay on the screen.
+  const client = (): unknown => {
+    try {
+      return toValue(source.client)
+    } catch (error) {
+      return String(error)
+    }
+  }
   watch(
-    [() => isActive.value, ...sources],
+    [() => isMounted.value, client, () => source.key && keyOf(source.key)],
     (_now, _before, onCleanup) => {
-      if (!isActive.value) return
-      const { subscribe, snapshot } = open()
-      onCleanup(subscribe(() => (seen.value = snapshot())))
-      seen.value = snapshot()
+      if (!isMounted.value) return
+      try {
+        const { subscribe, snapshot } = open()
+        onCleanup(subscribe(() => (seen.value = snapshot())))
+        seen.value = snapshot()
+      } catch (error) {
+        seen.value = { ...empty, ...failed(argumentFailure(error)) }
+      }
     },
     { immediate: true },
   )
@@ -91,9 +125,8 @@ export function useWatch(
 ): Refs<Seen<unknown>> {
   // Compare the target's text, since a getter makes new options each time.
   const target = () => targetFor(toValue(path), toValue(options))
-  return useStore(NOTHING, [() => toValue(client), target], () =>
-    watchStore(toValue(client) as Client, target()),
-  )
+  const open = () => watchStore(() => (toValue(client) as Client).watch(target()))
+  return useStore(NOTHING, { client, key: target }, open, (failure) => ({ failure }))
 }
 
 /**
@@ -102,10 +135,11 @@ export function useWatch(
  * @example const { online, pending } = useSync(client)
  */
 export function useSync(client: MaybeRefOrGetter<Pick<Client, 'sync'>>): Refs<SyncState> {
-  return useStore(UNCONNECTED, [() => toValue(client)], () => {
+  const open = (): Store<SyncState> => {
     const { sync } = toValue(client)
     return { subscribe: (onChange) => sync.subscribe(onChange), snapshot: () => sync.state }
-  })
+  }
+  return useStore(UNCONNECTED, { client }, open, (lastError) => ({ lastError }))
 }
 
 /**
@@ -119,7 +153,6 @@ export function useFile(
   file: MaybeRefOrGetter<FileReference | null | undefined>,
 ): Refs<SeenFile> {
   const name = () => `${toValue(path)} ${toValue(file)?.$file} ${toValue(file)?.type}`
-  return useStore(NO_FILE, [() => toValue(client), name], () =>
-    fileStore(toValue(client), toValue(path), toValue(file)),
-  )
+  const open = () => fileStore(toValue(client), toValue(path), toValue(file))
+  return useStore(NO_FILE, { client, key: name }, open, (failure) => ({ failure }))
 }

@@ -20,7 +20,7 @@ test('a component has one watch for equal options, sees how it stands, and close
   })
   let seen: object = {}
   function List({ limit }: { limit: number }) {
-    seen = useWatch(client, 'a/*', { limit })
+    seen = useWatch(client, 'a/*', limit > 0 ? { limit } : { where: { user: undefined } })
     return null
   }
   const render = (limit: number) => act(async () => root.render(createElement(List, { limit })))
@@ -35,6 +35,13 @@ test('a component has one watch for equal options, sees how it stands, and close
     socket().say(2, { error: { code: 'SKERRY_FORBIDDEN', status: 403, message: '' } }),
   )
   expect(seen).toMatchObject({ live: false, failure: { status: 403 } })
+  // A condition becomes undefined, as at a sign-out.
+  await render(0)
+  expect(seen).toMatchObject({
+    value: undefined,
+    failure: { code: 'SKERRY_CLIENT_OPTION_INVALID' },
+  })
+  await render(1)
   await act(async () => root.unmount())
-  expect(socket().all('unwatch')).toMatchObject([{ id: 2 }])
+  expect(socket().all('unwatch')).toMatchObject([{ id: 2 }, { id: 3 }])
 })

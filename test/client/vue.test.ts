@@ -1,13 +1,23 @@
 import { resolveObjectURL } from 'node:buffer'
 import { expect, expectTypeOf, test, vi } from 'vitest'
-import { createSSRApp, effectScope, h, nextTick, ref, shallowRef } from 'vue'
+import {
+  type Component,
+  createRenderer,
+  createSSRApp,
+  effectScope,
+  h,
+  nextTick,
+  onMounted,
+  ref,
+  shallowRef,
+} from 'vue'
 import { renderToString } from 'vue/server-renderer'
 import type { FileReference, TypedClient, TypedEntry } from '../../src/client.ts'
 import { useFile, useSync, useWatch } from '../../src/vue.ts'
 import { stored } from '../features/files/scene.ts'
 import { runningNode } from '../server/running.ts'
 import { connected } from './connected.ts'
-import { entry, scriptedClient, snapshot } from './scripted.ts'
+import { entry, pass, scriptedClient, snapshot } from './scripted.ts'
 
 test('useWatch follows its options, has one watch for equal ones, and closes it with its scope', async () => {
   const { client, socket } = await scriptedClient()
@@ -47,6 +57,74 @@ test('useFile gives the address of the current file, and frees each', async () =
   await expect.poll(size).toBe(2)
   scope.stop()
   expect([resolveObjectURL(before), size()]).toEqual([undefined, undefined])
+})
+
+/** Mounts a component without a page. */
+function mount(component: Component): void {
+  const operations = new Proxy({}, { get: () => () => ({}) })
+  createRenderer(operations as never)
+    .createApp(component)
+    .mount({})
+}
+
+test.each([
+  ['setup', (use: () => void) => ({ setup: () => (use(), () => null) })],
+  ['onMounted', (use: () => void) => ({ setup: () => (onMounted(use), () => null) })],
+  ['a render function', (use: () => void) => ({ render: () => (use(), null) })],
+])('a shared store that is first used in %s loads', async (_, componentWith) => {
+  const { client, socket } = await scriptedClient()
+  await socket().greet()
+  let list: { value: unknown } | undefined
+  mount(componentWith(() => (list ??= effectScope(true).run(() => useWatch(client, 'a/*').value))))
+  await pass()
+  await socket().say(1, snapshot([entry('a/1', 1)]))
+  expect(list?.value).toMatchObject([{ data: 1 }])
+})
+
+test.each(['an undefined condition', 'a getter that throws', 'no client', 'erase()'])(
+  "the last user's list goes at a sign-out by %s",
+  async (how) => {
+    const { client, socket } = await scriptedClient()
+    await socket().greet()
+    const session = shallowRef<{ client?: typeof client; user?: { name?: string } }>({
+      client,
+      user: { name: 'ada' },
+    })
+    const options = () => ({ where: { user: session.value.user!.name! } })
+    const { value, live, failure } = effectScope().run(() =>
+      useWatch(() => session.value.client!, 'a/*', options),
+    )!
+    await socket().say(1, snapshot([entry('a/1', 1)]))
+    expect(value.value).toHaveLength(1)
+    const signedIn = session.value
+    if (how === 'erase()') await client.erase()
+    else if (how === 'no client') session.value = { user: { name: 'ada' } }
+    else session.value = how === 'a getter that throws' ? { client } : { client, user: {} }
+    await nextTick()
+    expect([value.value, live.value]).toEqual([undefined, false])
+    if (how === 'erase()') return
+    expect(failure.value).toMatchObject({ code: 'SKERRY_CLIENT_OPTION_INVALID' })
+    expect(socket().all('unwatch')).toHaveLength(1)
+    session.value = signedIn
+    await nextTick()
+    expect([failure.value, socket().all('watch').length]).toEqual([undefined, 2])
+  },
+)
+
+test("a watch drops the last user's list when the client connects as somebody else", async () => {
+  const { client, socket } = await scriptedClient()
+  await socket().greet({ principal: 'ada' })
+  const { value } = effectScope().run(() => useWatch(client, 'a/*'))!
+  await socket().say(1, snapshot([entry('a/1', 1)]))
+  for (const [principal, length] of [
+    ['ada', 1],
+    ['bob', undefined],
+  ] as const) {
+    await socket().end()
+    await pass(1000)
+    await socket().greet({ principal })
+    expect(value.value?.length).toBe(length)
+  }
 })
 
 test('a server renders the empty state, and opens no watch', async () => {
