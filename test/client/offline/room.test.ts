@@ -1,6 +1,8 @@
 import { rmSync, writeFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Client } from '../../../src/client.ts'
+import { FileStore } from '../../../src/client/offline/files/file-store.ts'
+import { Replica } from '../../../src/client/offline/replica/replica.ts'
 import { smallDisk } from '../../faults/small-disk.ts'
 import { arrives, outcome, PATIENT, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
@@ -93,6 +95,30 @@ test('kept entries that do not fit are reported, and sales go on without an end'
   for (let n = 0; n < 20; n++) await client.push('sales/*', 's'.repeat(1000))
   expect(client.sync.state.noRoomFor).toContain('keep')
   expect(await node.state.keys('sales/*')).toHaveLength(20)
+})
+
+test('kept entries are saved if room is freed while an earlier save is still evicting', async () => {
+  const [node, quota] = [await shop(), new Quota(Infinity)]
+  const client = await tablet({ keep: ['notes/*'], storage: quota.storage }).visit(node)
+  quota.bytes = quota.used
+  let release!: () => void
+  const released = new Promise<void>((resolve) => (release = resolve))
+  // Hold the eviction back until caughtUp() has begun its own save.
+  const evictShare = vi.spyOn(FileStore.prototype, 'evictShare').mockImplementation(async () => {
+    await released
+    return false
+  })
+  onTestFinished(() => evictShare.mockRestore())
+  await node.state.set('notes/new', 'n'.repeat(3000))
+  await expect.poll(() => evictShare).toHaveBeenCalled()
+  quota.bytes = Infinity
+  const save = vi.spyOn(Replica.prototype, 'save')
+  onTestFinished(() => save.mockRestore())
+  const caughtUp = client.sync.caughtUp()
+  await expect.poll(() => save).toHaveBeenCalled()
+  release()
+  await caughtUp
+  expect(client.sync.state).toMatchObject({ noRoomFor: [], complete: true })
 })
 
 test('a file that is too large keeps no smaller one from being fetched', async () => {

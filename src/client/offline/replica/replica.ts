@@ -115,7 +115,10 @@ export class Replica {
 
   /** Resolves once all that the device knows is durable. */
   async save(): Promise<void> {
-    if (this.#lacksKept) this.#store.restore()
+    await this.#store.save()
+    if (!this.#lacksKept) return
+    // The entries may have been evicted for a save that failed before this call, so try once more.
+    await this.#host.quota.restore(() => this.#store.restore())
     await this.#store.save()
     if (this.#lacksKept)
       throw clientError('STORAGE_FAILED', 'it has no room for the kept entries', true)

@@ -101,7 +101,7 @@ export class UserSession {
     const isChosen = (kept: { readonly write: PendingWrite }): boolean =>
       (!only || only === ('error' in kept ? 'refused' : 'overruled')) &&
       partsOf(kept.write).some(({ path }) => matches(pattern, path))
-    if (what === 'retry') this.#host.quota.retry()
+    if (what === 'retry') await this.#host.quota.retry()
     await this.outbox[what](isChosen)
     if (only !== 'overruled') await this.files[what](pattern)
   }

@@ -38,7 +38,8 @@ export class Quota {
   readonly #inOrder = serial()
   readonly #retryTimer: Timer
   readonly #unfit = new Set<Unfit>()
-  #evictions = 0
+  /** Counts evictions and restores. After either, an earlier lack of room says nothing. */
+  #changes = 0
   #retries = 0
   #isClosed = false
 
@@ -51,13 +52,13 @@ export class Quota {
   /** Runs a write to the storage. While it finds no room, evicts something and runs it again. */
   async run<T>(write: () => Promise<T>): Promise<T> {
     for (let tries = 0; tries < MAX_EVICTIONS; tries++) {
-      const seen = this.#evictions
+      const seen = this.#changes
       try {
         return await write()
       } catch (error) {
         if (!isFull(error)) throw error
         // Another write may have made room meanwhile.
-        const made = this.#inOrder(() => seen !== this.#evictions || this.#evict(tries))
+        const made = this.#inOrder(() => seen !== this.#changes || this.#evict(tries))
         if (!(await made)) break
       }
     }
@@ -70,7 +71,7 @@ export class Quota {
     if (this.#isClosed) return
     if (isUnfit && !this.#retryTimer.isSet) {
       const pauseMs = backoffSpanMs(this.#retries++, RETRY_MS.least, RETRY_MS.most)
-      this.#retryTimer.set(pauseMs, () => this.retry())
+      this.#retryTimer.set(pauseMs, () => void this.retry())
     }
     if (this.#unfit.has(what) === isUnfit) return
     this.#unfit[isUnfit ? 'add' : 'delete'](what)
@@ -78,10 +79,23 @@ export class Quota {
   }
 
   /** Stores again what was evicted, as far as it fits now. */
-  retry(): void {
+  retry(): Promise<void> {
     this.#retryTimer.cancel()
-    this.activeUser?.entries.restore()
-    this.activeUser?.files.restore()
+    return this.restore(() => {
+      this.activeUser?.entries.restore()
+      this.activeUser?.files.restore()
+    })
+  }
+
+  /**
+   * Runs `undo` after the evictions that are under way, since they answer a shortage that may be over. A write that
+   * has failed before tries again before it evicts.
+   */
+  restore(undo: () => void): Promise<void> {
+    return this.#inOrder(() => {
+      this.#changes++
+      undo()
+    })
   }
 
   close(): void {
@@ -103,7 +117,7 @@ export class Quota {
     for (const step of steps) {
       // If a step fails, the next may still help. The write reports its own error in the end.
       if (!(await step().catch(() => false))) continue
-      this.#evictions++
+      this.#changes++
       return true
     }
     return false
