@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
+import { basename } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { onTestFinished } from 'vitest'
 
@@ -27,9 +28,30 @@ export async function bundle(
   return outputFiles[0]!.text
 }
 
+/** Bundles a file as an app's bundler does, with a chunk for each `import()`. Returns the texts by file name. */
+export async function chunksOf(file: string): Promise<Map<string, string>> {
+  const { outputFiles } = await split(file)
+  return new Map(outputFiles.map(({ path, text }) => [basename(path), text]))
+}
+
 /** What a page loads at first of a file and all that it imports, compressed, in bytes; what it loads on demand is left out. */
 export async function weightOf(file: string): Promise<number> {
-  const { outputFiles, metafile } = await build({
+  const { outputFiles, metafile } = await split(file)
+  const loaded = Object.keys(metafile.outputs).filter(
+    (path) => metafile.outputs[path]!.entryPoint === file,
+  )
+  for (const path of loaded) {
+    const { imports } = metafile.outputs[path]!
+    loaded.push(
+      ...imports.filter(({ kind }) => kind === 'import-statement').map((found) => found.path),
+    )
+  }
+  const files = outputFiles.filter(({ path }) => loaded.some((found) => path.endsWith(`/${found}`)))
+  return files.reduce((sum, { contents }) => sum + gzipSync(contents, { level: 9 }).length, 0)
+}
+
+function split(file: string) {
+  return build({
     entryPoints: [`${root}/${file}`],
     bundle: true,
     splitting: true,
@@ -44,17 +66,6 @@ export async function weightOf(file: string): Promise<number> {
     legalComments: 'none',
     logLevel: 'silent',
   })
-  const loaded = Object.keys(metafile.outputs).filter(
-    (path) => metafile.outputs[path]!.entryPoint === file,
-  )
-  for (const path of loaded) {
-    const { imports } = metafile.outputs[path]!
-    loaded.push(
-      ...imports.filter(({ kind }) => kind === 'import-statement').map((found) => found.path),
-    )
-  }
-  const files = outputFiles.filter(({ path }) => loaded.some((found) => path.endsWith(`/${found}`)))
-  return files.reduce((sum, { contents }) => sum + gzipSync(contents, { level: 9 }).length, 0)
 }
 
 /** Serves one page that runs one script, from an origin of its own. */

@@ -1,9 +1,10 @@
+import { basename } from 'node:path'
 import { expect, test, type TestContext } from 'vitest'
 import type { Server } from '../../src/index.ts'
 import { FIRST_RELEASES } from '../released/builds.ts'
 import { runningNode } from '../server/running.ts'
 import { Application } from './application.ts'
-import { PageServer, weightOf } from './bundle.ts'
+import { chunksOf, PageServer, weightOf } from './bundle.ts'
 import { Browser, shareChromium, whyNoChromium } from './chromium.ts'
 import { Cutter } from './cutter.ts'
 
@@ -182,6 +183,73 @@ test('in Chromium: the client warns of a browser that deletes its data after a w
   expect(await storage()).toBe('week')
   await scene.browser.context.addInitScript('navigator.standalone = true')
   expect(await storage()).toBe('lasting')
+})
+
+/** What WebKit does once its storage process ends: databases close, and only a new frame can open them. */
+const LOSABLE_STORAGE = `if (window === top) {
+  const [databases, open] = [[], indexedDB.open.bind(indexedDB)]
+  indexedDB.open = (...given) => {
+    const request = open(...given)
+    request.addEventListener('success', () => databases.push(request.result))
+    return request
+  }
+  window.loseStorage = () => {
+    indexedDB.open = () => {
+      const request = { error: new DOMException('Connection to Indexed Database server lost', 'UnknownError') }
+      setTimeout(() => request.onerror())
+      return request
+    }
+    for (const database of databases) database.close()
+  }
+}`
+
+test('in Chromium: after the loss of the storage process, old and new clients store their writes durably', async (context) => {
+  const scene = await Scene.open(context)
+  await scene.browser.context.addInitScript(LOSABLE_STORAGE)
+  scene.cutter.cut()
+  const before = await scene.visit()
+  await before.call('set', 'sales/1', 1)
+  await before.page.evaluate('loseStorage()')
+  await before.call('set', 'sales/2', 2)
+  await before.call('connect', scene.cutter.host, true)
+  await before.call('set', 'sales/3', 3)
+  expect([await before.call('storage'), await before.page.locator('iframe').count()]).toEqual([
+    'lasting',
+    1,
+  ])
+  await before.page.close()
+  scene.cutter.mend()
+  await scene.visit()
+  await expect.poll(() => scene.server.state.keys('sales/*')).toHaveLength(3)
+})
+
+test('in Chromium: writes under an earlier address are reported', async (context) => {
+  const scene = await Scene.open(context)
+  scene.cutter.cut()
+  const before = await scene.visit()
+  await before.call('set', 'sales/1', 1)
+  await before.page.reload()
+  await before.call('connect', scene.server.url, true)
+  await before.until({ online: true, pending: 0, lastError: 'SKERRY_WRITES_STRANDED' })
+})
+
+test('in Chromium: a chunk that failed to load is fetched again without a reload', async (context) => {
+  const scene = await Scene.open(context)
+  const { page } = await scene.visit(false)
+  const chunks = await chunksOf('src/client.ts')
+  let isDown = false
+  await page.route('**/chunks/*', (route) => {
+    const body = chunks.get(basename(new URL(route.request().url()).pathname))!
+    return isDown ? route.abort() : route.fulfill({ contentType: 'text/javascript', body })
+  })
+  await page.evaluate(`import('/chunks/client.js').then((loaded) => void (window.skerry = loaded))`)
+  const sell = () =>
+    page.evaluate(`(window.till ??= skerry.connect('${scene.cutter.host}', { offline: true }))
+      .files.put(new Blob(['photo'])).then((file) => till.set('sales/1', file)).then(() => 'sold', ({ code }) => code)`)
+  isDown = true
+  expect(await sell()).toBe('SKERRY_CLIENT_LOAD_FAILED')
+  isDown = false
+  await expect.poll(sell).toBe('sold')
 })
 
 test('in Chromium: a full storage fails the write, and says so', async (context) => {
