@@ -1,0 +1,84 @@
+import { expect, test } from 'vitest'
+import { FileStore } from '../../../src/client/offline/files/file-store.ts'
+import { takeOver } from '../../../src/client/offline/session/takeover.ts'
+import { Storage } from '../../../src/client/offline/storage/storage.ts'
+import { system } from '../../../src/client/system.ts'
+import { photo } from '../../features/files/scene.ts'
+import { Quota } from './quota.ts'
+
+/** The files of the users of one device. */
+function device() {
+  const quota = new Quota(Infinity)
+  const storageOf = (name: string) =>
+    new Storage(system, async (begin) => begin(await quota.storage(name)))
+  const bytes = { own: storageOf('own'), cache: storageOf('cache') }
+  const userOf = (name: string) => {
+    const storage = storageOf(name)
+    return { storage, files: new FileStore(system, storage, bytes) }
+  }
+  const chunks = () => quota.rows.filter((row) => row.includes('"text":'))
+  return { userOf, chunks }
+}
+
+test("erase removes the bytes of fetched files too, and none of another user's", async () => {
+  const { userOf, chunks } = device()
+  const [ada, bob] = [userOf('ada').files, userOf('bob').files]
+  const [own, fetched] = [photo(10), photo(20)]
+  await bob.cache(fetched.file, fetched.blob)
+  const before = chunks()
+  await ada.put(own.file, own.blob)
+  await ada.cache(fetched.file, fetched.blob)
+  expect(chunks()).toHaveLength(3)
+  await ada.erase()
+  expect([chunks(), await ada.rows()]).toEqual([before, []])
+})
+
+test('an unsent file stays unsent, with its paths, if a download of the same bytes ends later', async () => {
+  const { files } = device().userOf('ada')
+  const { file, blob } = photo(10)
+  await files.put(file, blob)
+  await files.update([file.$file], () => ({ paths: ['checks/1'], isUnreferenced: false }))
+  await files.cache(file, blob)
+  await files.evictShare(1)
+  const row = await files.row(file.$file)
+  expect(row).toMatchObject({ isUnsent: true, paths: ['checks/1'] })
+  expect((await files.read(row!)).size).toBe(10)
+})
+
+test.each(['evict', 'remove'])(
+  '%s spares a file that was put anew since it was chosen',
+  async (how) => {
+    const { files } = device().userOf('ada')
+    const { file, blob } = photo(10)
+    await files.cache(file, blob)
+    const chosen = await files.rows()
+    await files.put(file, blob)
+    await (how === 'evict' ? files.evict(chosen) : files.remove(chosen[0]!))
+    const row = await files.row(file.$file)
+    expect([row?.isUnsent, (await files.read(row!)).size]).toEqual([true, 10])
+  },
+)
+
+test('a takeover moves unsent files, and copies one whose write is still to come', async () => {
+  const { userOf } = device()
+  const [ada, bob] = [userOf('ada'), userOf('bob')]
+  const [written, fresh, fetched] = [photo(10), photo(20), photo(30)]
+  for (const { file, blob } of [written, fresh]) await ada.files.put(file, blob)
+  await ada.files.cache(fetched.file, fetched.blob)
+  await ada.files.update([written.file.$file], () => ({
+    paths: ['checks/1'],
+    isUnreferenced: false,
+  }))
+  await takeOver(ada.storage, bob.storage, {
+    platform: system,
+    author: 'ada',
+    taker: 'bob',
+    isDevice: false,
+  })
+  const sizesIn = async (files: FileStore) =>
+    (await files.rows()).map(({ file }) => file.size).sort()
+  expect([await sizesIn(ada.files), await sizesIn(bob.files)]).toEqual([
+    [20, 30],
+    [10, 20],
+  ])
+})
