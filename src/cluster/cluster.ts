@@ -325,6 +325,7 @@ export class Cluster extends EventStream<ClusterEvent> {
       replica: this.#replica,
       started: this.#started.promise,
       health: this.#jobHealth,
+      isStopping: (other) => this.#workers.get(other)?.stopped === true,
       onStopped: () => this.#liveWorkers.delete(worker),
     })
     this.#workers.set(id, worker)

@@ -47,6 +47,8 @@ test('a node logs and counts what happens to the members, and counts them by con
     ...each('members{condition', { dead: 0 }),
     ...each('events_total{type', { joined: 5, suspect: 1, stopped: 1, draining: 1, left: 1 }),
     ...each('events_total{type', { died: 0, revived: 0, rebalanced: 0, error: 0 }),
+    ...each('jobs{state', { running: 0, failing: 0, overdue: 0 }),
+    ...each('job_errors_total{reason', { failed: 0, overdue: 0 }),
     ...Object.entries({ joined: 1, keepers_missing: 0, leads: 1, recovering: 0, slots: 4 }),
   ])
   await expect.poll(() => metricsOf(node)).toEqual(expected)

@@ -51,6 +51,8 @@ export interface WorkerParts {
   readonly options: WorkerOptions
   readonly started: Promise<void>
   readonly health: JobHealth
+  /** True if this process has stopped the worker of the member `id`. */
+  readonly isStopping: (id: string) => boolean
   /** Called once the worker has stopped. */
   readonly onStopped: () => void
 }
@@ -208,7 +210,7 @@ export class Worker extends EventStream<WorkerEvent> {
     await this.#flagUpdate
     // With a grace period, the slots are meant to wait for a restart.
     if (this.#hasBegun && this.#parts.options.restartGraceMs === 0) {
-      await this.#workforce.withdraw(this.id)
+      await this.#workforce.withdraw(this.id, this.#parts.isStopping)
     }
   }
 

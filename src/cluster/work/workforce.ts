@@ -48,11 +48,16 @@ export class Workforce {
     })
   }
 
-  /** Clears the flag of the member `id`, whose worker is stopping, if another worker can take its slots. */
-  async withdraw(id: string): Promise<void> {
+  /**
+   * Clears the flag of the member `id`, whose worker is stopping, if another worker can take its slots.
+   * @param isStopping tells the other members whose workers are known to stop too
+   */
+  async withdraw(id: string, isStopping: (id: string) => boolean): Promise<void> {
     const draft = ({ members }: View): Draft | undefined => {
       const own = members.get(id)
-      const hasSuccessor = workforceOf(members.values()).some((one) => one.hasWorker && one !== own)
+      const hasSuccessor = workforceOf(members.values()).some(
+        (one) => one.hasWorker && one !== own && !isStopping(one.id),
+      )
       if (!own?.hasWorker || !hasSuccessor || this.#replica.head?.recovering) return undefined
       return { members: [{ ...own, hasWorker: false, workerStopped: true }] }
     }
