@@ -101,6 +101,14 @@ test('retire keeps a node with the only replicas, and leave and drain warn', asy
   expect(old.events.status().leaving).toBeUndefined()
 })
 
+test('a node that keeps no events is told apart from a failure', async () => {
+  const plain = await runningNode({ id: 'p', cluster: {} })
+  expect((await skerry(plain, 'cluster decommission p')).stderr).toContain('use drain and leave')
+  const host = await fleet(1).start('h')
+  await host.cluster.join({ id: 'p', address: '127.0.0.1', port: Number(new URL(plain.url).port) })
+  expect((await skerry(host, 'cluster decommission p')).stderr).toContain('it must keep events')
+})
+
 test('a new machine at the address of a dead one does not keep it alive', async () => {
   const { start, stop } = fleet(3)
   const host = await start('a')

@@ -71,7 +71,10 @@ async function handOver(ask: Ask, id: string) {
       }
       if (shown?.phase !== state.phase) {
         shown?.progress.stop()
-        shown = { phase: state.phase, progress: new EventProgress({}, `${state.phase} `) }
+        shown = {
+          phase: state.phase,
+          progress: new EventProgress({ to: state.lastKey }, `${state.phase} `),
+        }
       }
       shown.progress.update(state.events, state.key)
       await sleep(POLL_MS)
@@ -106,5 +109,9 @@ async function askerOf(
   }
   const remote = new Remote({ ...flags, url }, { missing })
   const target = withQuery('/_skerry/events/decommission', { id })
-  return async (method) => JSON.parse(await remote.text(method, target)) as DecommissionState
+  return async (method) => {
+    // Without a body, a node that lacks the route would complain of that instead.
+    const asked = method === 'POST' ? { body: '{}' } : {}
+    return JSON.parse(await remote.text(method, target, asked)) as DecommissionState
+  }
 }

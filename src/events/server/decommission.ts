@@ -2,12 +2,13 @@ import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { Deferred } from '../../core/deferred.ts'
 import type { MembershipStatus } from '../../cluster/server/membership.ts'
 import type { Coordinator } from '../coordinator.ts'
+import type { EventLog } from '../log/log.ts'
 import type { DecommissionProgress, DecommissionReport } from '../repair/decommission.ts'
 
 /** How far the decommission of a node has come since the node started. */
 export type DecommissionState = { readonly id: string } & (
   | { readonly phase: 'none' }
-  | DecommissionProgress
+  | (DecommissionProgress & { readonly lastKey: string })
   | ({ readonly phase: 'verified'; readonly consumers: readonly string[] } & DecommissionReport)
   | { readonly phase: 'failed'; readonly code: string; readonly message: string }
 )
@@ -16,11 +17,13 @@ export type DecommissionState = { readonly id: string } & (
 export class DecommissionJob {
   readonly #id: string
   readonly #coordinator: Coordinator
+  readonly #log: EventLog
   #state: DecommissionState
   /** Resolves once the running job has passed its checks. */
   #begun: Promise<void> | undefined
 
-  constructor(id: string, coordinator: Coordinator) {
+  constructor(id: string, coordinator: Coordinator, log: EventLog) {
+    this.#log = log
     this.#id = id
     this.#coordinator = coordinator
     this.#state = { id, phase: 'none' }
@@ -37,7 +40,8 @@ export class DecommissionJob {
   async start(cluster: MembershipStatus | undefined): Promise<DecommissionState> {
     const why = whyNeeded(cluster)
     if (why !== undefined) throw skerryError('EVENTS_DECOMMISSION_REFUSED', this.#id, why)
-    await (this.#begun ??= this.#run())
+    const [newest] = await this.#log.latestReplicas(1, 0)
+    await (this.#begun ??= this.#run(newest?.[0] ?? ''))
     return this.#state
   }
 
@@ -46,11 +50,12 @@ export class DecommissionJob {
     return (this.#state = { id: this.#id, phase: 'none' })
   }
 
-  #run(): Promise<void> {
+  /** @param lastKey the newest key of the log, at which a pass ends */
+  #run(lastKey: string): Promise<void> {
     const id = this.#id
     const begun = new Deferred<void>()
     const onProgress = (progress: DecommissionProgress) => {
-      this.#state = { id, ...progress }
+      this.#state = { id, lastKey, ...progress }
       begun.resolve()
     }
     const end = (state: DecommissionState) => {

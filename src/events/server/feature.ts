@@ -43,8 +43,13 @@ export async function eventsFeature(
     members: { events: events.coordinator },
     operations,
     attach(parts) {
-      const { coordinator, membership } = events
-      const own = { id: store.nodeId, replicationFactor: given.replicationFactor ?? 1, coordinator }
+      const { coordinator, log, membership } = events
+      const own = {
+        id: store.nodeId,
+        replicationFactor: given.replicationFactor ?? 1,
+        coordinator,
+        log,
+      }
       retirement = new Retirement({ ...calls, ...own, urlOf: (id) => membership.urlOf(id) }, parts)
     },
     setup(node) {

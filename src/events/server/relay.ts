@@ -50,7 +50,10 @@ function errorIn({ status, body }: Reply, id: string, url: string): SkerryError 
   const [, code, message] =
     /^\{"code":"(SKERRY_\w+)","message":("(?:[^"\\]|\\.)*")/.exec(body) ?? []
   // Nodes without the route take it for a data path, or for the key of an event.
-  if (code === undefined || /^SKERRY_(PATH_|NOT_FOUND|METHOD_|EVENTS_INCOMPLETE)/.test(code)) {
+  if (
+    code === undefined ||
+    /^SKERRY_(PATH_|JSON_|NOT_FOUND|METHOD_|EVENTS_INCOMPLETE)/.test(code)
+  ) {
     const why = `it answered ${code ?? status}; it must keep events, and be newer than 0.3.0`
     return skerryError('EVENTS_MEMBER_UNREACHABLE', id, url, why)
   }

@@ -4,6 +4,7 @@ import type { Audit, OnlyHere } from '../../core/fleet/findings.ts'
 import { counted, listed } from '../../core/fleet/words.ts'
 import type { NodeParts } from '../../server/feature.ts'
 import type { Coordinator } from '../coordinator.ts'
+import type { EventLog } from '../log/log.ts'
 import { DecommissionJob } from './decommission.ts'
 import { relay, type RelayParts } from './relay.ts'
 import { refuseRepeats } from './routes.ts'
@@ -11,6 +12,7 @@ import { refuseRepeats } from './routes.ts'
 export interface RetirementParts extends RelayParts {
   readonly id: string
   readonly coordinator: Coordinator
+  readonly log: EventLog
   readonly replicationFactor: number
 }
 
@@ -30,7 +32,7 @@ export class Retirement {
   constructor(parts: RetirementParts, node: NodeParts) {
     this.#parts = parts
     this.#node = node
-    this.#job = new DecommissionJob(parts.id, parts.coordinator)
+    this.#job = new DecommissionJob(parts.id, parts.coordinator, parts.log)
   }
 
   routes(app: FastifyInstance): void {

@@ -87,6 +87,7 @@ test('each labelled gauge is the same in two scrapes, and a series ends with its
   await node.state.set('devices/d', { ip, port: Number(port) })
   await node.state.set('settings', 1)
   await node.applied('settings')
+  node.events.consume('billing', () => undefined)
   // The lag of the event loop is measured anew for each scrape.
   const gauges = node.metrics
     .getMetricsAsArray()
