@@ -45,6 +45,7 @@ export function syncOptions(
     directions: directionsOf(options.allKeys),
     peers,
     tombstoneTtlMs,
+    keepTombstones: options.keepTombstones,
     feedKeepMs: options.feedKeepMs,
     leaderWins,
     maxClockDriftMs,

@@ -100,7 +100,7 @@ export function creationRange(
   return { from: `${prefix}${stampKey(from)}`, to: `${prefix}${end}`, reverse }
 }
 
-const STAMP_DIGITS = 16
+export const STAMP_DIGITS = 16
 
 function creationPrefix(path: string, segment: number): string {
   return INDEX_KIND.creation + depthKey(depthOf(path)) + escapePath(path.slice(0, segment))

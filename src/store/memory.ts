@@ -59,7 +59,8 @@ export class MemoryEngine implements StoreEngine {
   }
 
   walk(walk: Walk): AsyncIterable<readonly StoredVersion[]> {
-    return this.#chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk)
+    const tree = this.#treeOf(walk).clone()
+    return this.#chunksOf(tree, rangeOf(walk, tree), ([, held]) => held, walk)
   }
 
   /** Returns the metadata records with keys from `from` (inclusive) to `to` (exclusive). */
@@ -176,7 +177,7 @@ function keyOf(order: Order, held: StoredVersion): Key | undefined {
   }
 }
 
-function rangeOf(order: Order): Range {
+function rangeOf(order: Order, tree: Tree<StoredVersion>): Range {
   switch (order.by) {
     case 'path': {
       const { from, to } = patternRange(order.pattern)
@@ -184,8 +185,9 @@ function rangeOf(order: Order): Range {
       return { from: after > from ? after : from, to }
     }
     case 'change':
-    case 'deletion':
       return { from: order.after + 1, to: Infinity }
+    case 'deletion':
+      return { from: Math.max(order.after, seqBeforeNewest(tree, order.newest)) + 1, to: Infinity }
     case 'creation':
       return creationRange(order.glob, order)
     case 'due':
@@ -193,6 +195,13 @@ function rangeOf(order: Order): Range {
     case 'hash':
       return order
   }
+}
+
+/** Returns the sequence number of the tombstone before the newest `count` ones; 0 if there is none. */
+function seqBeforeNewest(tombstones: Tree<StoredVersion>, count = Infinity): number {
+  let older = tombstones.size - count
+  if (older > 0) for (const seq of tombstones.keys()) if (--older === 0) return seq as number
+  return 0
 }
 
 function newTree<Value>(): Tree<Value> {

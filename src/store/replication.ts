@@ -232,6 +232,8 @@ export interface CollectionRule {
   readonly expired: bigint
   /** Tombstones after this sequence number stay for the followers of the feed, even past expiry. */
   readonly keptAfter?: number
+  /** The number of newest tombstones that stay until they expire, even if all peers have them. Default 0. */
+  readonly keepNewest?: number
   /** Returns true if a connected peer still needs the tombstone at `path`. Such a tombstone is kept past expiry. */
   readonly isOwed?: (path: string, seq: number) => boolean
   /** Returns true if a local delete of `path` needs a peer's acknowledgement before its tombstone is purged. */
@@ -246,6 +248,9 @@ export interface CollectionRule {
 
 /** The default of `tombstoneTtlMs`: 30 days. */
 export const DEFAULT_TOMBSTONE_TTL_MS = 2_592_000_000
+
+/** The default of `keepTombstones`. So many take about 18 MB on SQLite, or 56 MB in memory. */
+export const DEFAULT_KEEP_TOMBSTONES = 100_000
 
 /** The default of `feedKeepMs`: a day. */
 export const DEFAULT_FEED_KEEP_MS = 86_400_000

@@ -22,15 +22,23 @@ export type StoreStep = EngineOp | HeldStep
  * The selection and order of a scan:
  *
  * - `path`: all paths that match `pattern`, and possibly others. Sorted by depth, then by path. Starts after `after`.
+ *   With `visibleOnly`, the engine may skip tombstones.
  * - `change`: changes after the sequence number `after`, in feed order
  * - `creation`: visible entries of a glob `<parent>/*`, by creation time; both bounds are inclusive
  * - `hash`: by the hash of the path, `from` ≤ hash < `to`
- * - `deletion`: tombstones after the sequence number `after`, in feed order
+ * - `deletion`: tombstones after the sequence number `after`, in feed order. With `newest`, only that many of the
+ *   store's newest tombstones are considered.
  * - `due`: future-dated versions, soonest first
  */
 export type Order =
-  | { readonly by: 'path'; readonly pattern: string; readonly after?: string | undefined }
-  | { readonly by: 'change' | 'deletion'; readonly after: number }
+  | {
+      readonly by: 'path'
+      readonly pattern: string
+      readonly after?: string | undefined
+      readonly visibleOnly?: boolean
+    }
+  | { readonly by: 'change'; readonly after: number }
+  | { readonly by: 'deletion'; readonly after: number; readonly newest?: number }
   | ({ readonly by: 'creation'; readonly glob: string } & CreationRange)
   | { readonly by: 'hash'; readonly hash: Hash; readonly from: string; readonly to: string }
   | { readonly by: 'due' }

@@ -1,10 +1,12 @@
 import { type CancelTimer, NS_PER_MS } from '../core/env.ts'
 import { messageOf } from '../core/errors.ts'
+import { EVERYTHING } from '../core/path.ts'
 import { FeedRetention } from '../store/feed/retention.ts'
 import type { CollectionRule } from '../store/replication.ts'
 import type { Addresses } from './addresses/addresses.ts'
 import type { SyncContext } from './link/context.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS, type SyncOptions } from './options.ts'
+import { horizonOf } from './tombstones/stale-peer.ts'
 
 const DEFAULT_INTERVAL_MS = 60_000
 
@@ -14,16 +16,25 @@ const MIN_INTERVAL_MS = 500
 /** Limit on the batches of tombstones purged in one round; the rest waits for the next. */
 const MAX_BATCHES = 200
 
+export interface CollectionStatus {
+  /** The number of tombstones purged since startup. */
+  readonly collected: number
+  /** The error of the last round, if any. */
+  readonly lastError: string | undefined
+  /** The time after which this node has the tombstone of each delete, in Unix ms. Absent if peers can miss none. */
+  readonly keptSinceMs?: number
+}
+
 /** Purges tombstones that no peer and no follower of the feed needs any more, periodically. */
 export class Collector {
-  /** The number of tombstones purged since startup, and the error of the last round, if any. */
-  readonly status = { collected: 0, lastError: undefined as string | undefined }
   readonly #context: SyncContext
   readonly #addresses: Addresses
   readonly #options: SyncOptions
   readonly #retention: FeedRetention
   #cancelTimer: CancelTimer = () => undefined
   #stopped = false
+  #collected = 0
+  #lastError: string | undefined
 
   constructor(context: SyncContext, addresses: Addresses, options: SyncOptions) {
     this.#context = context
@@ -31,6 +42,14 @@ export class Collector {
     this.#options = options
     const { feedKeepMs = 0, tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = options
     this.#retention = new FeedRetention(context.store, feedKeepMs, tombstoneTtlMs)
+  }
+
+  get status(): CollectionStatus {
+    const horizon = horizonOf(this.#context.store.horizons(), EVERYTHING)
+    return {
+      ...{ collected: this.#collected, lastError: this.#lastError },
+      ...(horizon > 0n && { keptSinceMs: Number(horizon / NS_PER_MS) }),
+    }
   }
 
   start(): void {
@@ -50,23 +69,24 @@ export class Collector {
     try {
       for (let batch = 0; batch < MAX_BATCHES && !this.#stopped; batch++) {
         const count = await this.#context.store.collect(await this.#rule())
-        this.status.collected += count
+        this.#collected += count
         if (count === 0) break
         // Yield between commits, since an in-memory store commits without returning to the event loop.
         await this.#context.env.nextSlice?.(false)
       }
       if (!this.#stopped) await this.#retention.noteArrivals()
-      this.status.lastError = undefined
+      this.#lastError = undefined
     } catch (error) {
       // Nothing is lost: the tombstones are still there for the next round.
-      this.status.lastError = messageOf(error)
+      this.#lastError = messageOf(error)
     }
     this.start()
   }
 
   async #rule(): Promise<CollectionRule> {
     const { store, known, unlinked, admitted } = this.#context
-    const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = this.#options
+    const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS, keepTombstones: keepNewest = 0 } =
+      this.#options
     const keptAfter = await this.#retention.keptAfter()
     await known.load()
     await unlinked.load()
@@ -75,6 +95,6 @@ export class Collector {
     const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
     const isOwed = (path: string, seq: number) =>
       [...admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
-    return { ...known.rule(expired, this.#addresses.nodes, others), isOwed, keptAfter }
+    return { ...known.rule(expired, this.#addresses.nodes, others), isOwed, keptAfter, keepNewest }
   }
 }

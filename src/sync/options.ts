@@ -57,6 +57,8 @@ export interface SyncOptions {
    * (30 days). The minimum is {@link MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
+  /** The number of newest tombstones that stay until they expire, even if all peers have them. Default 0. */
+  readonly keepTombstones?: number
   /** How long a tombstone waits for the followers of the feed, within `tombstoneTtlMs`. Default 0. */
   readonly feedKeepMs?: number
   /**

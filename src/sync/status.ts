@@ -1,4 +1,5 @@
 import { EVERYTHING } from '../core/path.ts'
+import type { CollectionStatus } from './collector.ts'
 import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
@@ -116,8 +117,7 @@ export interface SyncStatus {
   readonly leader: LeaderStatus | undefined
   /** The new address that this node has announced to its followers, if any. */
   readonly relocation: RelocationStatus | undefined
-  /** Tombstones collected since startup, and the error of the last round, if any. */
-  readonly collection: { readonly collected: number; readonly lastError: string | undefined }
+  readonly collection: CollectionStatus
   /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */

@@ -216,7 +216,7 @@ export class Sync {
       peers: this.peers,
       traffic: this.fleet.traffic.status,
       ...this.leadership.status,
-      collection: { ...this.#collector.status },
+      collection: this.#collector.status,
       withheld: withheldCount,
       clones: this.#admission.clones,
       conflicts: this.#conflicts,

@@ -62,6 +62,7 @@ function statusLines(status: NodeStatus): string[] {
       ['node', `${id} at ${url}, Skerry ${version}`],
       ['state', `${state}, up ${uptime(uptimeMs)}, data ${disk}, ${count(seq, 'change')} so far`],
       ['shares', sync.keys.join(' ')],
+      ...deleteRows(sync),
       ...appRows(status),
       ...(status.fileTransfers ? [['files', fileWords(status.fileTransfers)]] : []),
       ...decisionRows(sync),
@@ -93,6 +94,13 @@ function statusLines(status: NodeStatus): string[] {
     ...lagLines(sync, pivot),
     ...table(trafficRows(sync)),
   ]
+}
+
+/** Says how old a backup may be without reviving deleted entries. Older nodes don't tell. */
+function deleteRows({ collection }: SyncStatus): string[][] {
+  const { keptSinceMs } = collection
+  if (keptSinceMs === undefined) return []
+  return [['deletes', `kept since ${new Date(keptSinceMs).toISOString()}`]]
 }
 
 function decisionRows({ withheld, conflicts, links, clones }: SyncStatus): string[][] {

@@ -2,7 +2,7 @@ import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
 import type { Filters } from '../../state/rules/filters.ts'
 import { MAX_HISTORY_VERSIONS } from '../../store/archive/policy.ts'
 import type { StoreOpener } from '../../store/opener.ts'
-import { DEFAULT_FEED_KEEP_MS } from '../../store/replication.ts'
+import { DEFAULT_FEED_KEEP_MS, DEFAULT_KEEP_TOMBSTONES } from '../../store/replication.ts'
 import {
   type Conflict,
   DEFAULT_TOMBSTONE_TTL_MS,
@@ -134,6 +134,11 @@ const links = group('Other nodes', {
     text: 'How long a [tombstone](reference/links.md#when-a-tombstone-is-removed) is kept for a known node that is away, at least a minute.',
     default: DEFAULT_TOMBSTONE_TTL_MS,
     unset: '30 days',
+  },
+  keepTombstones: {
+    kind: whole('<n>', 0),
+    text: 'How many of the newest [tombstones](reference/links.md#when-a-tombstone-is-removed) stay until they expire, so that a restore revives no deleted entry. With 0, each goes once all peers have it.',
+    default: DEFAULT_KEEP_TOMBSTONES,
   },
   leaderWins: {
     kind: list(pattern),

@@ -109,7 +109,7 @@ export class Reader implements OrderedReads, CreationIndex {
       if (entry !== undefined) yield [entry]
       return
     }
-    yield* this.#visibleIn({ by: 'path', pattern }, pattern)
+    yield* this.#visibleIn({ by: 'path', pattern, visibleOnly: true }, pattern)
   }
 
   covers(glob: string): boolean {

@@ -19,7 +19,7 @@ export function rowsBy(
 ): Iterable<Row> {
   switch (order.by) {
     case 'path':
-      return byPath(connection, order.pattern, order.after)
+      return byPath(connection, order)
     case 'change':
       return connection.rows(
         `SELECT ${HELD} FROM changes CROSS JOIN versions USING (seq, id) WHERE seq > ? ORDER BY seq`,
@@ -35,20 +35,30 @@ export function rowsBy(
       // A version that waits where nothing is seen yet is no tombstone.
       return connection.rows(
         `${SELECT} WHERE data IS NULL AND seq > ? AND NOT ${IS_DEFERRED} ORDER BY seq`,
-        order.after,
+        Math.max(order.after, seqBeforeNewest(connection, order.newest)),
       )
     case 'due':
       return connection.rows(`SELECT ${HELD} FROM deferred JOIN versions USING (id) ORDER BY due`)
   }
 }
 
-function* byPath(connection: Connection, pattern: string, after?: string): Generator<Row, void> {
+/** Returns the sequence number of the tombstone before the newest `count` ones; 0 if there is none. */
+function seqBeforeNewest(connection: Connection, count: number | undefined): number {
+  if (count === undefined) return 0
+  const sql = 'SELECT seq FROM versions WHERE data IS NULL ORDER BY seq DESC LIMIT 1 OFFSET ?'
+  return Number(connection.get(sql, BigInt(count))?.[0] ?? 0)
+}
+
+type PathOrder = Extract<Order, { by: 'path' }>
+
+function* byPath(connection: Connection, order: PathOrder): Generator<Row, void> {
+  const { pattern, after } = order
   const isDeep = pattern === EVERYTHING || isSubtree(pattern)
   const least = pattern === EVERYTHING ? 1 : depthOf(pattern)
   const behind = after === undefined ? 0 : depthOf(after)
   if (behind > least && !isDeep) return
   for (let depth: number | undefined = Math.max(least, behind); depth !== undefined;) {
-    yield* inDepth(connection, depth, pattern, depth === behind ? after! : '')
+    yield* inDepth(connection, depth, order, depth === behind ? after! : '')
     depth = isDeep ? nextDepth(connection, depth) : undefined
   }
 }
@@ -57,7 +67,7 @@ function* byPath(connection: Connection, pattern: string, after?: string): Gener
 function* inDepth(
   connection: Connection,
   depth: number,
-  pattern: string,
+  { pattern, visibleOnly }: PathOrder,
   after: string,
 ): Generator<Row, void> {
   const prefix = literalPrefix(pattern)
@@ -67,9 +77,10 @@ function* inDepth(
   }
   if (!isGlob(pattern)) return
   const [from, to] = [after > prefix ? after : prefix, textAfterAll(prefix)]
+  const range = `${visibleOnly ? 'data IS NOT NULL AND ' : ''}depth = ? AND path > ?`
   yield* to === undefined
-    ? inBatches(connection, 'depth = ? AND path > ?', [depth, from])
-    : inBatches(connection, 'depth = ? AND path > ? AND path < ?', [depth, from, to])
+    ? inBatches(connection, range, [depth, from])
+    : inBatches(connection, `${range} AND path < ?`, [depth, from, to])
 }
 
 /** Returns the first text above all that begin with `prefix`, in the order of code points; undefined if there is none. */

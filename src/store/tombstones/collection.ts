@@ -3,6 +3,7 @@ import { stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
+import { allOf } from '../engine.ts'
 import type { Horizons } from './horizons.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
@@ -31,7 +32,8 @@ export interface CollectionParts {
  * Purges tombstones, and records in the same commit how far it got. That record later reveals which peers may have
  * missed a delete.
  *
- * The rule is causal stability, as in reconcile-rs: drop a tombstone once every peer has acknowledged it.
+ * The rule is causal stability, as in reconcile-rs: drop a tombstone once every peer has acknowledged it. The
+ * newest ones stay longer, since a peer that is restored from a backup needs them again.
  */
 export class Collection {
   readonly #parts: CollectionParts
@@ -42,8 +44,9 @@ export class Collection {
 
   /** Garbage-collects a batch of tombstones, and returns the number removed. */
   async run(rule: CollectionRule): Promise<number> {
+    const retainedFrom = await this.#oldestOfNewest(rule.keepNewest ?? 0)
     for (let after = 0; ;) {
-      const due = await this.#due(after, rule)
+      const due = await this.#due(after, rule, retainedFrom)
       const last = due.at(-1)
       if (last === undefined) return 0
       const paths = due.map(({ path }) => path)
@@ -54,13 +57,22 @@ export class Collection {
     }
   }
 
-  async #due(after: number, rule: CollectionRule): Promise<Due[]> {
+  /** Returns the sequence number from which on tombstones are among the newest `newest`. */
+  async #oldestOfNewest(newest: number): Promise<number> {
+    if (newest === 0) return Infinity
+    const walk = { by: 'deletion', after: 0, newest, limit: 1 } as const
+    return (await allOf(this.#parts.engine.walk(walk)))[0]?.seq ?? 0
+  }
+
+  async #due(after: number, rule: CollectionRule, retainedFrom: number): Promise<Due[]> {
     const due: Due[] = []
     for await (const chunk of this.#parts.engine.walk({ by: 'deletion', after, expected: 0 })) {
       for (const { entry, seq } of chunk) {
         if (seq > (rule.keptAfter ?? Infinity)) return due
         const { path } = entry
         const stamp = stampOf(entry)
+        // Stop here, or each round would read all retained tombstones. Later ones that have expired wait a little longer.
+        if (stamp > rule.expired && seq >= retainedFrom) return due
         if (stamp > rule.expired && !this.#isAcknowledged(path, seq, rule)) continue
         if (isWaiting(entry) && isWaiting(entry, rule.expired)) continue
         if (rule.isOwed?.(path, seq) || (await rule.stays?.(path))) continue

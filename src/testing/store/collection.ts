@@ -49,6 +49,20 @@ function offer(store: Store, ...args: Parameters<typeof version>) {
 }
 
 function collecting(test: Test): void {
+  test('the newest tombstones stay until they expire, though no peer needs them', async (scene) => {
+    const store = await scene.store()
+    const paths = ['a', 'b', 'c', 'd', 'e']
+    for (const [i, path] of paths.entries()) await merge(store, version(path, 10 + i, null))
+    const left = async () =>
+      (await Promise.all(paths.map((path) => store.newest(path)))).flatMap((one) => one?.path ?? [])
+    assert.equal(await store.collect({ ...waitingFor(), keepNewest: 5 }), 0)
+    await store.collect({ ...waitingFor(), keepNewest: 3 })
+    assert.deepEqual(await left(), ['c', 'd', 'e'])
+    const expired = (await store.newest('c'))!.updated
+    await store.collect({ ...waitingFor(), keepNewest: 3, expired })
+    assert.deepEqual(await left(), ['d', 'e'])
+  })
+
   test('a tombstone goes once all that share its path have acknowledged it', async (scene) => {
     const store = await scene.store()
     await set(store, 'a', '1')

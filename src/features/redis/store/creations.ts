@@ -31,7 +31,7 @@ export class RedisCreations implements CreationIndex {
   }
 
   async *entries(glob: string, range: CreationRange): AsyncGenerator<Entry, void> {
-    await this.#complete()
+    await this.complete()
     let { from, to } = creationRange(glob, range)
     const parent = escapePath(glob.slice(0, -1))
     const segmentAt = from.length + 1
@@ -50,12 +50,15 @@ export class RedisCreations implements CreationIndex {
     }
   }
 
-  /** Brings the creation-time index up to date, since servers of older releases write without updating it. */
-  async #complete(): Promise<void> {
+  /**
+   * Brings the creation-time index up to date, since servers of older releases write without updating it.
+   * @returns the sequence number up to which it is complete
+   */
+  async complete(): Promise<number> {
     for (let goal = Infinity; ;) {
       const { indexedTo = 0, seq = 0 } = (await this.#keyspace.head()) ?? {}
       goal = Math.min(goal, seq)
-      if (indexedTo >= goal) return
+      if (indexedTo >= goal) return goal
       this.#completing ??= this.#indexPage(indexedTo).finally(() => (this.#completing = undefined))
       await this.#completing
     }

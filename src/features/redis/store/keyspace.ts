@@ -268,7 +268,7 @@ export class Keyspace {
     const { by, limit = Infinity } = walk
     if (by !== 'due' && by !== 'deletion') throw new TypeError(`no walk by ${by}`)
     const all = prefixRange(by === 'due' ? INDEX_KIND.deferred : INDEX_KIND.tombstone)
-    const from = by === 'due' ? all.from : tombstoneKey(walk.after + 1, '')
+    const from = by === 'due' ? all.from : tombstoneKey((await this.#startOf(walk)) + 1, '')
     for await (const chunk of this.scan({ ...all, from, limit })) {
       const paths = chunk.map(([key]) =>
         by === 'due' ? pathOfDeferredKey(key) : seqAndPath(key).path,
@@ -278,6 +278,16 @@ export class Keyspace {
         by === 'due' ? visibleEntry !== undefined : entry.data === null,
       )
     }
+  }
+
+  /** Returns the sequence number after which a scan of tombstones begins. */
+  async #startOf({ after, newest }: Extract<Walk, { by: 'deletion' }>): Promise<number> {
+    if (newest === undefined) return after
+    const { from, to } = prefixRange(INDEX_KIND.tombstone)
+    const [before] = await this.try(() =>
+      this.#client.zrevrangebylex(this.#key('index'), `(${to}`, `[${from}`, 'LIMIT', newest, 1),
+    )
+    return before === undefined ? after : Math.max(after, seqAndPath(before).seq)
   }
 
   async script(name: ScriptName, given: readonly Argument[]): Promise<unknown> {

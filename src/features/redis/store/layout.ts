@@ -1,5 +1,13 @@
+import { literalPrefix } from '../../../core/path.ts'
 import type { EngineRange } from '../../../store/engine.ts'
-import { INDEX_KIND, unescapePath } from '../../../store/layout.ts'
+import {
+  heldKey,
+  INDEX_KIND,
+  patternRange,
+  prefixRange,
+  STAMP_DIGITS,
+  unescapePath,
+} from '../../../store/layout.ts'
 
 /** The version of the data layout in Redis. */
 export const FORMAT = 2
@@ -18,6 +26,23 @@ export function afterHash(hash: string): string {
 }
 
 const HASH_KEY_PATH = 17
+
+/**
+ * Returns the range of the creation-time index that has all entries of a glob. That index has no tombstones. Undefined
+ * for a glob such as `log/2026*`, whose entries may be a small part of their folder.
+ */
+export function creationIndexRange(glob: string): EngineRange | undefined {
+  if (!/(^|\/)$/.test(literalPrefix(glob))) return undefined
+  return prefixRange(INDEX_KIND.creation + patternRange(glob).from.slice(1))
+}
+
+/** The offset of the path in the key of an entry, and of its parent in a key of the creation-time index. */
+const PATH_AT = heldKey('a').length - 1
+
+export function pathOfCreationKey(key: string): string {
+  const stampAt = Math.max(PATH_AT, key.lastIndexOf('/') + 1)
+  return unescapePath(key.slice(PATH_AT, stampAt) + key.slice(stampAt + STAMP_DIGITS))
+}
 
 /** Extracts the path from the index key of a future-dated version. */
 export function pathOfDeferredKey(key: string): string {

@@ -4,7 +4,15 @@ import { isGlob, matches } from '../../../core/path.ts'
 import type { TimeSlice } from '../../../core/time-slice.ts'
 import { type StoredVersion, visible } from '../../../store/stored-version.ts'
 import { heldKey, pathOfHeldKey, patternRange } from '../../../store/layout.ts'
-import { afterHash, afterKey, hashAndPath, hashRange } from './layout.ts'
+import type { RedisCreations } from './creations.ts'
+import {
+  afterHash,
+  afterKey,
+  creationIndexRange,
+  hashAndPath,
+  hashRange,
+  pathOfCreationKey,
+} from './layout.ts'
 import { type HashedEntry, type HashedPage, MAX_PAGE_CHARACTERS } from '../../../store/store.ts'
 import type { KeyPage, Keyspace } from './keyspace.ts'
 
@@ -20,17 +28,24 @@ interface Snapshot {
   readonly records: Iterable<Buffer | StoredVersion>
 }
 
+export interface ListingParts {
+  readonly keyspace: Keyspace
+  /** Undefined while Redis takes no writes, since the index can't be brought up to date then. */
+  readonly creations: RedisCreations | undefined
+}
+
 /**
  * Calls `visitor` for the visible entries of a path or glob, and resolves to the sequence number of that snapshot.
  * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_STORE_BUSY
  */
 export async function visit(
-  keyspace: Keyspace,
+  parts: ListingParts,
   pattern: string,
   visitor: (entry: Entry) => unknown,
   slice: TimeSlice,
 ): Promise<number> {
-  const { seq, records } = await snapshotOf(keyspace, pattern)
+  const { keyspace } = parts
+  const { seq, records } = await snapshotOf(parts, pattern)
   for (const record of records) {
     if (slice.isOver) await slice.next()
     const held = Buffer.isBuffer(record) ? keyspace.decode(record) : record
@@ -42,36 +57,47 @@ export async function visit(
   return seq
 }
 
-async function snapshotOf(keyspace: Keyspace, pattern: string): Promise<Snapshot> {
+async function snapshotOf(parts: ListingParts, pattern: string): Promise<Snapshot> {
   if (!isGlob(pattern)) {
     const key = heldKey(pattern)
-    const { items, seq } = await keyspace.page({ from: key, to: afterKey(key) })
+    const { items, seq } = await parts.keyspace.page({ from: key, to: afterKey(key) })
     return { seq, records: items.map(([, value]) => value) }
   }
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-    const snapshot = await attemptSnapshot(keyspace, pattern)
+    const snapshot = await attemptSnapshot(parts, pattern)
     if (snapshot !== undefined) return snapshot
   }
   throw skerryError('STORE_BUSY')
 }
 
-/** Reads pages without blocking writers, then applies the changes since the first page. */
-async function attemptSnapshot(keyspace: Keyspace, pattern: string): Promise<Snapshot | undefined> {
+/**
+ * Reads pages without blocking writers, then applies the changes since the first page. Prefers the creation-time index
+ * to the paths, so that tombstones cost nothing.
+ */
+async function attemptSnapshot(
+  { keyspace, creations }: ListingParts,
+  pattern: string,
+): Promise<Snapshot | undefined> {
   const found = new Map<string, Buffer | StoredVersion>()
   const take = (path: string, record: Buffer | StoredVersion): void => {
     if (matches(pattern, path)) found.set(path, record)
   }
-  const { from, to } = patternRange(pattern)
+  const indexed = creations && creationIndexRange(pattern)
+  const indexedTo = indexed ? await creations.complete() : Infinity
+  const { from, to } = indexed ?? patternRange(pattern)
+  const pathOf = indexed ? pathOfCreationKey : pathOfHeldKey
   let first: KeyPage | undefined
   for (let next = from; ;) {
     const page = await keyspace.page({ from: next, to })
-    for (const [key, value] of page.items) take(pathOfHeldKey(key)!, value)
-    if (first === undefined && page.last) return { seq: page.seq, records: found.values() }
+    // A server of release 0.1.0 leaves the index keys of removed records behind.
+    for (const [key, value] of page.items) if (value.length > 0) take(pathOf(key)!, value)
+    if (first === undefined && page.last && page.seq <= indexedTo)
+      return { seq: page.seq, records: found.values() }
     first ??= page
     if (page.last) break
     next = afterKey(page.items.at(-1)![0])
   }
-  for (let seq = first.seq; ;) {
+  for (let seq = Math.min(first.seq, indexedTo); ;) {
     const page = await keyspace.changes(seq, Infinity)
     for (const held of page.changes) take(held.entry.path, held)
     // A deferred version became visible or a tombstone was removed; the feed shows neither.

@@ -3,6 +3,7 @@
  * page, or the checkpoints.
  */
 
+import { STAMP_DIGITS } from '../../../store/layout.ts'
 import type { Client, RedisOptions } from '../connection.ts'
 import { newClient } from '../driver.ts'
 import { COMMIT, EVEN_IF_FULL, INDEX_DELETES } from './commit-script.ts'
@@ -239,7 +240,7 @@ return 1
 `,
 
   /**
-   * Lua script that reads one page of a key range.
+   * Lua script that reads one page of a key range. A key of the hash or creation-time index comes with its record.
    * Arguments: start key, end key (exclusive), maximum keys, maximum bytes, offset of the path within an entry key,
    * offset of the path within a hash index key.
    * Returns: the change feed's position, a last-page flag (1 or 0), the change feed's id (epoch), then key-value pairs.
@@ -258,6 +259,10 @@ for _, key in ipairs(keys) do
   local kind = string.sub(key, 1, 1)
   if kind == 'e' or kind == 'h' then
     value, length = record(string.sub(key, kind == 'e' and pathAt or hashedAt))
+  elseif kind == 'i' then
+    local stampAt = pathAt
+    for _ = 2, tonumber(string.sub(key, 2, pathAt - 1)) do stampAt = string.find(key, '/', stampAt, true) + 1 end
+    value, length = record(string.sub(key, pathAt, stampAt - 1) .. string.sub(key, stampAt + ${STAMP_DIGITS}))
   else
     value = redis.call('HGET', data, key) or ''
     length = #value

@@ -141,7 +141,8 @@ export class RedisStore implements port.Store {
 
   visit(pattern: string, visitor: (entry: Entry) => unknown, slice?: TimeSlice): Promise<number> {
     const { keyspace, env } = this.#server
-    return visit(keyspace, pattern, visitor, slice ?? new TimeSlice(env))
+    const creations = this.available ? this.creations : undefined
+    return visit({ keyspace, creations }, pattern, visitor, slice ?? new TimeSlice(env))
   }
 
   async write(writes: readonly port.Write[]): Promise<port.Written[]> {
