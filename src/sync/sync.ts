@@ -39,7 +39,6 @@ import {
   type SyncStatus,
 } from './status.ts'
 import { Waker } from './stream/waker.ts'
-import { Precedence } from './tombstones/precedence.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 import { SealedChannel } from './trust/channel.ts'
 
@@ -148,10 +147,8 @@ export class Sync {
       opened: (link) => this.#opened(link),
       reports: options.about !== undefined,
       receive: (link, message) => this.#receive(link, message),
-      precedence: new Precedence(
-        options.leaderWins ?? [],
-        (id) => this.#known.get(id) !== undefined,
-      ),
+      leaderWins: options.leaderWins ?? [],
+      isKnownPeer: (nodeId) => this.#known.get(nodeId) !== undefined,
       repairIntervalMs: options.repairIntervalMs ?? DEFAULT_REPAIR_INTERVAL_MS,
       metSelf: (link) => {
         const dialer = this.#links.get(link)

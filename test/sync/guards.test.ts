@@ -10,7 +10,6 @@ import { type KnownPeer, KnownPeers } from '../../src/sync/peers/known.ts'
 import type { Hello, Message } from '../../src/sync/protocol/messages.ts'
 import { Sharing } from '../../src/sync/protocol/sharing.ts'
 import type { Transport } from '../../src/sync/protocol/transport.ts'
-import { Precedence } from '../../src/sync/tombstones/precedence.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { alone, entry, many, RESUME } from './alone.ts'
@@ -376,17 +375,6 @@ test.each([
 ])('a move to %s with the token hosts %j is judged', (to, tokenHosts, why) => {
   const refusal = refusalOf(to, 'https://old', [], { sealed: false, tokenHosts })
   expect(refusal).toEqual(why && expect.stringMatching(why))
-})
-
-test.each([
-  [{ leads: true, had: true }, 'peer', 'merged'],
-  [{ staleness: 'rewound', had: true }, 'peer', 'withheld'],
-  [{}, 'stranger', 'merged'],
-  [{}, 'known', 'withheld'],
-] as const)('an old entry of a peer with %j, written by %s, is %s', (facts, origin, ruling) => {
-  const precedence = new Precedence(['a'], (id) => id === 'known')
-  const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had: false, ...facts } as const
-  expect(precedence.rule(entry('a', '1', origin), peer)).toBe(ruling)
 })
 
 test.each([

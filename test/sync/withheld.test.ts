@@ -1,6 +1,4 @@
 import { expect, test } from 'vitest'
-import { mergedEntry, versionIn } from '../../src/core/members/entries.ts'
-import { Precedence } from '../../src/sync/tombstones/precedence.ts'
 import { collectedTo, horizonOf } from '../../src/sync/tombstones/stale-peer.ts'
 import { ack, alone, entry } from './alone.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
@@ -89,29 +87,6 @@ test.each([
   await peer.say({ kind: 'copy', id: 1, key: 0, after: '' })
   const { had, entries } = peer.all('entries')[0]!
   expect(had?.map((at) => entries[at]!.path).sort()).toEqual(paths)
-})
-
-test.each([
-  ['b', 'peer', false, 'withheld'],
-  ['a', 'peer', undefined, 'withheld'],
-  ['a', 'peer', true, 'deleted'],
-  ['a', 'peer', false, 'merged'],
-] as const)('where the leader wins at a, %s of %s (had: %s) is %s', (path, origin, had, ruling) => {
-  const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had } as const
-  expect(new Precedence(['a'], () => true).rule(entry(path, '1', origin), peer)).toBe(ruling)
-})
-
-test('a change of members by a returning peer does not bring back the entry of another node', () => {
-  const whole = entry('a', '{"n":1}', 'stranger')
-  const changed = mergedEntry('a', versionIn(whole), 9n)
-  const own = mergedEntry('a', versionIn({ ...whole, origin: 'peer' }), 9n)
-  const peer = { nodeId: 'peer', leads: false, staleness: 'fenced', had: false } as const
-  const precedence = new Precedence(['a'], () => false)
-  expect([whole, changed, own].map((one) => precedence.rule(one, peer))).toEqual([
-    'merged',
-    'withheld',
-    'merged',
-  ])
 })
 
 test('a horizon is told once, and a lower one that comes later takes nothing back', async () => {

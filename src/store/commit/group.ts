@@ -2,7 +2,7 @@ import { compareVersions, type Entry, sizeOf, stampOf, tombstone } from '../../c
 import { skerryError } from '../../core/errors.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
-import { joinEntries, lossOf, restampedMembers, wholeStamp } from '../../core/members/members.ts'
+import { joinEntries, lossOf, restampedMembers } from '../../core/members/members.ts'
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, reassertedEntry } from './edits.ts'
 import { foldOps, recountedEntry } from './folds.ts'
@@ -20,7 +20,7 @@ import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replace
 import type { StoreStep } from '../store-engine.ts'
 import { noteKey } from '../layout.ts'
 import { Staging } from './staging.ts'
-import { suspicionOf, withholdingOps } from '../withheld/withholding.ts'
+import { decideInCommit, withholdingOps } from '../withheld/withholding.ts'
 
 /** Estimated memory of a record beyond its path and data, in characters. Doubled if the path keeps a history. */
 const RECORD_OVERHEAD = 300
@@ -335,12 +335,12 @@ export class Group extends Staging {
 
   /** Hides a peer's version that may undo a delete, or deletes it again. Returns false if it is safe to merge. */
   #withhold(entry: Entry, held: StoredVersion | undefined, source: MergeSource): boolean {
-    const suspicion = suspicionOf(entry, held?.entry, source, this.#context)
-    if (suspicion === 'withheld') return true
-    if (suspicion === undefined || wholeStamp(entry) > this.#horizon(entry.path)) return false
-    if (suspicion === 'deleted') this.#take(tombstoneOf(entry), '', held)
-    else this.withheld.push({ entry, peer: source.peer })
-    return true
+    const decision = decideInCommit({ entry, held: held?.entry, source }, this.#context, (path) =>
+      this.#horizon(path),
+    )
+    if (decision === 'delete') this.#take(tombstoneOf(entry), '', held)
+    if (decision === 'withhold') this.withheld.push({ entry, peer: source.peer })
+    return decision !== 'merge'
   }
 
   #winner(held: StoredVersion | undefined, offered: Entry): Entry {

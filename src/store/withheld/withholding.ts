@@ -4,6 +4,7 @@ import type { EngineOp } from '../engine.ts'
 import type { StoredVersion } from '../stored-version.ts'
 import { withheldKey } from '../layout.ts'
 import type { MergeSource, Withheld } from '../store.ts'
+import { decideReturn, type ReturnDecision } from './returning.ts'
 import { withheldOp } from './withheld.ts'
 
 export interface WithholdingContext {
@@ -13,34 +14,33 @@ export interface WithholdingContext {
 }
 
 /**
- * Decides how to handle a peer's version that could resurrect a deleted entry. Returns:
- *
- * - `withheld`: ignore it, since this version or a newer one already waits for an operator's decision.
- * - `doubted`: keep it hidden until an operator decides.
- * - `deleted`: delete the entry again.
- * - undefined: merge it normally.
- *
- * The caller ignores `doubted` and `deleted` for a version that is newer than all purged tombstones.
+ * Decides on a version within its commit. `source` has what the link has decided from the sender alone.
+ * @param horizon returns the timestamp up to which tombstones of a path may have been purged
  */
-export function suspicionOf(
-  entry: Entry,
-  held: Entry | undefined,
-  { peer, doubted, deleted, repair }: MergeSource,
+export function decideInCommit(
+  { entry, held, source }: { entry: Entry; held: Entry | undefined; source: MergeSource },
   context: WithholdingContext,
-): 'withheld' | 'doubted' | 'deleted' | undefined {
-  const kept = context.withheld(entry.path)
+  horizon: (path: string) => bigint,
+): ReturnDecision {
+  const { peer, doubted, deleted, repair } = source
+  const { path } = entry
+  const kept = context.withheld(path)
+  const wasHere = deleted?.has(path) === true
+  const isSenderStale = wasHere || doubted?.has(path) === true
+  if (kept === undefined && !isSenderStale) return 'merge'
   const waits = kept !== undefined && !supersedes(held, kept.entry, context)
   const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
   // A peer resends its version when it gets an older delete. Accept a resent version only if a live entry is stored.
   const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
-  if (waits && order <= 0 && (repair === true || isRepeated)) return 'withheld'
   // An older delete may have arrived after the newer one was collected.
-  const older = held?.data === null && wholeStamp(held) < wholeStamp(entry)
-  if ((held !== undefined && !older) || entry.data === null) return undefined
-  // That peer still has the entry, so it passes on other nodes' stale versions unchecked. They are suspect too.
-  if (order > 0 && kept!.peer === peer && entry.origin !== peer) return 'doubted'
-  if (deleted?.has(entry.path)) return 'deleted'
-  return doubted?.has(entry.path) ? 'doubted' : undefined
+  const isVacant =
+    held === undefined || (held.data === null && wholeStamp(held) < wholeStamp(entry))
+  return decideReturn({
+    isWithheldAlready: waits && order <= 0 && (repair === true || isRepeated),
+    cannotUndoDelete: entry.data === null || !isVacant || wholeStamp(entry) > horizon(path),
+    followsWithheld: order > 0 && kept!.peer === peer && entry.origin !== peer,
+    ...{ isSenderStale, leaderWins: wasHere, wasHere },
+  })
 }
 
 /**

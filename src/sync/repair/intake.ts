@@ -1,15 +1,19 @@
 import { entryFault } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { membersFault } from '../../core/members/members.ts'
+import { membersFault, wholeOrigin } from '../../core/members/members.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged, StoredConflict } from '../../store/store.ts'
+import {
+  decideReturn,
+  type ReturnDecision,
+  type ReturnFacts,
+} from '../../store/withheld/returning.ts'
 import type { Changes, RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
 import type { Handover } from '../tombstones/handover.ts'
-import type { Precedence, Ruling } from '../tombstones/precedence.ts'
 import { adoptBeaten } from './following.ts'
 
 /** Limit on the peer's invalid entries that the status lists by path. Further ones are only counted. */
@@ -21,7 +25,9 @@ export interface RefusedEntry {
 }
 
 export interface IntakeHost {
-  readonly precedence: Precedence
+  /** The paths and globs under which an entry that the leader has deleted goes from a stale peer too. */
+  readonly leaderWins: readonly string[]
+  isKnownPeer(nodeId: string): boolean
   /** Called when a merge finds concurrent writes to a path. */
   conflict(conflict: StoredConflict): void
 }
@@ -92,20 +98,23 @@ export class Intake {
     const hadEntries = had && new Set(had.map((index) => entries[index]))
     const acceptable = this.acceptable(entries, sharing.taken.includes(key) ? [key] : [])
     if (acceptable.length === 0) return
-    const staleness = sharing.follows(key) ? undefined : handover.staleKeys.of(key)
-    const rulings = { withheld: new Set<string>(), deleted: new Set<string>(), merged: new Set() }
-    for (const entry of staleness === undefined ? [] : acceptable) {
-      const isFresh = staleness !== 'rewound' && freshEntries.has(entry)
-      const ruling = isFresh ? 'merged' : this.#rule(entry, key, hadEntries?.has(entry))
-      rulings[ruling].add(entry.path)
+    const [doubted, deleted] = [new Set<string>(), new Set<string>()]
+    for (const entry of handover.staleKeys.of(key) === undefined ? [] : acceptable) {
+      const decision = this.#decide(entry, key, {
+        isPulled: sharing.follows(key),
+        isUnacknowledged: freshEntries.has(entry),
+        wasHere: hadEntries?.has(entry),
+      })
+      if (decision === 'withhold') doubted.add(entry.path)
+      if (decision === 'delete') deleted.add(entry.path)
     }
     const { peerHasSeen } = this.#link
     const merge = store.merge(acceptable, {
       peer: peer.nodeId,
       checkpoints: seq === undefined ? [] : [incoming.saw(seq)],
       repair: true,
-      doubted: rulings.withheld,
-      deleted: rulings.deleted,
+      doubted,
+      deleted,
     })
     this.#merges.add(merge)
     const merged = await merge
@@ -119,13 +128,22 @@ export class Intake {
    * operator's review if it is older than a purged tombstone.
    * @param accepted the valid entries of the peer's message
    */
-  toWithhold(message: Changes, accepted: readonly Entry[]): string[] {
+  toWithhold({ since, entries, heard = [] }: Changes, accepted: readonly Entry[]): string[] {
     const { handover, peer, sharing, checkpointed } = this.#link
-    return handover.staleKeys.paths(message, accepted, peer.nodeId).flatMap(({ entry, key }) => {
-      // A resumed stream brings only entries that this node never had.
-      const ruling = this.#rule(entry, key, checkpointed.includes(key) ? false : undefined)
-      return ruling === 'withheld' && !sharing.followsAt(entry.path) ? [entry.path] : []
-    })
+    const staleKeys = handover.staleKeys.at(since)
+    if (staleKeys.length === 0) return []
+    const acknowledged = new Set(heard.map((index) => entries[index]))
+    const isWithheld = (entry: Entry, key: string): boolean =>
+      matches(key, entry.path) &&
+      this.#decide(entry, key, {
+        isPulled: sharing.followsAt(entry.path),
+        isUnacknowledged: wholeOrigin(entry) === peer.nodeId && !acknowledged.has(entry),
+        // A resumed stream brings only entries that this node never had.
+        wasHere: checkpointed.includes(key) ? false : undefined,
+      }) === 'withhold'
+    return accepted
+      .filter((entry) => staleKeys.some((key) => isWithheld(entry, key)))
+      .map(({ path }) => path)
   }
 
   /**
@@ -144,9 +162,22 @@ export class Intake {
     }
   }
 
-  #rule(entry: Entry, key: string, had: boolean | undefined): Ruling {
-    const { peer, leads, handover } = this.#link
-    const staleness = handover.staleKeys.of(key)!
-    return this.#link.host.precedence.rule(entry, { nodeId: peer.nodeId, leads, staleness, had })
+  /** Decides on an entry from a stale peer, in case the commit finds that it may undo a delete. */
+  #decide(
+    entry: Entry,
+    key: string,
+    facts: Pick<ReturnFacts, 'isPulled' | 'isUnacknowledged' | 'wasHere'>,
+  ): ReturnDecision {
+    const { peer, leads, handover, host } = this.#link
+    const origin = wholeOrigin(entry)
+    return decideReturn({
+      isSenderStale: true,
+      isSenderRewound: handover.staleKeys.of(key) === 'rewound',
+      isSenderLeader: leads,
+      leaderWins: host.leaderWins.some((glob) => matches(glob, entry.path)),
+      author: origin === peer.nodeId ? 'sender' : host.isKnownPeer(origin) ? 'peer' : 'other',
+      isPatched: entry.members !== undefined,
+      ...facts,
+    })
   }
 }

@@ -1,8 +1,5 @@
-import type { Entry } from '../../core/entry.ts'
-import { intersect, matches } from '../../core/path.ts'
-import { wholeOrigin } from '../../core/members/members.ts'
+import { intersect } from '../../core/path.ts'
 import type { Horizon } from '../../store/store.ts'
-import type { Changes } from '../protocol/messages.ts'
 
 /** Returns the timestamp of the newest purged tombstone in any path pattern overlapping `key`; 0 if none. */
 export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
@@ -59,29 +56,6 @@ export class StaleKeys {
     const staleness = this.#staleKeys.get(key)
     if (staleness !== undefined && (stamp === undefined || stamp >= staleness.stamp))
       staleness.until = seq
-  }
-
-  /**
-   * Finds the entries in a peer's message that could resurrect deleted data after its tombstone was purged. Returns
-   * each with its replicated path or glob (`key`). The peer's own new writes are exempt, unless the peer was rolled
-   * back to older data.
-   * @param accepted the valid entries of the message
-   */
-  paths(
-    { since, entries, heard = [] }: Changes,
-    accepted: readonly Entry[],
-    peer: string,
-  ): { readonly entry: Entry; readonly key: string }[] {
-    const keys = this.at(since)
-    if (keys.length === 0) return []
-    const old = new Set(heard.map((place) => entries[place]))
-    return accepted.flatMap((entry) => {
-      const isNew = wholeOrigin(entry) === peer && !old.has(entry)
-      const key = keys.find(
-        (each) => matches(each, entry.path) && !(isNew && this.of(each) !== 'rewound'),
-      )
-      return key === undefined ? [] : [{ entry, key }]
-    })
   }
 
   /** Lists the paths and globs where a node's changes after sequence number `since` could still undo a delete. */
