@@ -6,6 +6,7 @@ import { peopleScenario } from './people.ts'
 import { pivotDefects } from './pivot-defects.ts'
 import { oneWayScenario } from './one-way.ts'
 import { replacementScenario } from './replacement/scenario.ts'
+import { restoresScenario } from './restores/scenario.ts'
 import { rolloutScenario } from './rollout.ts'
 import type { Scenario } from './scenario.ts'
 import { played, type Scene } from './scene.ts'
@@ -70,6 +71,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     commitScenario(),
     laterScenario(),
     oneWayScenario(),
+    restoresScenario(),
     tillsScenario(),
     replacementScenario(),
     rolloutScenario(),

@@ -3,6 +3,7 @@ import type { Env } from '../core/env.ts'
 import { State } from '../state/state.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import type { Store } from '../store/store.ts'
+import type { SyncOptions } from '../sync/options.ts'
 import type { Transport } from '../sync/protocol/transport.ts'
 import { Sync } from '../sync/sync.ts'
 import { Disk, type DiskOptions } from './disk.ts'
@@ -33,7 +34,7 @@ interface Surroundings {
 }
 
 /**
- * A simulated node for the scenario where shops update a shared stock count. This node skips the simulator's usual
+ * A simulated node for the scenarios with counters. This node skips the simulator's usual
  * consistency checks, because those can't handle a value merged from several writes.
  */
 export class SeasonMachine {
@@ -42,6 +43,8 @@ export class SeasonMachine {
   readonly clock: WallClock
   /** The code of an earlier release, until the machine is upgraded. */
   release: Code | undefined
+  /** Further options of its replication, from the next start on. */
+  syncOptions: Partial<SyncOptions> = {}
   readonly #shared: Surroundings
   readonly #leader: string | undefined
   readonly #backups: MemoryEngine[] = []
@@ -68,6 +71,14 @@ export class SeasonMachine {
 
   get state(): State {
     return this.#run!.state
+  }
+
+  get sync(): Sync {
+    return this.#run!.sync
+  }
+
+  get isRunning(): boolean {
+    return this.#run !== undefined
   }
 
   get isCutOff(): boolean {
@@ -98,7 +109,13 @@ export class SeasonMachine {
     this.#isNewEpochDue = false
     if (imported.length > 0) await store.merge(imported, { peer: '' })
     const leader = this.#leader === undefined ? {} : { leader: `sim://${this.#leader}` }
-    const sync = new code.Sync({ store, env, transport: this.#transport(process), ...leader })
+    const sync = new code.Sync({
+      store,
+      env,
+      transport: this.#transport(process),
+      ...leader,
+      ...this.syncOptions,
+    })
     network.listen(`sim://${this.name}`, { process, accept: (channel) => sync.accept(channel) })
     sync.start()
     this.#run = { process, store, sync, state: new code.State({ store, env }) }

@@ -85,7 +85,7 @@ export class LocalStore implements port.Store {
       await store.#ranges.load()
       if (engine.sharing) store.#share(engine.sharing)
       // Sequence numbers may repeat, so a new epoch begins.
-      if (opened.isForgetful) await store.#renew(identities.afterLoss)
+      if (opened.isForgetful) await store.#renew(identities.rewound)
       await store.disk.damage.open()
       await store.#deferred.review()
       await store.#deferred.trim()
@@ -141,8 +141,9 @@ export class LocalStore implements port.Store {
     return this.#identity.epoch
   }
 
-  get isAfterLoss(): boolean {
-    return this.#identity.isAfterLoss === true
+  get beganEmpty(): boolean {
+    // An epoch that begins with data counts all of that as acknowledged.
+    return this.#identity.acknowledgedTo === 0
   }
 
   get formerly(): readonly string[] {
@@ -431,7 +432,7 @@ export class LocalStore implements port.Store {
       // The recent changes in memory may include lost ones, and hide the versions that those had replaced.
       this.#feed.restart(this.#seq)
     }
-    await this.#renew(loss === undefined ? identities.renewed : identities.afterLoss)
+    await this.#renew(loss === undefined ? identities.renewed : identities.rewound)
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
 

@@ -149,8 +149,10 @@ export const MAX_OVERRULED = 1000
 export interface ReplicationStore {
   /** The ids that this store's change feed had earlier, newest first. Omits ids replaced because of data loss. */
   readonly formerly: readonly string[]
-  /** True from a loss of writes on the disk until the next restore, also across restarts. Absent if the store can't tell. */
+  /** @deprecated No store tells a restore from a loss of writes, so this is always absent. */
   readonly isAfterLoss?: boolean
+  /** False once the store was restored or rolled back to earlier data. Absent if the store can't tell. */
+  readonly beganEmpty?: boolean
   /** Reads entries in their physical order, for fast scans. Absent if the store has no such fast order. */
   readonly pages?: OrderedReads
   /** Reads the newest version at a path, even a tombstone or a version hidden for its future timestamp. */

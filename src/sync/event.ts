@@ -57,6 +57,11 @@ export type SyncEvent =
       readonly refusal: string | undefined
     }
   | {
+      /** A follower knows this node's id with other data, and this node has started on an empty store. */
+      readonly type: 'began-empty'
+      readonly peer: string
+    }
+  | {
       /** This node has given its change feed a new id (epoch), after a data rollback or a clock correction. */
       readonly type: 'renewed'
       readonly epoch: string

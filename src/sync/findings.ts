@@ -21,6 +21,7 @@ export function diagnoseSync(status: SyncStatus): Diagnosis {
   const { nodeId, links, peers } = status
   return {
     findings: [
+      ...emptyStart(status),
       ...peers.flatMap(poorLink),
       ...refusals(status),
       ...links.flatMap((link) => [...unsharedKeys(nodeId, link), ...leaderLacks(nodeId, link)]),
@@ -98,14 +99,30 @@ function unsharedKeys(node: string, link: LinkStatus): Finding[] {
   return found
 }
 
-function leaderLacks(node: string, { peer, surplus }: LinkStatus): Finding[] {
+function leaderLacks(node: string, { peer, surplus, lacksRecover }: LinkStatus): Finding[] {
   if (surplus === undefined) return []
   const { count, path } = surplus
+  // The command is part of the advice, since `command` is run at the node that reports it.
+  const advice = lacksRecover
+    ? `Upgrade ${peer}, then run there: skerry recover --from ${node}`
+    : `Run at ${peer}: skerry recover --from ${node}. Add --dry-run to see the changes first, and --drop only if they are to be discarded.`
   return [
     {
-      ...{ kind: 'leader-lacks', urgency: 'later', node, paths: [path] },
-      says: `keeps ${counted(count, 'pulled entry', 'pulled entries')} that ${peer} lacks, such as ${path}.`,
-      advice: `The leader may have lost its data. Export these entries at ${node}, and import them at ${peer}, or at its leader if it pulls them too. Then delete there what should go.`,
+      ...{ kind: 'leader-lacks', urgency: 'now', node, paths: [path] },
+      says: `keeps ${counted(count, 'change')} to pulled entries that ${peer} lacks, such as ${path}.`,
+      advice: `The leader may have gone back to a backup, or lost data. ${advice}`,
+    },
+  ]
+}
+
+function emptyStart({ nodeId: node, beganEmpty }: SyncStatus): Finding[] {
+  if (beganEmpty === undefined) return []
+  return [
+    {
+      ...{ kind: 'began-empty', urgency: 'now', node, command: 'skerry recover --done' },
+      says: `began without data, but ${beganEmpty.peer} knows it with other data.`,
+      advice:
+        'Stop it, and start it on its own disk or on its newest backup; keep this directory if it has writes that no other node got. If there is neither, wait until all nodes have linked, and recover from them. Only then accept the data as it is.',
     },
   ]
 }

@@ -9,6 +9,8 @@ import type { KeyLag } from './peers/lag.ts'
 import type { CountedEntries } from './peers/stranded.ts'
 import type { PeerTraffic } from './peers/traffic.ts'
 import type { OversizedEntry } from './protocol/carrier.ts'
+import { supports } from './protocol/messages.ts'
+import type { BeganEmpty } from './recover/empty-start.ts'
 import type { RefusedEntry } from './repair/intake.ts'
 import type { RepairProgress } from './repair/repairs.ts'
 import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
@@ -32,8 +34,10 @@ export interface LinkStatus {
   readonly untaken?: readonly string[]
   /** The entries under `unshared` that stay here for that reason, counted up to 1,000. Absent if there are none. */
   readonly stranded?: CountedEntries
-  /** The pulled entries that the leader lacks, and that stay since it may have lost them. Absent if there are none. */
+  /** The pulled entries and deletes that the leader lacks, and that stay since it may have lost them. Absent if none. */
   readonly surplus?: CountedEntries
+  /** Set with `surplus` if the leader's release can't take those back by `skerry recover`. */
+  readonly lacksRecover?: true
   /** True if the peer restricts the replicated paths, because this node's token has limited rights. */
   readonly bounded?: true
   /** The number of this node's changes that the peer has not acknowledged, replicated or not; 0 means caught up. */
@@ -118,6 +122,8 @@ export interface SyncStatus {
   /** The new address that this node has announced to its followers, if any. */
   readonly relocation: RelocationStatus | undefined
   readonly collection: CollectionStatus
+  /** Present from the moment at which this node is found to have started without its data, until `recover --done`. */
+  readonly beganEmpty?: BeganEmpty
   /** Number of entry versions held back for an operator's review, since they might resurrect deleted entries. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */
@@ -160,6 +166,7 @@ export function linkStatus(
     ...(untaken?.length && { untaken }),
     ...(stranded && { stranded }),
     ...(surplus && { surplus }),
+    ...(surplus && !supports(peer!, 'recover') && { lacksRecover: true }),
     ...(peer?.bounded === true && { bounded: true }),
     unacknowledged: session?.unacknowledged ?? 0,
     doubted: session?.doubted ?? [],

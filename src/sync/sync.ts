@@ -2,8 +2,10 @@ import type { CommitAsked, CommitPlace } from '../core/commitment.ts'
 import { NS_PER_MS } from '../core/env.ts'
 import { type SkerryError, skerryError } from '../core/errors.ts'
 import type { Audit } from '../core/fleet/findings.ts'
+import type { RecoveryReport } from '../core/fleet/recovery.ts'
 import { readReport } from '../core/fleet/report.ts'
-import { assertKey, EVERYTHING } from '../core/path.ts'
+import { assertKey, EVERYTHING, matches } from '../core/path.ts'
+import { serial } from '../core/serial.ts'
 import { Addresses } from './addresses/addresses.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
 import { PeerClocks } from './clocks.ts'
@@ -31,6 +33,13 @@ import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
 import type { FeatureMessage, Hello, NodeMessage } from './protocol/messages.ts'
 import { offerToOthers } from './protocol/sharing.ts'
 import type { Channel } from './protocol/transport.ts'
+import { EmptyStart } from './recover/empty-start.ts'
+import {
+  type FileRecovery,
+  Recovery,
+  type RecoveryHost,
+  type RecoveryRequest,
+} from './recover/recovery.ts'
 import {
   linkStatus,
   type PeerStatus,
@@ -51,6 +60,8 @@ export interface SyncExtension {
   ended?(link: Link): void
   /** Called once a node is forgotten. */
   forgot?(): Promise<void>
+  /** Begins to fetch the files of a recovery over the link. */
+  readonly recoverFiles?: (link: Link) => FileRecovery
 }
 
 /**
@@ -76,6 +87,8 @@ export class Sync {
   readonly #known: KnownPeers
   readonly #collector: Collector
   readonly #commits: Commits
+  readonly #emptyStart: EmptyStart
+  readonly #oneRecoveryAtATime = serial()
   /** The store's sequence number before each write that may wait for other nodes, oldest first. */
   readonly #awaited = new Set<{ readonly seq: number }>()
   readonly #admission: Admission
@@ -111,6 +124,7 @@ export class Sync {
     this.#clocks = new PeerClocks(options, emit)
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
     this.#collector = new Collector(context, this.addresses, options)
+    this.#emptyStart = new EmptyStart(store, options.leader !== undefined)
     this.#host = this.#linkHost()
     for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
   }
@@ -137,6 +151,9 @@ export class Sync {
         this.#commits.progressed(nodeId)
         const link = this.#admitted.get(nodeId)
         if (link !== undefined) this.inquiries.progressed(link)
+      },
+      metAsSuccessor: async (peer) => {
+        if (await this.#emptyStart.met(peer)) emit({ type: 'began-empty', peer: peer.nodeId })
       },
       awaitedAfter: () => this.#awaited.values().next().value?.seq ?? Infinity,
       conflict: ({ winner, loser, members }) => {
@@ -208,12 +225,14 @@ export class Sync {
         return { url, peer: this.addresses.nodeAt(url), leads, failures, lastError }
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
+    const beganEmpty = this.#emptyStart.status
     return {
       ...{ nodeId, epoch, run, seq, keys: this.#keys, links, waiting },
       peers: this.peers,
       traffic: this.fleet.traffic.status,
       ...this.leadership.status,
       collection: this.#collector.status,
+      ...(beganEmpty && { beganEmpty }),
       withheld: withheldCount,
       clones: this.#admission.clones,
       conflicts: this.#conflicts,
@@ -267,6 +286,29 @@ export class Sync {
     return this.inquiries.audit(this.#admitted.get(nodeId))
   }
 
+  /**
+   * Takes back the pulled versions of a follower that are ahead of this node's, or makes it drop them.
+   * @throws SKERRY_PEER_UNKNOWN, SKERRY_RECOVERY_UNAVAILABLE, SKERRY_LINK_CLOSED
+   */
+  recover(request: RecoveryRequest): Promise<RecoveryReport> {
+    const directions = [...(this.#options.directions ?? [])]
+    const host: RecoveryHost = {
+      files: (link) => this.#extensions.find((one) => one.recoverFiles)?.recoverFiles!(link),
+      pulls: (path) => directions.some(([key, way]) => way === 'pull' && matches(key, path)),
+    }
+    return this.#oneRecoveryAtATime(async () => {
+      await this.fleet.load()
+      return new Recovery(this.context, request, host).run()
+    })
+  }
+
+  /** Ends the finding `began-empty`. Resolves to false if there was none. */
+  async acceptEmptyStart(): Promise<boolean> {
+    const wasReported = await this.#emptyStart.accept()
+    this.fleet.gossip.changed()
+    return wasReported
+  }
+
   get repairs(): RepairStatus[] {
     return [...this.#links.keys()].map(repairStatus)
   }
@@ -278,6 +320,7 @@ export class Sync {
   async measureLag(): Promise<void> {
     await this.fleet.load()
     await this.addresses.load()
+    await this.#emptyStart.load()
     await this.fleet.measureLag()
   }
 

@@ -110,6 +110,7 @@ export class Requests {
     'GET /metrics': () => ['GET', 'metrics'],
     'GET /_skerry/status': () => ['GET', '_skerry/status'],
     'GET /_skerry/audit': () => ['GET', `_skerry/audit?node=${this.peer}`],
+    'POST /_skerry/recover': () => ['POST', '_skerry/recover', `{"from":"${this.peer}"}`],
     'POST /_skerry/sign-in': () => this.signIns(),
     'GET /_skerry/changes': () => ['GET', '_skerry/changes?key=box/*'],
     'GET /_skerry/feed/{path}': () => ['GET', `_skerry/feed/${this.#pick([...GLOBS, '**'])}`],

@@ -1,5 +1,5 @@
 import { cp } from 'node:fs/promises'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { restoreBackup, type Server, type ServerOptions } from '../../src/index.ts'
 import type { LossListener } from '../../src/store/engine.ts'
@@ -13,7 +13,7 @@ import { ask, brief, HOUR_MS, SkippingClock } from './scene.ts'
 // A follower gets every delete, or a 410.
 
 const onDisk = (data: string, options: ServerOptions = {}, clock?: SkippingClock) =>
-  runningNode({ memory: false, data, ...options }, clock?.env)
+  runningNode({ memory: false, data, keepTombstones: 0, ...options }, clock?.env)
 
 /** Follows `a/1`, and deletes it. Returns a function that asks with the cursor from before the delete. */
 async function missDelete(node: Server) {
@@ -33,7 +33,7 @@ test.each<[string, ServerOptions, number, number]>([
   ['a day, though its path is not shared', { keys: ['b/*'] }, 23.9, 0.1],
 ])('a delete waits %s, and then its follower gets 410', async (_, options, kept, further) => {
   const clock = new SkippingClock()
-  const node = await runningNode(options, clock.env)
+  const node = await runningNode({ keepTombstones: 0, ...options }, clock.env)
   const resume = await missDelete(node)
   await clock.collect()
   await clock.collect(Math.round(kept * HOUR_MS))
@@ -74,7 +74,7 @@ test('a cursor does not grow old while no delete is purged, and an idle node wri
 
 test('a node that nobody has followed keeps no delete, and a first read in pages outlasts that purge', async () => {
   const clock = new SkippingClock()
-  const node = await runningNode({}, clock.env)
+  const node = await runningNode({ keepTombstones: 0 }, clock.env)
   for (const path of ['a/1', 'a/2', 'a/3']) await node.state.set(path, 0)
   await node.state.delete('a/3')
   await clock.collect()
@@ -154,4 +154,24 @@ test('after a running disk has lost writes, a follower that starts over gets wha
   lose({ why: 'the log is gone', isOfAnyAge: false, settle: () => Promise.resolve() })
   expect((await ask(node, `a/*?after=${cursor}&waitMs=300000`)).status).toBe(410)
   expect(brief((await ask(node, 'a/*')).changes)).toEqual(['a/1=0'])
+})
+
+test('a consumer goes on after a long pause while the delete is among the newest tombstones', async () => {
+  const clock = new SkippingClock()
+  const node = await runningNode({}, clock.env)
+  const resume = await missDelete(node)
+  for (const hours of [1, 100, 100]) await clock.collect(hours * HOUR_MS)
+  expect(await resume()).toBe('a/1 deleted')
+})
+
+test('a consumer gets 410 if a tombstone is purged while its page is read', async () => {
+  const node = await runningNode()
+  const resume = await missDelete(node)
+  const { store } = node
+  const changesAfter = store.changesAfter.bind(store)
+  vi.spyOn(store, 'changesAfter').mockImplementation(async (seq, limit) => {
+    await store.collect({ waitFor: [], expired: 0n, keys: ['**'], linked: false })
+    return changesAfter(seq, limit)
+  })
+  expect(await resume()).toMatch(/^410 /)
 })

@@ -124,7 +124,7 @@ test('a waiting follower is woken by a commit too large to announce change by ch
 
 test('a wait that times out answers with a cursor past the purged deletes of other globs', async () => {
   const clock = new SkippingClock()
-  const node = await runningNode({ feedKeepMs: 0 }, clock.env)
+  const node = await runningNode({ feedKeepMs: 0, keepTombstones: 0 }, clock.env)
   const waiting = waits()
   const answer = ask(node, `a/*?after=now&${WAIT}`)
   await waiting()

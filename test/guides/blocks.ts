@@ -42,6 +42,7 @@ export const RUN_ELSEWHERE = [
   ['docs/features/postgres.md', '--data ./office', 'test/features/postgres/moving.long.test.ts'],
   ['docs/features/redis.md', 'ACL SETUSER', 'test/features/redis/connection.long.test.ts'],
   ['docs/in-step.md', 'skerry withheld', 'test/cli/fleet.long.test.ts'],
+  ['docs/operate.md', 'skerry recover', 'test/cli/recover.test.ts'],
   ['docs/operate.md', 'skerry leader', 'test/server/operator/move.long.test.ts'],
   ['docs/operate/regions.md', 'CREATE USER', 'test/features/postgres/deployment.long.test.ts'],
   ['docs/operate/proxies.md', '/state/', 'test/server/proxy.test.ts'],

@@ -193,9 +193,10 @@ class Fleet {
     const kinds = server.status().fleet[0]!.findings!.map(({ kind }) => kind)
     if (kinds.includes('withheld')) await this.#ask(machine, 'withheld', '--release', '--all')
     if (kinds.includes('in-doubt')) await server.state.set('stock/lamp', { left: 500 })
+    if (kinds.includes('began-empty')) await this.#ask(machine, 'recover', '--done')
     if (kinds.includes('leader-lacks')) {
-      const prices = Object.entries(await machine.entries('prices/*'))
-      for (const [path, data] of prices) await this.#office.server.state.set(path, data)
+      const leader = machine.id === 'back' ? this.#shops[1]! : this.#office
+      await this.#ask(leader, 'recover', '--from', machine.id)
     }
     // A quarter of an hour without a cut would do the same.
     if (kinds.includes('flapping')) await machine.start()

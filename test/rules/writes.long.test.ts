@@ -85,7 +85,7 @@ const OTHERS = [
   /^GET |^(ping|watch|unwatch|get|list|keep|compare)$/,
   /^POST \/_skerry\/(files|sign-in|compare)$/,
   /^applied$| \/_skerry\/(applied|rollout)\//,
-  /^POST \/_skerry\/(import|forget|leader|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
+  /^POST \/_skerry\/(import|forget|leader|recover|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
 ]
 
 const RIGHTS = {

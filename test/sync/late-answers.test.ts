@@ -4,7 +4,7 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { PartSender } from '../../src/sync/parts/sender.ts'
 import { Traffic } from '../../src/sync/peers/traffic.ts'
-import { adoptBeaten, adoptOlder } from '../../src/sync/repair/following.ts'
+import { Mirror } from '../../src/sync/repair/mirror.ts'
 import { SealedChannel } from '../../src/sync/trust/channel.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
@@ -46,32 +46,43 @@ describe('the sender of a large text', () => {
   })
 })
 
-test('a follower adopts an older version of its leader, but no newer one and not over a later write', async () => {
+/** The mirror of a store that pulls everything from `leader`. */
+function mirrorOf(store: LocalStore): Mirror {
+  const sharing = { followsAt: () => true, follows: () => true, taken: ['*'] }
+  const handover = { peerHorizon: () => 0n }
+  return new Mirror({ store, peer: { nodeId: 'leader' }, sharing, handover } as never)
+}
+
+test('a follower overwrites its own version by the older one of its leader, but not a later write', async () => {
   const store = await opened()
-  const held = ['older', 'newer', 'absent', 'rewritten'].map((path) => entry(path))
-  await store.merge(held, { peer: 'a' })
+  const paths = ['own', 'rewritten']
+  await store.write(paths.map((path) => ({ path, decide: () => '1' })))
+  const received = paths.map((path) => entry(path, '2', 4n))
+  const merged = await store.merge(received, { peer: 'leader' })
   await store.write([{ path: 'rewritten', decide: () => '1.0' }])
-  const received = [entry('older', '2', 4n), entry('newer', '2', 6n), entry('rewritten', '2', 4n)]
-  await adoptOlder({ store } as never, held.map((one) => ({ entry: one })) as never, received)
-  const now = await Promise.all(held.map(({ path }) => store.read(path)))
-  expect(now.map((one) => one?.data)).toEqual(['2', '1', '1', '1.0'])
+  await mirrorOf(store).repairMerged(merged)
+  const now = await Promise.all(paths.map((path) => store.read(path)))
+  expect(now.map((one) => one?.data)).toEqual(['2', '1.0'])
 })
 
-test.each(['beaten', 'older'])(
-  'a follower adopts %s versions though its own exceed the limit of one step',
-  async (kind) => {
-    const engine = Object.assign(new MemoryEngine(), { maxLoadedCharacters: 1500 })
-    const store = await LocalStore.open(engine, new VirtualEnv(), { nodeId: 'n' })
-    const held = [...'abcd'].map((path) => entry(path, '1'.repeat(1000)))
-    await store.merge(held, { peer: 'a' })
-    const received = held.map(({ path }) => entry(path, '2', 4n))
-    const link = { store, peer: { nodeId: 'leader' }, sharing: { followsAt: () => true } } as never
-    if (kind === 'beaten') await adoptBeaten(link, await store.merge(received, { peer: 'leader' }))
-    else await adoptOlder(link, held.map((one) => ({ entry: one })) as never, received)
-    const { entries } = await store.list('*')
-    expect(entries.map(({ data }) => data)).toEqual(['2', '2', '2', '2'])
-  },
-)
+test('a follower overwrites its own versions though they exceed the limit of one step', async () => {
+  const engine = Object.assign(new MemoryEngine(), { maxLoadedCharacters: 1500 })
+  const store = await LocalStore.open(engine, new VirtualEnv(), { nodeId: 'n' })
+  for (const path of 'abcd') await store.write([{ path, decide: () => '1'.repeat(1000) }])
+  const received = [...'abcd'].map((path) => entry(path, '2', 4n))
+  await mirrorOf(store).repairMerged(await store.merge(received, { peer: 'leader' }))
+  const { entries } = await store.list('*')
+  expect(entries.map(({ data }) => data)).toEqual(['2', '2', '2', '2'])
+})
+
+test('a streamed version that a repair has overtaken is not reported as lost by the leader', async () => {
+  const store = await opened()
+  const mirror = mirrorOf(store)
+  await store.merge([entry('a', '2', 6n)], { peer: 'leader' })
+  const late = [entry('a', '1', 5n)]
+  await mirror.streamMerged(late, await store.merge(late, { peer: 'leader' }))
+  expect([mirror.surplus, (await store.read('a'))?.data]).toEqual([undefined, '2'])
+})
 
 test('traffic is counted for 32 keys and the rest together, and leaves the disk after 31 idle days', async () => {
   const env = new VirtualEnv()

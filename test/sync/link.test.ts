@@ -275,7 +275,7 @@ test('no tombstone waits for a peer that offers its key but may not share it', a
     await loop.settled()
   }
   // The peer has acknowledged neither; word of users/1 is still to come.
-  expect(node.sync.status().collection).toEqual({ collected: 1, lastError: undefined })
+  expect(node.sync.status().collection).toMatchObject({ collected: 1, lastError: undefined })
   const sent = peer.all('changes').flatMap(({ entries }) => entries.map(({ path }) => path))
   expect(new Set(sent)).toEqual(new Set(['users/1']))
 })

@@ -125,12 +125,13 @@ export async function loopNode(
   nodeId: string,
   options: Partial<SyncOptions> & {
     engine?: MemoryEngine
+    virtualEnv?: VirtualEnv
     /** Makes the option of this name, which needs the store. */
     unlinkedPeersOf?: (store: LocalStore) => SyncOptions['unlinkedPeers']
   } = {},
 ): Promise<LoopNode> {
   const { engine = new MemoryEngine(), unlinkedPeersOf, ...syncOptions } = options
-  const env = new VirtualEnv(nodeId.length)
+  const env = options.virtualEnv ?? new VirtualEnv(nodeId.length)
   const store = await LocalStore.open(engine, env, { nodeId })
   const unlinkedPeers = unlinkedPeersOf?.(store)
   const sync = new Sync({

@@ -1,71 +1,27 @@
 import { expect, test } from 'vitest'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { LossListener } from '../../src/store/engine.ts'
-import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
-import { Loop, type LoopNode, loopNode, put } from './loop.ts'
+import { followsLeader } from '../../src/sync/repair/pulled.ts'
+import { Chain, PRICES, restored } from './chain.ts'
+import { loopNode, put } from './loop.ts'
 
-const directions = new Map([['prices/*', 'pull'] as const])
-const PRICES = ['prices/lamp', 'prices/stool', 'prices/table']
-
-/** An office with three prices, and a shop that pulls them. Either can be started anew from another disk. */
-class Chain {
-  readonly loop = new Loop()
-  office!: LoopNode
-  shop!: LoopNode
-
-  static async open(): Promise<Chain> {
-    const chain = new Chain()
-    await chain.startOffice(new MemoryEngine())
-    for (const path of PRICES) await put(chain.office, path, 1)
-    await chain.startShop(new MemoryEngine())
-    expect(await chain.prices()).toEqual(PRICES)
-    return chain
-  }
-
-  async startOffice(engine: MemoryEngine, keys?: string[]): Promise<void> {
-    await this.office?.sync.stop()
-    const options = { engine, collectIntervalMs: 1000, ...(keys && { keys }) }
-    this.office = await loopNode(this.loop, 'office', options)
-    await this.pass()
-  }
-
-  async startShop(engine: MemoryEngine, keys = ['prices/*']): Promise<void> {
-    await this.shop?.sync.stop()
-    const options = { engine, leader: 'office', keys, directions }
-    this.shop = await loopNode(this.loop, 'shop', options)
-    await this.pass()
-  }
-
-  /** Lets links begin and tombstones go. It is too short for a periodic repair. */
-  async pass(): Promise<void> {
-    for (let seconds = 0; seconds < 24; seconds += 2) {
-      for (const node of [this.office, this.shop]) node?.env.advance(2000)
-      await this.loop.settled()
-    }
-  }
-
-  async remove(...paths: string[]): Promise<void> {
-    await this.office.store.write(paths.map((path) => ({ path, decide: () => null })))
-    await this.pass()
-    for (const path of paths) expect(await this.office.store.newest(path)).toBeUndefined()
-  }
-
-  async prices(): Promise<string[]> {
-    return (await this.shop.store.list('prices/*')).entries.map(({ path }) => path).sort()
-  }
-
-  get surplus(): number | undefined {
-    return this.shop.sync.status().links[0]!.surplus?.count
-  }
-}
-
-/** Does to a copy of a disk what `skerry restore` does. */
-async function restored(engine: MemoryEngine): Promise<MemoryEngine> {
-  await (await LocalStore.open(engine, new VirtualEnv(99))).renewEpoch()
-  return engine.copy()
-}
+test.each([
+  [{}, false],
+  [{ leaderHasVersion: true, isOwnWrite: true }, true],
+  [{ isOwnWrite: true }, false],
+  [{ mayBeDeleted: true }, false],
+  [{ isMirrored: true }, false],
+  [{ isMirrored: true, mayBeDeleted: true }, true],
+  [{ isMirrored: true, mayBeDeleted: true, leaderHasVersion: true }, false],
+  [{ isFutureDated: true, leaderHasVersion: true }, false],
+  [{ isFutureDated: true, leaderHasVersion: true, isMirrored: true }, true],
+])('a follower gives up a version that is ahead with %j: %s', (facts, givesUp) => {
+  const none = { leaderHasVersion: false, isOwnWrite: false, isMirrored: false }
+  expect(followsLeader({ ...none, isFutureDated: false, mayBeDeleted: false, ...facts })).toBe(
+    givesUp,
+  )
+})
 
 test.each([[['prices/stool']], [PRICES]])(
   'a shop that was away for too long loses %j, as the office did',
@@ -110,18 +66,67 @@ test('a restored shop loses a price that was deleted after its backup', async ()
   expect(await chain.prices()).toEqual(['prices/lamp', 'prices/table'])
 })
 
-test('a shop follows a restored office back, and forth again', async () => {
+test.each([
+  ['restored', restored],
+  ['rolled back', async (engine: MemoryEngine) => engine],
+])(
+  'a shop keeps its prices and deletes if the office is %s, also after restarts',
+  async (_, reset) => {
+    const chain = await Chain.open()
+    const backup = chain.office.engine.copy()
+    await put(chain.office, 'prices/new', 2)
+    await put(chain.office, 'prices/lamp', 2)
+    await chain.remove('prices/stool')
+    await chain.startOffice(await reset(backup))
+    await chain.startShop(chain.shop.engine.copy())
+    await chain.startOffice(chain.office.engine.copy())
+    expect([await chain.shown(chain.shop), chain.surplus]).toEqual([
+      { lamp: '2', new: '2', table: '1' },
+      3,
+    ])
+    expect(await chain.shown(chain.office)).toEqual({ lamp: '1', stool: '1', table: '1' })
+  },
+)
+
+test('a shop that has kept only a delete reports it again at its next link', async () => {
   const chain = await Chain.open()
   const backup = chain.office.engine.copy()
-  await put(chain.office, 'prices/new', 2)
-  await put(chain.office, 'prices/lamp', 2)
-  await chain.remove('prices/stool')
-  const newer = (await chain.office.store.read('prices/new'))!
+  await chain.remove(...PRICES)
   await chain.startOffice(await restored(backup))
-  expect(await chain.prices()).toEqual(PRICES)
-  expect((await chain.shop.store.read('prices/lamp'))?.data).toBe('1')
-  await chain.office.store.merge([newer], { peer: 'head' }).then(() => chain.loop.settled())
-  expect(await chain.prices()).toContain('prices/new')
+  await chain.startShop(chain.shop.engine.copy())
+  expect([await chain.prices(), chain.surplus]).toEqual([[], 3])
+})
+
+test('a mirror keeps what the office lacks without having purged a delete, as after an unnoticed rollback', async () => {
+  const chain = await Chain.open()
+  const lost = {
+    path: 'prices/new',
+    created: chain.shop.store.time(),
+    updated: 0n,
+    origin: 'office',
+    data: '2',
+  }
+  await chain.shop.store.merge([lost], { peer: 'office' })
+  // Long enough for a periodic repair.
+  for (let passes = 0; passes < 40; passes++) await chain.pass()
+  expect([(await chain.shown(chain.shop))['new'], chain.surplus]).toEqual(['2', 1])
+})
+
+test('a streamed version ends the finding only if it wins outright', async () => {
+  const chain = await Chain.open()
+  const backup = chain.office.engine.copy()
+  await put(chain.office, 'prices/lamp', 2)
+  const between = (await chain.office.store.read('prices/lamp'))!
+  await put(chain.office, 'prices/lamp', 1).then(() => chain.loop.settled())
+  await chain.startOffice(await restored(backup))
+  // The shop's version is newer, but has the same data.
+  expect(chain.surplus).toBeUndefined()
+  await chain.office.store.merge([between], { peer: 'other shop' }).then(() => chain.loop.settled())
+  expect([(await chain.shown(chain.shop))['lamp'], chain.surplus]).toEqual(['1', 1])
+  await chain.startShop(chain.shop.engine.copy())
+  expect(chain.surplus).toBe(1)
+  await put(chain.office, 'prices/lamp', 3).then(() => chain.pass())
+  expect([(await chain.shown(chain.shop))['lamp'], chain.surplus]).toEqual(['3', undefined])
 })
 
 test('an emptied office deletes nothing, also after a write and restarts, until it has all again', async () => {
@@ -177,12 +182,6 @@ test('a shop that was away until after that start deletes nothing either', async
   await chain.startOffice(chain.office.engine.copy())
   await chain.startShop(chain.shop.engine.copy())
   expect([(await chain.prices()).length, chain.surplus]).toEqual([4, 1])
-
-  // Once the office has all again, the shop follows a restore as before.
-  const before = chain.office.engine.copy()
-  await put(chain.office, 'prices/new', 3).then(() => chain.pass())
-  await chain.startOffice(await restored(before))
-  expect(await chain.prices()).toEqual(PRICES)
 })
 
 test('a shop may not go while it has the only prices, which an emptied office does not share', async () => {

@@ -2,7 +2,8 @@ import { describe, expect, test, vi } from 'vitest'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
 import { packItems } from '../../src/sync/repair/items.ts'
-import { childrenOf, Repair, type Request } from '../../src/sync/repair/repair.ts'
+import { childrenOf, type Request } from '../../src/sync/repair/comparison.ts'
+import { Repair } from '../../src/sync/repair/repair.ts'
 import { repairOrder } from '../../src/sync/repair/target.ts'
 import { ack, alone, entry, many } from './alone.ts'
 import type { HandPeer } from './hand.ts'
@@ -58,6 +59,18 @@ describe('a node that answers a repair', () => {
   const oneWay = (offer: object): Partial<Hello> => {
     return { keys: [], features: [], offer: { sends: [], takes: [], follows: [], ...offer } }
   }
+
+  test('calls no item lacking that lies beyond the page that it has read', async () => {
+    const { node, linked, write } = await alone()
+    await write(many(1001, (n) => `users/${n}`))
+    const { entries } = await node.store.hashed('users/*', '0', 'g', 2000)
+    const offer = { sends: [], takes: ['users/*'], follows: ['users/*'] }
+    const peer = await linked({ keys: [], features: ['mirror'], offer })
+    const held = packItems(entries, node.env.hash, () => false)
+    await peer.say({ ...ALL, items: Buffer.concat([foreign('1'), held]) })
+    await expect.poll(() => peer.all('entries')).toMatchObject([{ entries: [], lacking: [HASH] }])
+    expect(peer.all('entries')[0]!.upTo < entries.at(-1)!.hash).toBe(true)
+  })
 
   test('gives nothing to a peer that only sends', async () => {
     const { linked, write } = await alone()

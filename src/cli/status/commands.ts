@@ -98,7 +98,7 @@ function statusLines(status: NodeStatus): string[] {
 
 /** Says how old a backup may be without reviving deleted entries. Older nodes don't tell. */
 function deleteRows({ collection }: SyncStatus): string[][] {
-  const { keptSinceMs } = collection
+  const keptSinceMs = collection?.keptSinceMs
   if (keptSinceMs === undefined) return []
   return [['deletes', `kept since ${new Date(keptSinceMs).toISOString()}`]]
 }

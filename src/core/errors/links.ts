@@ -63,6 +63,10 @@ export const linkErrors = {
     message: (nodeId: string) =>
       `'${excerpt(nodeId)}' is linked at this moment; stop it, then forget it`,
   },
+  RECOVERY_UNAVAILABLE: {
+    status: 409,
+    message: (nodeId: string, why: string) => `'${excerpt(nodeId)}' ${why}`,
+  },
   PEERS_TOO_MANY: {
     status: 503,
     message: (most: number) =>

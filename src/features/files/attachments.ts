@@ -147,10 +147,14 @@ export class Attachments {
     }
   }
 
-  /** Notes that files are to be fetched, unless they are here. */
+  /**
+   * Notes that files are to be fetched, unless they are here.
+   * @param asked the id of a follower that is asked too. Default: the node that sent the entry.
+   */
   want(
     wanted: readonly (readonly [path: string, file: string])[],
     isAhead: boolean,
+    asked?: string,
   ): Promise<void> {
     const { ledger, store } = this.#context
     return ledger.inShortTurns(wanted, async ([path, file]) => {
@@ -158,7 +162,7 @@ export class Attachments {
       const known = ledger.open.get(ledger.nameOf(fact))
       if (known && (isAhead || !known.isAhead)) return []
       if ((await this.sizeAt(path, file)) !== undefined) return []
-      const from = (await store.placed(path))?.from ?? ''
+      const from = asked ?? (await store.placed(path))?.from ?? ''
       return [{ from, ...(known?.loss && { loss: known.loss }), ...fact }]
     })
   }

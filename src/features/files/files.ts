@@ -16,6 +16,7 @@ import { Exchange, type ExchangeContext } from './exchange.ts'
 import { diagnoseFiles, diagnoseLosses } from './findings.ts'
 import type { Fact } from './ledger.ts'
 import { confirmLoss, Losses, lostFiles, needsSearch } from './losses.ts'
+import { RecoveredFiles } from './recovery.ts'
 import { Uploads } from './uploads.ts'
 
 const MAX_COLLECTION_INTERVAL_MS = 3_600_000
@@ -89,6 +90,11 @@ export class Files {
       async receive(link, message) {
         if (message.kind === 'files') exchanges.get(link)?.receive(message.body)
       },
+      recoverFiles: (link) =>
+        new RecoveredFiles(this.parts, {
+          exchange: () => exchanges.get(link),
+          news: (file) => this.#news(file),
+        }),
       ended(link) {
         exchanges.get(link)?.courier.close()
         exchanges.delete(link)

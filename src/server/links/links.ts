@@ -108,6 +108,15 @@ export class Links {
     return this.#sync.audit(nodeId)
   }
 
+  /**
+   * The steps of `skerry recover`.
+   * @throws SKERRY_LEASE_LOST if another server on the same store runs the links
+   */
+  get recovery(): Pick<Sync, 'recover' | 'acceptEmptyStart'> {
+    this.#assertNoOtherServer()
+    return this.#sync
+  }
+
   /** Asks the peers how they are now. See {@link Sync.inquire}. */
   async inquire(): Promise<() => string[]> {
     return this.#running ? this.#sync.inquire() : () => []

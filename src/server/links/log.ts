@@ -41,7 +41,9 @@ export class LinkLog {
 
 const UNREACHED = 'no link to this address: the node keeps trying'
 const RENEWED =
-  "this node's data or clock was set back, so it compares all entries with its peers and fetches what it lacks. There is nothing to do"
+  "this node's data or clock was set back, so it compares all entries with its peers and fetches what it lacks. Pulled keys don't come back by themselves: do what skerry status says"
+const BEGAN_EMPTY =
+  'this node began without data, but the peer knows it with other data: is its disk mounted? Do what skerry status says'
 const NOT_FOLLOWING =
   'the leader moves, and is not followed: give this node the new address by --leader'
 const NOT_FOLLOWED =
@@ -89,6 +91,8 @@ function lineOf(event: SyncEvent): [level: keyof Logger, message: string, fields
       if (reason) return ['warn', NOT_FOLLOWED, { peer, url, reason }]
       return ['info', 'the node knows where this leader will be', { peer, url }]
     }
+    case 'began-empty':
+      return ['error', BEGAN_EMPTY, fields]
     case 'renewed':
       return ['warn', RENEWED, fields]
   }

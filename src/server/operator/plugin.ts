@@ -16,6 +16,13 @@ export const operations: Record<string, Operation> = {
     errors: [404, 409],
     query: ['node'],
   },
+  'POST /_skerry/recover': {
+    summary:
+      'Takes `{"from":"north"}`, with `dryRun` or `drop`: takes back the pulled versions that this follower has kept, and answers `{"counts","changes":[…],"missingFiles":[…]}`. `{"done":true}` ends the finding `began-empty`.',
+    answers: { 200: ref('Any') },
+    errors: [404, 408, 409, 413, 415],
+    body: JSON_BODY,
+  },
   'POST /_skerry/leader': {
     summary:
       'Takes `{"movesTo":"https://…"}`: this leader moves there, or stays if it is null. With `{"addresses":[…]}`, this node looks for its leader there.',
@@ -38,13 +45,14 @@ export const operations: Record<string, Operation> = {
   },
 }
 
-/** Adds admin routes to audit and forget a peer, change the leader's address, and decide on versions that may undo a delete. */
+/** Adds admin routes to audit and forget a peer, recover from one, change the leader's address, and decide on versions that may undo a delete. */
 export const operator: Plugin = {
   async open({ store }) {
     const { tombstoneRoutes } = await import('./tombstones.ts')
     const { readBodiesAsJson } = await import('../rest/body.ts')
     const { leaderRoute } = await import('./leader.ts')
     const { auditRoute } = await import('./audit.ts')
+    const { recoverRoute } = await import('./recover.ts')
     let node: NodeParts
     return {
       name: 'operator',
@@ -57,6 +65,7 @@ export const operator: Plugin = {
         tombstoneRoutes(app, store, links)
         leaderRoute(app, links)
         auditRoute(app, node)
+        recoverRoute(app, links)
       },
     }
   },

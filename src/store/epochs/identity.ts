@@ -29,8 +29,6 @@ export interface Identity {
   readonly formerly: readonly FormerEpoch[]
   /** Changes up to this sequence number are assumed replicated, since peers' acknowledgements may have been lost. */
   readonly acknowledgedTo: number
-  /** Set if the epoch, or the oldest before it that is still valid, began because the disk had lost writes. */
-  readonly isAfterLoss?: true
 }
 
 export function newIdentity(env: Env, nodeId: string): Identity {
@@ -44,11 +42,10 @@ export function startRun(env: Env, identity: Identity, firstSeq: number): Identi
 
 /** Gives the store's change feed a new epoch (id) without data loss. Positions in the old epoch stay valid. */
 export function renewed(env: Env, identity: Identity, firstSeq: number): Identity {
-  const { nodeId, epoch, acknowledgedTo, isAfterLoss } = identity
+  const { nodeId, epoch, acknowledgedTo } = identity
   const ending = { runs: identity.runs.slice(-FORMER_RUNS_KEPT), seq: firstSeq - 1 }
   const formerly = [{ epoch, ending }, ...identity.formerly].slice(0, FORMER_KEPT)
-  const kept = { formerly, acknowledgedTo, ...(isAfterLoss && { isAfterLoss }) }
-  return startRun(env, { ...newIdentity(env, nodeId), ...kept }, firstSeq)
+  return startRun(env, { ...newIdentity(env, nodeId), formerly, acknowledgedTo }, firstSeq)
 }
 
 /** Returns a store identity with a new change-feed epoch, after data loss. Old feed positions become invalid. */
@@ -56,11 +53,6 @@ export function rewound(env: Env, identity: Identity, firstSeq: number): Identit
   const { nodeId, runs } = identity
   const acknowledgedTo = runs.at(-1)!.firstSeq - 1
   return startRun(env, { ...newIdentity(env, nodeId), acknowledgedTo }, firstSeq)
-}
-
-/** Like {@link rewound}, if the disk has lost writes by itself. Nobody chose to go back, as in a restore. */
-export function afterLoss(env: Env, identity: Identity, firstSeq: number): Identity {
-  return { ...rewound(env, identity, firstSeq), isAfterLoss: true }
 }
 
 /**
@@ -95,15 +87,11 @@ export function packIdentity(identity: Identity): Uint8Array {
     ending ? [packRuns(ending.runs), ending.seq] : null,
   )
   const names = formerly.map((former) => former.epoch)
-  const fields = [nodeId, epoch, packRuns(identity.runs), names, acknowledgedTo, endings]
-  return pack(identity.isAfterLoss ? [...fields, true] : fields)
+  return pack([nodeId, epoch, packRuns(identity.runs), names, acknowledgedTo, endings])
 }
 
 export function unpackIdentity(bytes: Uint8Array): Identity {
-  const [nodeId, epoch, runs, names, acknowledgedTo, said, isAfterLoss] = readTuple(
-    unpack(bytes),
-    'identity',
-  )
+  const [nodeId, epoch, runs, names, acknowledgedTo, said] = readTuple(unpack(bytes), 'identity')
   const endings = readTuple(said ?? [], 'endings of former epochs').map(unpackEnding)
   return {
     nodeId: readText(nodeId, 'node id'),
@@ -113,7 +101,6 @@ export function unpackIdentity(bytes: Uint8Array): Identity {
       return { epoch: readText(name, 'epoch'), ending: endings[i] }
     }),
     acknowledgedTo: readCount(acknowledgedTo ?? 0, 'acknowledged sequence'),
-    ...(isAfterLoss === true && { isAfterLoss }),
   }
 }
 

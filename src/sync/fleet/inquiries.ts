@@ -6,6 +6,7 @@ import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import { Stranded } from '../peers/stranded.ts'
 import { FOLLOWS, type Inquiry, type InquiryAnswer, supports } from '../protocol/messages.ts'
+import { auditPushedKeys } from './pushed-audit.ts'
 
 /** The time that a peer has to take this node's changes, and to answer. */
 export const INQUIRY_MS = 4000
@@ -72,8 +73,20 @@ export class Inquiries {
     const answer = first?.inStep ? await this.#ask(link, AUDIT_MS, true) : undefined
     const found = answer?.inStep ? readOnlyHere(JSON.parse(answer.onlyHere)) : undefined
     if (found === undefined) return { state: 'behind', onlyHere: [] }
-    const onlyHere = [...found, ...this.#unsafeHere()]
+    const deleted = await this.#auditPushed(link)
+    if (deleted === undefined) return { state: 'away', onlyHere: [] }
+    const onlyHere = [...found, ...deleted, ...this.#unsafeHere()]
     return { state: onlyHere.length > 0 ? 'holding' : 'clear', onlyHere }
+  }
+
+  /** Resolves to undefined if the link ends meanwhile. */
+  async #auditPushed(link: Link): Promise<OnlyHere[] | undefined> {
+    try {
+      return await auditPushedKeys(link.session!)
+    } catch (error) {
+      if (this.#context.admitted.get(link.peer!.nodeId) === link) throw error
+      return undefined
+    }
   }
 
   /** Lists what this node has received, but is no safe place for. */

@@ -20,7 +20,6 @@ import type {
 } from '../protocol/messages.ts'
 import { supports } from '../protocol/messages.ts'
 import type { Sharing } from '../protocol/sharing.ts'
-import { adoptBeaten } from '../repair/following.ts'
 import { Intake, type IntakeHost, type IntakeLink } from '../repair/intake.ts'
 import { Mirror } from '../repair/mirror.ts'
 import { Repairs, type RepairsLink } from '../repair/repairs.ts'
@@ -47,6 +46,8 @@ export interface SessionHost extends IntakeHost {
   readonly withheldCounts: WithheldCounts
   emit(event: SyncEvent): void
   acknowledged(nodeId: string): void
+  /** Called if the peer knows this node's id with other data, before any of the peer's changes are merged. */
+  metAsSuccessor(peer: Hello): Promise<void>
   /** Returns a sequence number before all writes that wait for other nodes; Infinity if none does. */
   awaitedAfter(): number
   /** Called when the store's change feed gets a new epoch id. This closes all replication connections. */
@@ -76,6 +77,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly waker: Waker
   readonly wire: Wire
   readonly peer: Hello
+  readonly dialed: boolean
   readonly leads: boolean
   readonly ownEpoch: string
   readonly sharing: Sharing
@@ -111,6 +113,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.waker = host.waker
     this.wire = wire
     this.peer = peer
+    this.dialed = handshake.dialed
     this.leads = handshake.leads
     this.ownEpoch = host.store.epoch
     this.sharing = sharing
@@ -189,7 +192,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       case 'copy':
       case 'items':
       case 'push':
+      case 'recover':
         return this.repairs.answer(message)
+      case 'recovered':
+        return this.repairs.recheck(this.#keyOf(message))
       case 'compared':
       case 'entries':
       case 'pushed':
@@ -281,9 +287,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       await store.renewEpoch()
       return this.host.renewed()
     }
+    if (resume.isSuccessor) await this.host.metAsSuccessor(this.peer)
     const recovering = this.#handshake.recovery?.begin(this, resume)
     if (recovering !== undefined) await recovering
-    const mirroring = this.mirror.begin(resume)
+    const mirroring = this.mirror.begin()
     if (mirroring !== undefined) await mirroring
     const arrival = new Arrival(this, resume, this.#handshake.forgotten)
     await arrival.lowerAcknowledgements()
@@ -324,7 +331,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#handshake.opened()
     this.advanced()
     const factor = this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1
-    if (this.#handshake.dialed) this.repairs.drive(this.host.repairIntervalMs * factor)
+    if (this.dialed) this.repairs.drive(this.host.repairIntervalMs * factor)
   }
 
   #mergeChanges(message: Changes, bytes: number): void {
@@ -338,7 +345,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     incoming.tails.note(message)
     const { upTo } = message
     const entries = this.intake.acceptable(message.entries, this.sharing.taken)
-    if (this.mirror.streamed(entries)) this.repairs.hurry()
+    this.mirror.streamed(entries)
     const known = this.peerHasSeen
     const toWithhold = (): string[] => {
       this.#sendHorizons()
@@ -347,7 +354,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     incoming
       .merge(entries, message, toWithhold)
       .then(async (merged) => {
-        await adoptBeaten(this, merged)
+        if (this.sharing.followsAny && (await this.mirror.streamMerged(entries, merged)))
+          this.repairs.hurry()
         this.#bytesMerging -= bytes
         const aside = merged ? this.#afterMerge(merged, known, entries) : []
         this.send({ kind: 'ack', upTo, seq: this.store.seq, aside })

@@ -196,6 +196,8 @@ export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
     ageMs: nullable(count),
     fault: nullable(text),
   }),
+  recover: format('shared', { id: count, key: count, from: text, to: text, items: bytes }),
+  recovered: format('shared', { key: count }),
 }
 
 const KINDS = Object.keys(FORMATS) as Kind[]

@@ -33,11 +33,7 @@ export function greeting(
     previousEpochs: store.formerly,
     parts: true,
     reports,
-    features: [
-      ...FEATURES,
-      ...preferredFeatures(preferences),
-      ...(store.isAfterLoss ? [AFTER_LOSS] : []),
-    ],
+    features: [...FEATURES, ...preferredFeatures(preferences), AFTER_LOSS],
     offer,
     bounded,
     first: firstWithin(preferences.first, offer),

@@ -21,6 +21,7 @@ export const OLDEST_PROTOCOL = 1
  * - `mirror`: a repair names the pulled entries that the leader lacks
  * - `inquiries`: nodes answer at once how they are, and what only they have
  * - `people`: a leader hands a follower that asks the people of its place
+ * - `recover`: a leader can ask a follower for the pulled versions that are ahead of its own
  */
 export const FEATURES = [
   'withheld',
@@ -34,12 +35,13 @@ export const FEATURES = [
   'inquiries',
   'people',
   'mirror',
+  'recover',
 ] as const
 
 /** The protocol extension that a follower lists in its handshake to be told of its leader's address changes. */
 export const FOLLOWS = 'relocation'
 
-/** Listed with the extensions by a node whose epoch began with lost writes, so that no follower takes that for a restore. */
+/** Always listed with the extensions. Without it, a follower of release 0.3.0 deletes what a restored leader lacks. */
 export const AFTER_LOSS = 'after-loss'
 
 /** True if a peer's handshake message lists the given protocol extension. */
@@ -212,6 +214,17 @@ export interface Items {
   readonly items: Uint8Array
 }
 
+/** Like {@link Items}, from a leader, for the versions of a pulled key that are ahead of its own. Requires `recover`. */
+export interface Recover extends Omit<Items, 'kind'> {
+  readonly kind: 'recover'
+}
+
+/** A leader's notice that it has recovered or dropped versions of a pulled key, which the follower compares again. */
+export interface Recovered {
+  readonly kind: 'recovered'
+  readonly key: number
+}
+
 /** A request for the next page of a peer's entries. A node without data sends it to make its initial copy. */
 export interface Copy {
   readonly kind: 'copy'
@@ -224,7 +237,7 @@ export interface Copy {
 /** The entries sent in an anti-entropy repair, with hints that keep the receiver from undoing deletes. */
 export interface RepairEntries {
   readonly entries: readonly Entry[]
-  /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
+  /** Indexes in `entries` of the sender's own writes that no peer has acknowledged; for `recover`, of all its own. */
   readonly fresh: readonly number[]
   /** Indexes into `entries`, marking versions that the receiving node once stored. Omitted if unknown or unused. */
   readonly had?: readonly number[] | undefined
@@ -473,3 +486,5 @@ export type Message =
   | Deflated
   | TailWanted
   | LongerTail
+  | Recover
+  | Recovered

@@ -9,9 +9,11 @@ import {
   type Copy,
   type Entries,
   type Items,
+  type Recover,
   supports,
 } from '../protocol/messages.ts'
-import { childrenOf } from './repair.ts'
+import { childrenOf } from './comparison.ts'
+import { isOwnWrite } from './pulled.ts'
 import {
   hashedPage,
   repairEntries,
@@ -62,7 +64,7 @@ export async function answerItems(
   const theirs = unpackItems(question.items)
   const page = await hashedPage(link, paths, from, to)
   const [isSent, isTaken] = [sharing.sent, sharing.taken].map((keys) => keys.includes(key))
-  // Under a pull-only key, the follower gets this node's version even if its own is newer.
+  // Under a pull-only key, the follower gets this node's version even if its own is newer, and so learns of that.
   const leads = sharing.leads(key)
   const found = []
   const wanted = []
@@ -87,6 +89,30 @@ export async function answerItems(
   if (hasLostEntries(link.store)) return { ...answer, wanted: lacking }
   // The field `had` comes before `lacking` in the frame, and means nothing under a pulled key.
   return { ...answer, had: [], lacking }
+}
+
+/**
+ * Answers the leader with the versions in one hash range of a pulled key that may be ahead of its own.
+ * @throws SKERRY_LINK_PROTOCOL if this node does not pull the key
+ */
+export async function answerRecover(
+  link: RepairLink,
+  { key, paths }: RepairTarget,
+  { id, from, to, items }: Recover,
+): Promise<Entries> {
+  const { store, env, carrier, sharing } = link
+  if (!sharing.follows(key)) throw skerryError('LINK_PROTOCOL', `'${key}' is not pulled`)
+  const theirs = unpackItems(items)
+  const page = await hashedPage(link, paths, from, to)
+  const found = page.entries.filter((hashed) => {
+    const mine = itemOf(hashed, env.hash, () => false)
+    const isNewer = newer(mine, theirs.get(hashed.hash))
+    // The older version may have fields that the newer one lacks.
+    return (isNewer.mine || (isNewer.theirs && hashed.entry.members)) && carrier.fits(hashed.entry)
+  })
+  const fresh = found.flatMap((held, index) => (isOwnWrite(held, store.nodeId) ? [index] : []))
+  const entries = found.map(({ entry }) => entry)
+  return { kind: 'entries', id, entries, fresh, wanted: [], upTo: page.upTo }
 }
 
 /** Answers a peer that has no data yet and is copying all entries under a path. Returns the next page. */

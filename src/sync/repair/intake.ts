@@ -14,7 +14,7 @@ import type { Peering } from '../protocol/peering.ts'
 import type { Incoming } from '../stream/incoming.ts'
 import type { HasSeen } from '../stream/outgoing.ts'
 import type { Handover } from '../tombstones/handover.ts'
-import { adoptBeaten } from './following.ts'
+import type { Mirror } from './mirror.ts'
 
 /** Limit on the peer's invalid entries that the status lists by path. Further ones are only counted. */
 const MAX_NAMED = 10
@@ -36,6 +36,7 @@ export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly handover: Handover
+  readonly mirror: Mirror
   /** Tests a local change against a snapshot of the peer's acknowledgements. An unacknowledged one may conflict. */
   readonly peerHasSeen: HasSeen
   /** The paths and globs for which this node has asked the peer to resume replication from a checkpoint. */
@@ -118,7 +119,7 @@ export class Intake {
     })
     this.#merges.add(merge)
     const merged = await merge
-    if (sharing.follows(key)) await adoptBeaten(this.#link, merged)
+    if (sharing.follows(key)) await this.#link.mirror.repairMerged(merged)
     this.reportConflicts(merged, peerHasSeen)
     this.#merges.delete(merge)
   }

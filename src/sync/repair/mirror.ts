@@ -1,55 +1,85 @@
 import { pack, unpack } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { matches } from '../../core/path.ts'
-import type { HashedEntry, Write } from '../../store/store.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
+import { intersect, matches } from '../../core/path.ts'
+import type {
+  Beaten,
+  HashedEntry,
+  Merged,
+  SequencedEntry,
+  Store,
+  Write,
+} from '../../store/store.ts'
 import type { CountedEntries } from '../peers/stranded.ts'
 import { isPeerEpoch } from '../protocol/epochs.ts'
-import { AFTER_LOSS, type Entries, type Resume } from '../protocol/messages.ts'
+import type { Entries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
+import type { Handover } from '../tombstones/handover.ts'
+import { followsLeader, isOwnWrite, removalOf, replacementOf } from './pulled.ts'
 
-/** The most paths of surplus entries that are remembered for a key. Once the leader has these, a repair finds the next. */
+/** The most paths that are remembered for a key. Once the leader has these, a repair finds the next. */
 const MAX_REMEMBERED = 10_000
+
+/** A version counts as future-dated beyond the error that a follower's clock may have. */
+const FUTURE_NS = BigInt(DEFAULT_MAX_CLOCK_DRIFT_MS) * NS_PER_MS
 
 /** The start of the name of each mirrored key's note. */
 const NOTES = 'mirror/'
 
-/** The entries under one key that the leader lacks, and that stay. */
-interface Surplus {
-  count: number
-  readonly paths: Set<string>
+export interface MirrorLink extends Peering {
+  readonly handover: Handover
+}
+
+/** The paths under one key at which this node keeps a version that is ahead of the leader. */
+class Surplus {
+  readonly paths = new Set<string>()
+  #unnamed = 0
+
+  get count(): number {
+    return this.paths.size + this.#unnamed
+  }
+
+  add(path: string): void {
+    if (this.paths.size < MAX_REMEMBERED) this.paths.add(path)
+    else if (!this.paths.has(path)) this.#unnamed++
+  }
 }
 
 /** What the running repair of a key has found so far. */
-interface Comparison extends Surplus {
+interface Comparison {
   readonly key: string
-  /** The paths that the stream has brought meanwhile. An answer that the leader lacks one of them is out of date. */
+  readonly surplus: Surplus
+  /** The paths that the stream has brought meanwhile. The repair's answers about them may be out of date. */
   readonly streamed: Set<string>
   /** True if the leader can't vouch for what it lacks: it is of an older release, or has lost data. */
   isInconclusive: boolean
+  /** True if the repair must be repeated, since a recovery has changed one side meanwhile. */
+  isOutdated: boolean
 }
 
 /**
- * Keeps pulled keys a mirror of the leader's: deletes the entries that a repair finds only here. That is how a delete
- * arrives whose tombstone is gone, and how a node follows a leader that was restored.
+ * Applies the rule of `pulled.ts` to the keys that this node pulls over one link, and counts the versions that stay
+ * ahead of the leader.
  *
- * A leader that has lost all its data must not empty every node. So a key is mirrored only from a moment on
- * at which there is nothing to delete. A note holds the leader's epoch of that time. A restore begins a new epoch too, but
- * leaves the leader its memory of this node, which an emptied leader lacks. A leader whose disk has lost writes
- * remembers this node too, so it says in its handshake that it was not restored.
+ * A key is mirrored from a moment on at which it was empty or nothing was ahead, and only while the leader keeps its
+ * epoch, which a note holds. Only then does an entry go because the leader lacks it: that is how a delete arrives whose
+ * tombstone is gone. A restore, a rollback, an empty disk and lost writes all end the leader's epoch.
  */
 export class Mirror {
   /** The pulled keys that have to be compared before this node is in step, though their stream resumes. */
   readonly due = new Set<string>()
-  readonly #link: Peering
+  readonly #link: MirrorLink
   readonly #mirrored = new Set<string>()
   readonly #surplus = new Map<string, Surplus>()
   #comparison: Comparison | undefined
+  #seqAtStart = 0
 
-  constructor(link: Peering) {
+  constructor(link: MirrorLink) {
     this.#link = link
   }
 
-  /** The entries that stay although the leader lacks them; undefined if there are none. */
+  /** The versions that stay although they are ahead of the leader; undefined if there are none. */
   get surplus(): CountedEntries | undefined {
     const all = [...this.#surplus.values()]
     const [path] = all[0]?.paths ?? []
@@ -58,20 +88,17 @@ export class Mirror {
       : { count: all.reduce((sum, { count }) => sum + count, 0), path }
   }
 
-  /** Decides which keys are mirrored. Call it before the stream starts, which makes the leader remember this node. */
-  begin({ seen }: Resume): Promise<void> | undefined {
-    const { sharing, peer } = this.#link
-    if (!sharing.followsAny) return undefined
-    return this.#begin(seen !== undefined && !peer.features?.includes(AFTER_LOSS))
+  /** Decides which keys are mirrored. Call it before the leader's stream starts. */
+  begin(): Promise<void> | undefined {
+    return this.#link.sharing.followsAny ? this.#begin() : undefined
   }
 
-  async #begin(mayBeRestored: boolean): Promise<void> {
+  async #begin(): Promise<void> {
     const { store, peer, sharing } = this.#link
+    this.#seqAtStart = store.seq
     const epochs = new Map<string, string>()
-    for (const { value } of await store.notes(NOTES)) {
-      const [key, epoch] = unpack(value) as [string, string]
-      if (mayBeRestored || isPeerEpoch(peer, epoch)) epochs.set(key, epoch)
-      // Also end the mirror of a key that this link does not carry: at the next link, the leader remembers this node.
+    for (const { key, epoch } of await mirrorNotes(store)) {
+      if (isPeerEpoch(peer, epoch)) epochs.set(key, epoch)
       else if (sharing.follows(key)) await this.#save(key, false)
     }
     for (const key of sharing.taken.filter((each) => sharing.follows(each))) {
@@ -81,35 +108,30 @@ export class Mirror {
     }
   }
 
-  /** True if this node is known to have no entry under the key. A store on Redis leaves that to the repair. */
+  /** True if this node is known to have no entry or tombstone under the key. Redis leaves that to the repair. */
   async #isEmpty(key: string): Promise<boolean> {
-    const { pages } = this.#link.store
-    for await (const entries of pages?.stream(key) ?? []) if (entries.length > 0) return false
-    return pages !== undefined
+    const page = await this.#link.store.pages?.after(key, '')
+    return page?.placed.length === 0 && page.mark === ''
   }
 
   /** Runs a repair of a whole key or of a part, and takes note of what it has found of a pulled one. */
   async during(key: string, isWhole: boolean, repair: () => Promise<void>): Promise<void> {
     if (!this.#link.sharing.follows(key)) return repair()
-    const found = {
-      key,
-      count: 0,
-      paths: new Set<string>(),
-      streamed: new Set<string>(),
-      isInconclusive: false,
-    }
+    const [surplus, streamed] = [new Surplus(), new Set<string>()]
+    const found = { key, surplus, streamed, isInconclusive: false, isOutdated: false }
     this.#comparison = found
     await repair()
-    const isMirrored = !found.isInconclusive && found.count === 0
+    const hasSurplus = surplus.count > 0
+    const isMirrored = !found.isInconclusive && !found.isOutdated && !hasSurplus
     const wasMirrored = this.#mirrored.has(key)
     if (isMirrored !== wasMirrored && (isWhole || wasMirrored)) await this.#save(key, isMirrored)
     this.#comparison = undefined
     if (!isWhole) return
-    this.#surplus.delete(key)
-    this.due.delete(key)
-    if (found.count === 0) return
-    this.#surplus.set(key, found)
-    this.#forget([...found.streamed])
+    if (surplus.paths.size > 0) this.#surplus.set(key, surplus)
+    else this.#surplus.delete(key)
+    const isSettledSince = hasSurplus && surplus.paths.size === 0
+    if (!found.isOutdated && !isSettledSince) this.due.delete(key)
+    else this.due.add(key)
   }
 
   /** Deletes or counts those of a repair's local entries that the leader lacks. What it may have lost is only counted. */
@@ -117,62 +139,135 @@ export class Mirror {
     const found = this.#comparison!
     if (lacking === undefined) found.isInconclusive = true
     const hashes = new Set(lacking ?? wanted)
-    const surplus = local
-      .filter(
-        ({ hash, entry }) =>
-          hashes.has(hash) && entry.data !== null && !found.streamed.has(entry.path),
-      )
-      .map(({ entry }) => entry)
-    if (lacking !== undefined && this.#mirrored.has(found.key)) {
-      // One write each, since all of them together may be too large for one atomic step.
-      await Promise.all(surplus.map((entry) => this.#link.store.write([removalOf(entry)])))
-      return
+    const removals: Write[] = []
+    for (const held of local) {
+      const { hash, entry } = held
+      if (!hashes.has(hash) || entry.data === null || found.streamed.has(entry.path)) continue
+      if (lacking !== undefined && this.#followsLeader(held, found.key, false))
+        removals.push(removalOf(entry))
+      else found.surplus.add(entry.path)
     }
-    found.count += surplus.length
-    for (const { path } of surplus) if (found.paths.size < MAX_REMEMBERED) found.paths.add(path)
+    await this.#writeEach(removals)
   }
 
-  /** Takes note of entries that the leader's stream brings. Returns true if that makes a key {@link due}. */
-  streamed(entries: readonly Entry[]): boolean {
+  /** Overwrites or counts the local versions that have won against those of a repair. */
+  async repairMerged({ beaten }: Merged): Promise<void> {
     const found = this.#comparison
-    if (found === undefined && this.#surplus.size === 0) return false
-    const paths = entries.map(({ path }) => path)
-    for (const path of paths) if (found && matches(found.key, path)) found.streamed.add(path)
-    return this.#forget(paths)
+    const { kept, writes } = this.#judge(beaten)
+    for (const path of kept) if (found?.streamed.has(path) === false) found.surplus.add(path)
+    await this.#writeEach(writes)
   }
 
-  #forget(arrived: readonly string[]): boolean {
+  /** Takes note of entries that the leader's stream brings, before they are merged. */
+  streamed(entries: readonly Entry[]): void {
+    const found = this.#comparison
+    if (found === undefined) return
+    for (const { path } of entries) if (matches(found.key, path)) found.streamed.add(path)
+  }
+
+  /**
+   * Overwrites or counts the local versions that have won against those of the stream. The paths of the others are no
+   * longer ahead. Resolves to true if that makes a key {@link due}.
+   * @param merged the result of a merge that may have included other entries too
+   */
+  async streamMerged(entries: readonly Entry[], merged: Merged | undefined): Promise<boolean> {
+    const offered = new Set(entries)
+    const { kept, writes } = this.#judge(merged?.beaten.filter(({ entry }) => offered.has(entry)))
     const before = this.due.size
-    for (const [key, surplus] of this.#surplus) {
-      for (const path of arrived) if (surplus.paths.delete(path)) surplus.count--
-      if (surplus.paths.size > 0) continue
-      this.#surplus.delete(key)
-      this.due.add(key)
-    }
+    for (const { path } of entries) if (!kept.has(path)) this.#settle(path)
+    for (const path of kept) await this.#keep(path)
+    await this.#writeEach(writes)
     return this.due.size > before
   }
 
-  async #save(key: string, isMirrored: boolean): Promise<void> {
-    const { store, peer } = this.#link
-    await store.saveNotes([
-      { name: this.#noteName(key), ...(isMirrored && { value: pack([key, peer.epoch]) }) },
-    ])
-    if (isMirrored) this.#mirrored.add(key)
-    else this.#mirrored.delete(key)
+  /** Ends the mirror of the pulled keys that overlap `key`, and makes them {@link due}. */
+  async recheck(key: string): Promise<void> {
+    const { sharing } = this.#link
+    const keys = sharing.taken.filter((each) => sharing.follows(each) && intersect(each, key))
+    for (const pulled of keys) {
+      this.due.add(pulled)
+      if (this.#comparison?.key === pulled) this.#comparison.isOutdated = true
+      if (this.#mirrored.has(pulled)) await this.#save(pulled, false)
+    }
   }
 
-  #noteName(key: string): string {
-    return `${NOTES}${this.#link.env.hash(key).slice(0, 32)}`
+  #judge(beaten: readonly Beaten[] = []): { kept: Set<string>; writes: Write[] } {
+    const { peer, sharing } = this.#link
+    const [kept, writes] = [new Set<string>(), [] as Write[]]
+    for (const { entry, by } of beaten) {
+      const { path, data } = entry
+      if (!sharing.followsAt(path) || data === by.entry.data) continue
+      // A repair and the stream can overtake each other, so the leader itself may just have sent the newer version.
+      if (by.from === peer.nodeId && by.seq > this.#seqAtStart) continue
+      if (this.#followsLeader(by, this.#keyOf(path), true))
+        writes.push(replacementOf(by.entry, data))
+      else kept.add(path)
+    }
+    return { kept, writes }
+  }
+
+  #followsLeader(held: SequencedEntry, key: string, leaderHasVersion: boolean): boolean {
+    const { store, handover } = this.#link
+    const stamp = stampOf(held.entry)
+    return followsLeader({
+      leaderHasVersion,
+      isOwnWrite: isOwnWrite(held, store.nodeId),
+      isMirrored: this.#mirrored.has(key),
+      isFutureDated: stamp > store.time() + FUTURE_NS,
+      mayBeDeleted: stamp <= handover.peerHorizon(key),
+    })
+  }
+
+  async #keep(path: string): Promise<void> {
+    const key = this.#keyOf(path)
+    const surplus = this.#surplus.get(key) ?? new Surplus()
+    this.#surplus.set(key, surplus)
+    // Beyond the remembered paths, this one may have been counted already.
+    if (surplus.paths.size < MAX_REMEMBERED) surplus.add(path)
+    if (this.#comparison?.key === key) this.#comparison.surplus.add(path)
+    // Without the note, the next link compares the key again, and so finds this version again.
+    if (this.#mirrored.has(key)) await this.#save(key, false)
+  }
+
+  #settle(path: string): void {
+    this.#comparison?.surplus.paths.delete(path)
+    for (const [key, { paths }] of this.#surplus) {
+      if (!paths.delete(path) || paths.size > 0) continue
+      this.#surplus.delete(key)
+      this.due.add(key)
+    }
+  }
+
+  /** Returns the shared key of a path that the leader has sent. */
+  #keyOf(path: string): string {
+    const { sharing } = this.#link
+    const keys = sharing.taken.filter((key) => matches(key, path))
+    return keys.find((key) => sharing.follows(key)) ?? keys[0]!
+  }
+
+  /** Submits each write by itself, since all of them together may be too large for one atomic step. */
+  async #writeEach(writes: readonly Write[]): Promise<void> {
+    await Promise.all(writes.map((write) => this.#link.store.write([write])))
+  }
+
+  async #save(key: string, isMirrored: boolean): Promise<void> {
+    const { store, peer, env } = this.#link
+    if (isMirrored) this.#mirrored.add(key)
+    else this.#mirrored.delete(key)
+    const name = `${NOTES}${env.hash(key).slice(0, 32)}`
+    await store.saveNotes([{ name, ...(isMirrored && { value: pack([key, peer.epoch]) }) }])
   }
 }
 
-/** Deletes exactly this version. The tombstone takes its time, so that any later write of the leader wins. */
-function removalOf(version: Entry): Write {
-  const isThere = (held: Entry | undefined) =>
-    held !== undefined && stampOf(held) === stampOf(version)
-  return {
-    path: version.path,
-    inferred: true,
-    decide: (held) => (isThere(held) ? null : undefined),
-  }
+/** Ends the mirror of the keys that overlap `key` for later links. {@link Mirror.recheck} does so for an open one. */
+export async function endMirrors(store: Store, key: string): Promise<void> {
+  const notes = (await mirrorNotes(store)).filter((note) => intersect(note.key, key) !== undefined)
+  if (notes.length > 0) await store.saveNotes(notes.map(({ name }) => ({ name })))
+}
+
+async function mirrorNotes(store: Store) {
+  return (await store.notes(NOTES)).map(({ name, value }) => {
+    const [key, epoch] = unpack(value) as [string, string]
+    return { name, key, epoch }
+  })
 }

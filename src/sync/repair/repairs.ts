@@ -7,8 +7,9 @@ import {
   type ProgressReport,
   supports,
 } from '../protocol/messages.ts'
-import { answerCompare, answerCopy, answerItems } from './answers.ts'
-import { Repair, type RepairDriver, type Request, type Response } from './repair.ts'
+import { answerCompare, answerCopy, answerItems, answerRecover } from './answers.ts'
+import type { Request, Response } from './comparison.ts'
+import { Repair, type RepairDriver } from './repair.ts'
 import { type RepairLink, repairOrder, type RepairTarget } from './target.ts'
 
 /** An anti-entropy repair reports its progress each time it has processed this fraction of its entries. */
@@ -25,6 +26,8 @@ export interface RepairProgress {
 }
 
 export interface RepairsLink extends RepairLink {
+  /** True if this node opened the connection, and so drives the repairs. */
+  readonly dialed: boolean
   /** Called once this node and the peer hold the same versions under the replicated path or glob `key`. */
   repaired(key: string): Promise<void>
   /** Called after each repair, once its key no longer counts as unrepaired. */
@@ -92,6 +95,12 @@ export class Repairs implements RepairDriver {
       .catch(fail)
   }
 
+  /** Compares the pulled keys that overlap `key` again, since a recovery has changed them here or at the leader. */
+  async recheck(key: string): Promise<void> {
+    await this.#link.mirror.recheck(key)
+    if (this.#link.mirror.due.size > 0) this.hurry()
+  }
+
   /** Repairs the pulled keys that have become due. A running round does that at its end. */
   hurry(): void {
     if (this.#restingMs === undefined || this.#closed) return
@@ -110,6 +119,7 @@ export class Repairs implements RepairDriver {
     responseKind: K,
     make: (id: number) => Request,
   ): Promise<Extract<Response, { kind: K }>> {
+    if (this.#closed) return Promise.reject(skerryError('LINK_CLOSED', 'it has ended'))
     const id = ++this.#lastRequestId
     return new Promise((resolve, reject) => {
       this.#pending.set(id, { responseKind, resolve, reject })
@@ -170,10 +180,13 @@ export class Repairs implements RepairDriver {
     if (target === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
     switch (request.kind) {
       case 'compare':
-        this.#active.add(target.key)
+        // The node that was dialed compares only to look, as for a recovery. No `repaired` follows that.
+        if (!link.dialed) this.#active.add(target.key)
         return answerCompare(link.store, target.paths, request)
       case 'items':
         return answerItems(link, target, request)
+      case 'recover':
+        return answerRecover(link, target, request)
       case 'copy':
         return this.#copyPage(target, request)
       case 'push':

@@ -49,6 +49,11 @@ export class Handover {
     for (const key of this.#keys.filter((_, i) => doubted[i])) this.doubted.begin(key)
   }
 
+  /** Returns the timestamp up to which the peer has said that it has purged tombstones under `key`. */
+  peerHorizon(key: string): bigint {
+    return this.#peerHorizons[this.#keys.indexOf(key)] ?? 0n
+  }
+
   /** Handles a peer's notice that it has purged tombstones. Notes that this node may have missed those deletes. */
   raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp

@@ -348,7 +348,14 @@ const table: readonly [what: string, given: Sketch, says: readonly string[]][] =
   [
     'pulled entries that the leader lacks',
     withSync({ links: [{ ...head, surplus: { count: 1, path: 'a/1' } }] }),
-    ['later leader-lacks: office keeps 1 pulled entry that head lacks, such as a/1. [What to do]'],
+    [
+      'now leader-lacks: office keeps 1 change to pulled entries that head lacks, such as a/1. [What to do]',
+    ],
+  ],
+  [
+    'a start without the data',
+    withSync({ beganEmpty: { peer: 'oban', noticedMs: NOW } }),
+    ['now began-empty: office began without data, but oban knows it with other data. [What to do]'],
   ],
   [
     'a count in doubt',

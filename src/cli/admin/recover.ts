@@ -1,0 +1,108 @@
+import { type Command, Option } from 'commander'
+import { SkerryError, skerryError } from '../../core/errors.ts'
+import { RECOVERY_OUTCOMES, type RecoveryReport } from '../../core/fleet/recovery.ts'
+import { counted, countOf, listed } from '../../core/fleet/words.ts'
+import { addRemoteFlags, Remote, type RemoteFlags } from '../remote.ts'
+
+const ROUTE = '/_skerry/recover'
+
+interface RecoverFlags extends RemoteFlags {
+  readonly from?: string
+  readonly dryRun?: true
+  readonly drop?: true
+  readonly done?: true
+  readonly json?: true
+}
+
+export function addRecover(program: Command): void {
+  const done = new Option('--done', 'accept the data of a node that began empty, as it is')
+  addRemoteFlags(program.command('recover'))
+    .description(
+      'after a restore, take back the pulled entries that a follower has kept; ask its leader',
+    )
+    .option('--from <node>', 'the follower, as skerry status names it')
+    .option('--dry-run', 'list the changes, and write nothing')
+    .option('--drop', "discard the follower's versions instead, and give it the leader's")
+    .addOption(done.conflicts(['from', 'dryRun', 'drop']))
+    .option('--json', 'print what the node answers, as it is')
+    .addHelpText('after', '\nExits with 1 if entries or files are left that need another step.')
+    .action(recover)
+}
+
+async function recover(flags: RecoverFlags): Promise<void> {
+  const { from, dryRun, drop, done, json } = flags
+  if (from === undefined && !done)
+    throw skerryError('REQUEST_INVALID', 'give --from NODE or --done; skerry status says which')
+  const text = await post(flags, { from, dryRun, drop, done })
+  if (done) {
+    const { wasReported } = JSON.parse(text) as { wasReported: boolean }
+    const said = wasReported
+      ? 'The data is accepted as it is. The node no longer reports that it began empty.'
+      : 'The node does not report that it began empty, so nothing has changed.'
+    return void process.stdout.write(`${json ? text : said}\n`)
+  }
+  const report = JSON.parse(text) as RecoveryReport
+  const steps = stepsLeft(report)
+  const lines = json ? [text] : [...pathLines(report), summaryOf(report, dryRun), ...steps]
+  process.stdout.write(`${lines.join('\n')}\n`)
+  if (steps.length > 0 && !dryRun) process.exitCode = 1
+}
+
+async function post(flags: RecoverFlags, fields: object): Promise<string> {
+  const remote = new Remote(flags, {
+    missing: (url) =>
+      skerryError(
+        'REQUEST_INVALID',
+        `the node at ${url} is of a version before 0.4.0; upgrade it first`,
+      ),
+  })
+  try {
+    return await remote.text('POST', ROUTE, { body: JSON.stringify(fields), unhurried: true })
+  } catch (error) {
+    if (!(error instanceof SkerryError) || error.code !== 'SKERRY_LINK_CLOSED') throw error
+    const message = `${error.message}. What was done so far stays; run the command again`
+    throw new SkerryError(error.code, error.status, message)
+  }
+}
+
+function totalOf({ counts }: RecoveryReport): number {
+  return RECOVERY_OUTCOMES.reduce((sum, outcome) => sum + counts[outcome], 0)
+}
+
+function pathLines(report: RecoveryReport): string[] {
+  const { changes, missingFiles } = report
+  const unlisted = totalOf(report) - changes.length
+  return [
+    ...changes.map(({ path, outcome }) => `${outcome}\t${path}`),
+    ...(unlisted > 0 ? [`and ${countOf(unlisted)} more`] : []),
+    ...missingFiles.map((path) => `no file\t${path}`),
+  ]
+}
+
+function summaryOf(report: RecoveryReport, isDryRun = false): string {
+  const { from, keys, counts } = report
+  if (keys.length === 0)
+    return `${from} pulls no keys from this node, so there is nothing to recover.`
+  if (totalOf(report) === 0)
+    return `${from} has no entries of ${listed(keys)} that are ahead of this node.`
+  const found = RECOVERY_OUTCOMES.filter((outcome) => counts[outcome] > 0)
+  const parts = found.map((outcome) => `${countOf(counts[outcome])} ${outcome}`).join(', ')
+  return isDryRun ? `Nothing was written. Without --dry-run: ${parts}.` : `From ${from}: ${parts}.`
+}
+
+function stepsLeft({
+  from,
+  counts: { withheld, skipped },
+  missingFiles,
+}: RecoveryReport): string[] {
+  const entries = (count: number) => counted(count, 'entry', 'entries')
+  const steps = [
+    withheld > 0 &&
+      `This node may have deleted ${entries(withheld)} on purpose. Decide with: skerry withheld --from ${from}`,
+    skipped > 0 &&
+      `${from} wrote ${entries(skipped)} itself. Export what you need there and import it here; then discard the rest with --drop.`,
+    missingFiles.length > 0 &&
+      `Files of ${entries(missingFiles.length)} are not at ${from}. Run skerry recover --from with other nodes to look for them, or put them again.`,
+  ]
+  return steps.filter((step) => step !== false)
+}
