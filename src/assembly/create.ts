@@ -17,11 +17,13 @@ import { faultsTo, silent } from '../server/log.ts'
 import type { ResolvedOptions, ServerConfig } from '../server/options/resolve.ts'
 import { plugins } from './plugins.ts'
 import { resolveOptions } from './options.ts'
+import { retryAfterDamage } from '../server/salvage.ts'
 import { Server } from '../server/server.ts'
 import { warmUp } from '../server/machine/warmup.ts'
 
 /**
- * Creates a node and opens its store. The node serves requests only after {@link Server.listen}.
+ * Creates a node and opens its store. The node serves requests only after {@link Server.listen}. If pages of its
+ * database are damaged, it starts with the rows that can be read, and reports the loss in its status.
  *
  * While the node runs, this process must not open its data files, by `fs.cp` or another SQLite library: that drops
  * SQLite's locks, and can end the process. Use `server.backupTo` and `server.sql`.
@@ -36,12 +38,12 @@ import { warmUp } from '../server/machine/warmup.ts'
  * await server.close()
  */
 export function createServer(options: ServerConfig = {}, time: Env = machineEnv): Promise<Server> {
-  return create(options, time, true)
+  return retryAfterDamage(() => create(options, time, true), options.logger)
 }
 
 /** Creates the node of `skerry serve`, which loads nothing for the routes of a program around it. */
 export function createStandalone(options: ServerConfig): Promise<Server> {
-  return create(options, machineEnv, false)
+  return retryAfterDamage(() => create(options, machineEnv, false), options.logger)
 }
 
 async function create(options: ServerConfig, time: Env, isEmbedded: boolean): Promise<Server> {

@@ -46,6 +46,7 @@ import type { AccessControl } from './access-control.ts'
 import { operations } from './openapi/operations.ts'
 import { refuseUnlistedNarrowings } from './rest/narrowing.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
+import { retryAfterDamage, untilSalvaged } from './salvage.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
 import { RefusedWrites } from './sockets/refused.ts'
@@ -267,7 +268,14 @@ export class Server {
     this.#accessControl.names.listening(bound)
     this.#lag.start()
     void this.#space.start()
-    for (const feature of this.#features) if (!this.#closed) await feature.start?.(this)
+    for (const feature of this.#features) await this.#start(feature)
+  }
+
+  async #start(feature: Feature): Promise<void> {
+    const start = () => (this.#closed ? undefined : feature.start?.(this))
+    // The hook of an application's feature may not expect a second call.
+    if (!this.#builtIn.some((one) => one === feature)) await start()
+    else await retryAfterDamage(start, this.#logger, () => untilSalvaged(this.store, this.#env))
   }
 
   /**

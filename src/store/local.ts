@@ -76,12 +76,13 @@ export class LocalStore implements port.Store {
     env: Env,
     options: LocalStoreOptions = {},
   ): Promise<LocalStore> {
+    let store: LocalStore | undefined
     try {
       // A start that waited for the disk would hang without a word.
       engine.waitForDisk?.(false)
       const open = () => openStore(engine, env, options)
       const opened = await (engine.sharing?.inTurn(open) ?? open())
-      const store = new LocalStore(engine, env, options, opened)
+      store = new LocalStore(engine, env, options, opened)
       await store.#ranges.load()
       if (engine.sharing) store.#share(engine.sharing)
       // Sequence numbers may repeat, so a new epoch begins.
@@ -94,6 +95,9 @@ export class LocalStore implements port.Store {
       store.disk.damage.scrubLater()
       return store
     } catch (error) {
+      // Their timers would retry for ever, and keep the process alive.
+      for (const part of store ? [store.#deferred, store.#ranges, store.disk.damage] : [])
+        part.close()
       await engine.close()
       throw error
     }

@@ -1,10 +1,12 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { createServer, restingBackup, restoreBackup, writeBackup } from '../../src/index.ts'
+import { PAGE_BYTES } from '../../src/store/sqlite/schema.ts'
+import { skerryError } from '../../src/core/errors.ts'
 import type { Server } from '../../src/server/server.ts'
 import { directory } from '../server/directory.ts'
-import { distinctText, flipBits, sortLog } from './files.ts'
+import { databaseIn, distinctText, edit, flipBits, sortLog } from './files.ts'
 
 /** A data directory with ten entries, of which the disk has damaged some; the leader has them all. */
 async function damaged(paths: readonly number[], leader?: Server): Promise<string> {
@@ -69,4 +71,28 @@ test('backup and export say which entries are missing because they are damaged',
   const exported = await fetch(`${url}/_skerry/export?key=${encodeURIComponent('größen/*')}`)
   expect(exported.headers.get('x-skerry-damaged')).toBe('2')
   expect((await exported.text()).trim().split('\n')).toHaveLength(8)
+})
+
+test('a node whose start meets a damaged page starts with the other rows, and reports the loss', async () => {
+  const data = await damaged([])
+  await edit(databaseIn(data), (bytes) => {
+    // Each start reads the store's identity.
+    const page = Math.floor(bytes.indexOf('midentity') / PAGE_BYTES)
+    return bytes.fill(0xff, page * PAGE_BYTES, (page + 1) * PAGE_BYTES)
+  })
+  const node = await served(data)
+  expect([(await node.state.list('größen/*')).length, node.status().lostWrites]).toEqual([
+    10,
+    expect.any(String),
+  ])
+})
+
+test('listen tries once more if a feature meets damage', async () => {
+  const node = await createServer({ memory: true, port: 0, nodesKey: 'nodes/*' })
+  onTestFinished(() => node.close())
+  const list = vi
+    .spyOn(node.store, 'list')
+    .mockRejectedValueOnce(skerryError('STORE_UNREADABLE', 'malformed'))
+  await node.listen()
+  expect(list.mock.calls).toEqual([['nodes/*'], ['nodes/*']])
 })

@@ -153,3 +153,14 @@ test('a disk that fails refuses the writes that wait, but not the one under way'
   await Promise.all([first, store.close()])
   expect([engine.held('a')?.seq, engine.held('b')]).toEqual([1, undefined])
 })
+
+test('a store that fails to open after a loss leaves no timer behind', async () => {
+  const [engine, env] = [new MemoryEngine(), new VirtualEnv()]
+  const settle = () => Promise.reject(new Error('the disk fails'))
+  const watchLoss = (listener: (loss: Loss) => void) =>
+    listener({ why: 'lost', isOfAnyAge: false, settle })
+  await expect(LocalStore.open(Object.assign(engine, { watchLoss }), env)).rejects.toThrow(
+    'the disk fails',
+  )
+  expect(env.timers).toBe(0)
+})

@@ -1,7 +1,6 @@
 import { type Logger, destination, pino } from 'pino'
 import { createStandalone } from '../../assembly/create.ts'
 import { plugins } from '../../assembly/plugins.ts'
-import { SkerryError } from '../../core/errors.ts'
 import type { Server, ServerOptions } from '../../index.ts'
 import { MEDIA } from '../../server/disk-log.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
@@ -13,9 +12,6 @@ const STOP_LIMIT_MS = 10_000
 
 /** The time that a node keeps serving after SIGTERM in Kubernetes, which still routes requests to it for a moment. */
 const POD_DRAIN_MS = 5000
-
-/** How a start fails if it, or a check beside it, meets a damaged page. The store then salvages its database. */
-const MET_DAMAGE: ReadonlySet<string> = new Set(['SKERRY_STORE_UNREADABLE', 'SKERRY_STORE_FAILED'])
 
 const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'
 
@@ -31,12 +27,7 @@ export async function serve(settings: Settings): Promise<void> {
     return drain
   })
   const { data = serveOptions.data.default } = settings
-  const start = () => listening({ ...nodeOptions(settings), logger }, data, logger)
-  const server = await start().catch((error: unknown) => {
-    if (!(error instanceof SkerryError && MET_DAMAGE.has(error.code))) throw error
-    logger.warn({ err: error }, 'the disk failed during the start; the node starts once more')
-    return start()
-  })
+  const server = await listening({ ...nodeOptions(settings), logger }, data, logger)
   try {
     announce({ ...settings, data }, server)
     logger.info({ url: server.url, id: server.id }, 'serving')
