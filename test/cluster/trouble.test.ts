@@ -105,6 +105,8 @@ test('a lease counts from when the beat was sent, not from when it was answered'
   answer()
   await pass(sentMs + LEASE_MS - 1 - env.monotonicMs())
   expect(worker.rights()).toHaveLength(16)
+  // The worker would get its slots back at once, in a new session.
+  registry.losesGrants = true
   await pass(1)
   expect(worker.rights()).toEqual([])
 })

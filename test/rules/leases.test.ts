@@ -24,7 +24,7 @@ const env: Env = {
 }
 
 const HOLDERS: Readonly<Record<string, Holder>> = {
-  'src/cluster/work/worker.ts': async (travel) => {
+  'src/cluster/work/lease.ts': async (travel) => {
     const registry = new EmbeddedRegistry(env)
     const [open, beat] = [registry.openSession.bind(registry), registry.beatSession.bind(registry)]
     registry.openSession = (...given) => travel().then(() => open(...given))
