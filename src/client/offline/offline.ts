@@ -177,7 +177,9 @@ export class Offline {
     return this.#withSession(({ files }) => files)
   }
 
-  unsent(): Promise<number> {
+  /** Counts the undelivered writes and files, also writes that are still being stored. */
+  async unsent(): Promise<number> {
+    await this.#queued
     return this.#withSession((session) => session.countUnsent()).catch((error: unknown) =>
       Promise.reject(storageError(error)),
     )

@@ -10,6 +10,7 @@ import { connected } from '../connected.ts'
 import { system } from '../../../src/client/system.ts'
 import { OutboxStore } from '../../../src/client/offline/outbox/outbox-store.ts'
 import { SavedEntries } from '../../../src/client/offline/replica/saved-entries.ts'
+import { NOWHERE } from './tablet.ts'
 
 const ALL = [{ verbs: ['read', 'write'] }]
 
@@ -65,6 +66,16 @@ test.each([
   expect((await other.get(`${staying}/1`))?.data).toMatchObject({ note: `of ${staying}` })
   const photo = await other.files.get(`${staying}/1`, photos.get(staying)!)
   expect(await photo.text()).toBe(staying.repeat(30))
+})
+
+test('erase refuses to drop a write that is still being stored', async () => {
+  const client = connected(NOWHERE, { offline: true, directory: scratchDir() })
+  await expect
+    .poll(() => client.sync.state)
+    .toMatchObject({ ready: true, lastError: { status: 503 } })
+  const written = client.set('sales/1', 1)
+  await expect(client.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+  expect(await written).toMatchObject({ outcome: 'pending' })
 })
 
 test('erase needs no room, and removes the copies of a damaged log', async () => {
