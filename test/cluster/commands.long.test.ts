@@ -100,7 +100,12 @@ test(
       { id: 'far', address: '127.0.0.1', port, path: '/readyz' },
       { id: 'near' },
     ])
-    await expect.poll(() => cluster('leave', 'far', ...registry), PATIENCE).toBe('far left\n')
+    await expect
+      .poll(() => run(['cluster', 'leave', 'far', ...registry]), PATIENCE)
+      .toMatchObject({
+        ...{ code: 0, stdout: 'far left\n' },
+        stderr: expect.stringMatching(/^warning: if the members keep events: /) as string,
+      })
     await events.prints('"type":"left","nodeId":"far"')
     events.kill('SIGTERM')
     expect(await events.ending()).toMatchObject({ code: 0, stderr: '' })
