@@ -1,4 +1,6 @@
+import type { Entry } from '../../core/entry.ts'
 import { filesIn } from '../../core/file.ts'
+import { isMergedOrigin, stampOrigin } from '../../core/members/members.ts'
 import { hasLostEntries } from '../../store/disk-health.ts'
 import type { Change } from '../../store/entry-store.ts'
 import { JOINED } from '../../store/stored-version.ts'
@@ -28,13 +30,14 @@ export class Losses {
     const returned: Fact[] = []
     const dropped: Fact[] = []
     for (const { before, after, entry, from } of changes) {
+      const now = new Set(from === '' && ledger.open.size === 0 ? [] : filesIn(after?.data))
       // A version that was merged here may bear this node's name beside a shop's new file.
-      const isOwn = entry.origin === store.nodeId && from !== JOINED
+      const isOwn = now.size > 0 && from !== JOINED && isWrittenAt(entry, store.nodeId)
       // Without a loss, a leader's entries with this node's name are those that a new machine fetches. It has their files.
       const isSuspect =
         from !== '' && (isOwn || hasLoss) && (!this.#isLeader(from) || (isOwn && hasLoss))
       if (!isSuspect && ledger.open.size === 0) continue
-      const [old, now] = [new Set(filesIn(before?.data)), new Set(filesIn(after?.data))]
+      const old = new Set(filesIn(before?.data))
       const { path } = entry
       for (const file of old) if (!now.has(file)) dropped.push({ kind: 'wanted', file, path })
       // Others are in doubt until a peer has said that it lacks the file: most are new, and on their way.
@@ -64,6 +67,13 @@ export class Losses {
       if (lost.length > 0) changed()
     })
   }
+}
+
+/** True if a node has made the last write of a version, whole or as a patch, or has taken it from an offline client. */
+function isWrittenAt(entry: Entry, nodeId: string): boolean {
+  const origin = stampOrigin(entry)
+  // A merge on another node keeps the `via` of its last write, and may add that node's files.
+  return origin === nodeId || (entry.via === nodeId && !isMergedOrigin(origin))
 }
 
 /** True if all peers are to be asked for a wanted file, since its sender lacks it or is not known. */

@@ -3,6 +3,7 @@ import { cpSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { checkData, restingBackup, type Server, writeBackup } from '../../../src/index.ts'
 import { scratchDir } from '../../cli/command.ts'
+import { connected } from '../../client/connected.ts'
 import { arrives, onDisk, PATIENT, photo, stored } from './scene.ts'
 
 const losses = (node: Server) =>
@@ -65,6 +66,27 @@ test(
     await arrives(shop, 'articles/lamp', lamp.file)
   },
 )
+
+test('a restored office names the files of patches and of clients too', PATIENT, async () => {
+  const [data, earlier] = [scratchDir(), scratchDir()]
+  let office = await onDisk({ id: 'office', data })
+  await office.state.set('articles/patched', { price: 1 })
+  await office.close()
+  cpSync(data, earlier, { recursive: true })
+  office = await onDisk({ data })
+  const port = Number(new URL(office.url).port)
+  const shop = await onDisk({ leader: office.url })
+  await office.state.patch('articles/patched', { photo: await office.putFile(photo().blob) })
+  const till = connected(office.url, { offline: true })
+  await till.set('articles/delivered', { photo: await till.files.put(photo().blob) })
+  await has(shop, 'articles/delivered')
+  await till.close()
+  await office.close()
+
+  office = await onDisk({ data: earlier, port })
+  const named = () => losses(office).flatMap(({ paths }) => paths)
+  await expect.poll(named, PATIENT).toEqual(['articles/delivered', 'articles/patched'])
+})
 
 test('a shop on a new machine has lost nothing, and fetches no file unasked', PATIENT, async () => {
   const office = await onDisk()
