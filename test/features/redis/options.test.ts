@@ -1,5 +1,6 @@
 import { Cluster } from 'ioredis'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { LeaseWatch } from '../../../src/core/lease.ts'
 import { severalNodesIn } from '../../../src/features/redis/address.ts'
 import { connect, type RedisOptions } from '../../../src/features/redis/connection.ts'
 import { newClient } from '../../../src/features/redis/driver.ts'
@@ -90,6 +91,22 @@ test('the options of a node name its store on Redis, and may accept a Redis that
   onTestFinished(() => admin.disconnect())
   await connect(admin)
   expect(await admin.hget('skerry:{shop}:head', 'nodeId')).toBe(node.id)
+})
+
+test('the option storeLeaseMs sets the lease after which another server takes over', async (context) => {
+  const options = { memory: false, redis: (await started(context)).url, storeLeaseMs: 60_000 }
+  const leases = vi.spyOn(LeaseWatch.prototype, 'observe')
+  onTestFinished(() => leases.mockRestore())
+  await runningNode(options)
+  await runningNode(options)
+  await expect.poll(() => leases.mock.contexts.length).toBeGreaterThan(0)
+  const watch = leases.mock.contexts[0] as LeaseWatch
+  const record = { holder: 'silent', term: 9, beat: 0 }
+  const isFree = [0, 59_000, 60_000].map((nowMs) => {
+    watch.observe(record, nowMs)
+    return watch.isFree(record)
+  })
+  expect(isFree).toEqual([false, false, true])
 })
 
 test.for([
