@@ -182,6 +182,32 @@ describe('servers of one store', () => {
     expect(await beatAfter(b, 'p/3')).toBe(second)
   })
 
+  test('renew the lease while the answers to their polls are late', async () => {
+    const name = newName()
+    await serverOn(postgres.url, { name, leaseMs: 1000 })
+    let answer = (): void => undefined
+    const late = new Promise<void>((resolve) => (answer = resolve))
+    const polls = vi.spyOn(Tables.prototype, 'head').mockImplementation(function (this: Tables) {
+      return late.then(() => this.head())
+    })
+    try {
+      await expect.poll(() => polls.mock.calls.length).toBeGreaterThan(0)
+      const beat = async () => {
+        const [row] = await sql(
+          postgres.url,
+          `SELECT beat FROM skerry.stores WHERE store = '${name}'`,
+        )
+        return Number(row!['beat'])
+      }
+      // One renewal may have begun before.
+      const before = await beat()
+      await expect.poll(beat).toBeGreaterThan(before + 1)
+    } finally {
+      polls.mockRestore()
+      answer()
+    }
+  })
+
   test('send a shop away at once if another runs the links', async () => {
     const { b } = await pair()
     const shop = await started({ memory: true, leader: b.url })

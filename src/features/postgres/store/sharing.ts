@@ -19,6 +19,8 @@ import { type Head, type Mark, Tables } from './tables.ts'
 
 /** How often a server looks for the commits of others, for its subscribers and links. Reads and writes don't wait. */
 const POLL_MS = 50
+/** How often in the period of a lease its holder checks whether the renewal is late. */
+const RENEWAL_CHECKS = 10
 const REBUILD_PAUSE_MS = 1000
 const MAX_REASONS = 10
 const SETTINGS_MS = 60_000
@@ -55,6 +57,8 @@ export class PostgresSharing implements Sharing {
   readonly #copying = serial()
   readonly #asking = serial()
   readonly #polling: PeriodicTask
+  /** Renews a late lease. The poll needs two answers to see that, and on a busy server each takes a long turn. */
+  readonly #renewing: PeriodicTask
   readonly #reasons = new Set<string>()
   #nextHead: Promise<Head> | undefined
   #beating: Promise<void> | undefined
@@ -66,6 +70,9 @@ export class PostgresSharing implements Sharing {
   constructor(env: Env, settings: StoreSettings, copy: Copy) {
     this.#env = env
     this.#polling = new PeriodicTask(env, POLL_MS, () => this.#poll())
+    this.#renewing = new PeriodicTask(env, settings.leaseMs / RENEWAL_CHECKS, async () => {
+      if (this.#isRenewalLate) this.#beginBeat()
+    })
     this.#copy = copy
     this.#tables = new Tables(settings)
     this.#replica = new Replica(this.#tables, copy)
@@ -97,6 +104,7 @@ export class PostgresSharing implements Sharing {
   attach(follower: Follower): void {
     this.#replica.follower = follower
     void this.#polling.wake()
+    void this.#renewing.wake()
   }
 
   readonly lead = (listener: (leads: boolean) => void) => this.#lease.watch(listener)
@@ -154,7 +162,7 @@ export class PostgresSharing implements Sharing {
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return
     this.#closing.abort()
-    await Promise.all([this.#polling.stop(), this.#beating])
+    await Promise.all([this.#polling.stop(), this.#renewing.stop(), this.#beating])
     // Leave a copy that is up to date, and a free lease. If that fails, the next start catches up and the lease expires.
     if (!this.trouble) await Promise.allSettled([this.#head()])
     const leads = this.#lease.term !== undefined
@@ -223,10 +231,7 @@ export class PostgresSharing implements Sharing {
 
   async #poll(): Promise<void> {
     try {
-      if (!(await this.#look()) || this.#closing.signal.aborted) return
-      this.#beating ??= this.#beat()
-        .catch((error: unknown) => this.#fail(error))
-        .finally(() => (this.#beating = undefined))
+      if ((await this.#look()) && !this.#closing.signal.aborted) this.#beginBeat()
     } catch (error) {
       this.#fail(error)
       // A rebuild may fail late, as on a full disk, and each one reads the whole store.
@@ -254,6 +259,12 @@ export class PostgresSharing implements Sharing {
 
   get #isRenewalLate(): boolean {
     return this.#lease.term !== undefined && performance.now() - this.#renewedMs > this.#leaseMs / 3
+  }
+
+  #beginBeat(): void {
+    this.#beating ??= this.#beat()
+      .catch((error: unknown) => this.#fail(error))
+      .finally(() => (this.#beating = undefined))
   }
 
   /** Renews or takes the lease. A server that has seen the database go back takes it from any holder. */
