@@ -105,6 +105,8 @@ test('each labelled gauge is the same in two scrapes, and a series ends with its
   const fleet = () => real().fleet.map((report) => ({ ...report, findings }))
   const cloned = () => ({ ...real(), fleet: fleet(), sync: { ...real().sync, clones } })
   const status = vi.spyOn(node, 'status').mockImplementation(cloned)
+  const consumers = [{ name: 'books', lagMs: 0 }] as never
+  vi.spyOn(node.events, 'status').mockReturnValue({ ...node.events.status(), consumers })
   const unused = async () => (await scrape()).filter(({ values }) => values.length === 0)
   await expect.poll(unused).toEqual([])
 
