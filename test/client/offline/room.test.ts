@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Client } from '../../../src/client.ts'
 import { FileStore } from '../../../src/client/offline/files/file-store.ts'
 import { Replica } from '../../../src/client/offline/replica/replica.ts'
+import { system } from '../../../src/client/system.ts'
 import { smallDisk } from '../../faults/small-disk.ts'
 import { arrives, outcome, PATIENT, photo, stored, tokenOf } from '../../features/files/scene.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
@@ -119,6 +120,19 @@ test('kept entries are saved if room is freed while an earlier save is still evi
   release()
   await caughtUp
   expect(client.sync.state).toMatchObject({ noRoomFor: [], complete: true })
+})
+
+test('a file is sent for its path though there was no room to note that path at first', async () => {
+  const client = await tablet().visit(await runningNode())
+  const file = await client.files.put(photo(100).blob)
+  await files(client).toMatchObject({ unsent: 0 })
+  const update = vi.spyOn(FileStore.prototype, 'update').mockRejectedValueOnce(new Error('ENOSPC'))
+  const fetched = vi.spyOn(system, 'fetch')
+  onTestFinished(() => [update, fetched].forEach((spy) => spy.mockRestore()))
+  await client.set('checks/1', file)
+  await expect
+    .poll(() => fetched.mock.calls.map(([url]) => url).join())
+    .toContain('path=checks%2F1')
 })
 
 test('a file that is too large keeps no smaller one from being fetched', async () => {

@@ -50,6 +50,8 @@ export class DeviceFiles implements LocalFiles {
   readonly #received = new Map<string, number>()
   /** The true sizes of the files that were fetched, but found no room. */
   readonly #sizes = new Map<string, number>()
+  /** The references that could not be stored, as on a full device. Their writes may be delivered by the next try. */
+  readonly #unnoted: [hashes: readonly string[], path: string][] = []
   readonly #closing = new AbortController()
   #unsent: FileRow[] = []
   #missing = new Map<string, [path: string, file: FileReference]>()
@@ -159,7 +161,10 @@ export class DeviceFiles implements LocalFiles {
     )
     this.#noted = Promise.allSettled([
       this.#noted,
-      noted.catch((error: unknown) => this.#fail('', error)),
+      noted.catch((error: unknown) => {
+        this.#unnoted.push([hashes, path])
+        this.#fail('', error)
+      }),
     ]).then(() => undefined)
   }
 
@@ -177,6 +182,7 @@ export class DeviceFiles implements LocalFiles {
     this.#cancelRetry?.()
     this.#cancelRetry = undefined
     this.#failures.clear()
+    for (const [hashes, path] of this.#unnoted.splice(0)) this.#note(hashes, path)
     if (this.#isUsed) this.#wake()
   }
 
