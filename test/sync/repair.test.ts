@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { decodeFrame } from '../../src/sim/frames.ts'
 import type { Hello } from '../../src/sync/protocol/messages.ts'
-import { packItems } from '../../src/sync/repair/items.ts'
+import { packItems, unpackItems } from '../../src/sync/repair/items.ts'
 import { childrenOf, type Request } from '../../src/sync/repair/comparison.ts'
 import { Repair } from '../../src/sync/repair/repair.ts'
 import { repairOrder } from '../../src/sync/repair/target.ts'
@@ -52,6 +52,29 @@ test.each([
     }
     await shop.sync.stop()
     expect(shop.env.timers).toBe(0)
+  },
+)
+
+test.each(['node', 'shop'])(
+  'a periodic repair of a queue lists few of its retained tombstones to find an entry at the %s',
+  async (holder) => {
+    const options = { keepTombstones: 10_000, repairIntervalMs: 10_000 }
+    const { loop, node, pass } = await alone(options)
+    const deletes = many(3000, (n) => entry(`users/${n}`, null))
+    await node.store.merge(deletes, { peer: '' })
+    const shop = await loopNode(loop, 'shop', { leader: 'node', ...options })
+    await loop.settled()
+    let listed = 0
+    loop.watcher = (frame) => {
+      const { message } = decodeFrame(frame)
+      if (message.kind === 'items') listed += unpackItems(message.items).size
+    }
+    const [has, lacks] = holder === 'node' ? [node, shop] : [shop, node]
+    await has.store.merge([entry('users/new')], { peer: lacks.store.nodeId })
+    await pass(15_000, [node, shop])
+    expect(await lacks.store.read('users/new')).toEqual(entry('users/new'))
+    expect(await shop.store.newest('users/0')).toEqual(deletes[0])
+    expect(listed).toBeLessThan(100)
   },
 )
 

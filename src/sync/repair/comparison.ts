@@ -16,6 +16,9 @@ import type { RepairTarget } from './target.ts'
 /** A differing hash tree node with at most this many local entries is not descended, but compared by entry. */
 const FEW_ITEMS = 16
 
+/** The tombstones that such a node may have if only live entries are compared. Its exchange lists them all. */
+const FEW_TOMBSTONES = 100
+
 /** Number of the peer's entries above which a hash range is split, so that the pieces are fetched in parallel. */
 const MANY_ITEMS = 1000
 
@@ -70,8 +73,10 @@ export class TreeComparison {
       const ranges: HashRange[] = []
       for (const [index, theirs] of differing) {
         const mine = digest.count(level, index, this.#scope)
-        const few = mine <= FEW_ITEMS || theirs === 0 || level === DIGEST_LEVELS
-        if (!few) deeper.push(index)
+        const tombstones = digest.count(level, index) - mine
+        const few =
+          (mine <= FEW_ITEMS || theirs === 0) && tombstones <= Math.max(FEW_TOMBSTONES, mine)
+        if (!few && level < DIGEST_LEVELS) deeper.push(index)
         else if (theirs <= MANY_ITEMS || level === DIGEST_LEVELS) {
           ranges.push(hashRange(level, index))
         } else {
