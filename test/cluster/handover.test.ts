@@ -175,6 +175,26 @@ describe('a lease', () => {
     expect(reassert.mock.calls.slice(2).flatMap(([, rights]) => rights)).toHaveLength(600)
   })
 
+  test('registers all slots again if the registry restarts between two requests', async () => {
+    const { cluster, registry, pass } = await started({ slots: 600, monitor: false })
+    const { worker } = await employ(cluster, 'a')
+    const head = await registry.head()
+    vi.spyOn(registry, 'beatSession').mockResolvedValueOnce('recovering')
+    const known = new Set<number>()
+    const register = async (_: unknown, rights: readonly { slot: number }[]) =>
+      rights.map(({ slot }) => (known.add(slot), slot))
+    vi.spyOn(registry, 'reassert')
+      .mockImplementation(register)
+      .mockImplementationOnce(register)
+      .mockImplementationOnce((session, rights) => {
+        known.clear()
+        vi.spyOn(registry, 'head').mockResolvedValueOnce({ ...head, run: 'next' })
+        return register(session, rights)
+      })
+    await pass(250)
+    expect([known.size, worker.rights().length]).toEqual([600, 600])
+  })
+
   test('does not cover a grant from before a restart of the registry', async () => {
     const { cluster, registry, pass } = await started({ monitor: false })
     await cluster.join(at('a'))

@@ -119,11 +119,16 @@ export class Lease {
     this.#generation++
     const rights = this.#holder.rights()
     const kept = new Set<number>()
+    const run = rights.length > SLOTS_BATCH ? (await registry.head()).run : undefined
     for (let at = 0; at === 0 || at < rights.length; at += SLOTS_BATCH) {
       const batch = rights.slice(at, at + SLOTS_BATCH)
       const answer = await registry.reassert({ session, worker }, batch)
       if (answer === 'closed') return false
       for (const slot of answer) kept.add(slot)
+    }
+    // After another restart between two requests, the registry knows the session, but only its later slots.
+    if (run !== undefined && run !== (await registry.head()).run) {
+      return this.session === session && this.#reassert(session)
     }
     this.#isReasserting = false
     if (this.#session === session) this.#holder.reasserted(rights, kept)
