@@ -394,13 +394,15 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   status(): CoordinatorStatus {
     const { refilling: refillingPeers, leaving: leavingPeers, unchecked } = this.#conditions
     const consumers = this.#consumers.status
+    const isRestoring =
+      this.#antiEntropy.isRestoring || (this.#antiEntropy.isFilling && !this.#store?.isRefilling)
     return {
       peers: this.#peers.size,
       ...(!this.#peers.isComplete && { awaitsMembers: true }),
       ...(this.#store?.isRefilling && { refilling: true }),
       ...(refillingPeers.length > 0 && { refillingPeers }),
       ...(unchecked.length > 0 && { uncheckedPeers: unchecked }),
-      ...(this.#antiEntropy.isRestoring && { restoring: true }),
+      ...(isRestoring && { restoring: true }),
       ...(this.#store?.isLeaving && { leaving: true }),
       ...(leavingPeers.length > 0 && { leavingPeers }),
       inFlight: this.#puts.size,

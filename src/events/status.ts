@@ -36,7 +36,7 @@ export interface CoordinatorStatus {
   readonly refillingPeers?: readonly string[]
   /** Ids of the peers that count as up, but have not said whether they are refilling; absent if there are none. */
   readonly uncheckedPeers?: readonly string[]
-  /** True from the removal of a peer until its replicas have been replaced. */
+  /** True from the removal of a peer until its replicas have been replaced, and while a sweep copies events here. */
   readonly restoring?: boolean
   /** True once a decommission of this node has begun. It then takes neither puts nor replicas. */
   readonly leaving?: boolean

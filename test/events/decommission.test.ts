@@ -3,6 +3,7 @@ import { diagnoseEvents } from '../../src/events/server/findings.ts'
 import { Site } from './site.ts'
 
 const ZONES = { replicationFactor: 2, replicationStrategy: { otherZoneReplicas: 1 }, pageRows: 7 }
+const CLEAR = { onlyHere: 0, atRisk: 0, conflicts: 0, unreachable: [] }
 const LEAVING = { code: 'SKERRY_EVENTS_LEAVING' }
 
 const findings = (site: Site, id: string) =>
@@ -142,8 +143,38 @@ test('a refilling node is a finding on itself and on its peers', async () => {
 test('an audit counts the events that depend on a node', async () => {
   const site = await Site.of({ replicationFactor: 3 }, 'a1', 'a2', 'a3')
   await site.put('a1', 5)
-  expect(await site.at('a1').audit()).toEqual({ onlyHere: 0, atRisk: 0, unreachable: [] })
+  expect(await site.at('a1').audit()).toEqual(CLEAR)
   await site.log('a1').put(site.nextKey(), 1)
   site.away.add('a3')
-  expect(await site.at('a1').audit()).toEqual({ onlyHere: 1, atRisk: 5, unreachable: ['a3'] })
+  expect(await site.at('a1').audit()).toEqual({
+    onlyHere: 1,
+    atRisk: 5,
+    conflicts: 0,
+    unreachable: ['a3'],
+  })
+})
+
+test('an audit does not count another event under the same key as a replica', async () => {
+  const site = await Site.of({ replicationFactor: 2 }, 'a1', 'a2')
+  const [same, different] = [site.nextKey(), site.nextKey()]
+  await site.log('a1').put(same, { x: 1, y: 2 })
+  await site.log('a2').put(same, { y: 2, x: 1 })
+  expect(await site.at('a1').audit()).toEqual(CLEAR)
+  for (const id of ['a1', 'a2']) await site.log(id).put(different, id)
+  expect(await site.at('a1').audit()).toEqual({ ...CLEAR, conflicts: 1 })
+})
+
+test('a node that is added after a removal reports that it is being filled', async () => {
+  const site = await Site.of({ replicationFactor: 2, pageRows: 7 }, 'a1')
+  for (let count = 0; count < 20; count++) await site.log('a1').put(site.nextKey(), count)
+  await site.start('a2')
+  const seen = new Set<string>()
+  const sweep = () =>
+    site.at('a2').repair({ onProgress: () => seen.add(findings(site, 'a2').join()) })
+  await sweep()
+  expect([...seen]).toEqual([expect.stringMatching(/^refilling: /)])
+  expect(findings(site, 'a2')).toEqual([])
+  seen.clear()
+  await sweep()
+  expect([...seen].join()).toBe('')
 })

@@ -101,6 +101,14 @@ test('retire keeps a node with the only replicas, and leave and drain warn', asy
   expect(old.events.status().leaving).toBeUndefined()
 })
 
+test('retire does not wait for replicas that too few members can never hold', async () => {
+  const { start } = fleet(3)
+  const [host, old] = [await start('h'), await start('o')]
+  await old.events.put(generateKey(), 1, 'QUORUM')
+  const { code, stdout } = await skerry(host, 'retire o')
+  expect([code, stdout]).toEqual([1, expect.stringMatching(/add a node.*Waiting does not help/)])
+})
+
 test('a node that keeps no events is told apart from a failure', async () => {
   const plain = await runningNode({ id: 'p', cluster: {} })
   expect((await skerry(plain, 'cluster decommission p')).stderr).toContain('use drain and leave')

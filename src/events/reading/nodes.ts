@@ -142,6 +142,16 @@ export class Nodes {
     }
   }
 
+  /** True if the readable replicas of an event on these nodes are equal as JSON. Their digests may still differ. */
+  replicasAgree(key: string, ids: readonly string[], reader: string): Promise<boolean> {
+    return this.reading(key, reader, async (read) => {
+      const asked = await Promise.allSettled(ids.map((id) => read(id)))
+      return this.agree(
+        asked.flatMap((one) => (one.status === 'fulfilled' ? (one.value ?? []) : [])),
+      )
+    })
+  }
+
   /** Tells if replicas are equal as JSON. Long ones are compared one pair at a time. */
   async agree([first = '', ...others]: readonly string[]): Promise<boolean> {
     for (const other of others.filter((text) => text !== first)) {

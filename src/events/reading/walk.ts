@@ -16,6 +16,11 @@ export interface WalkedRow {
   readonly holders: readonly Held[]
 }
 
+/** True if all holders of an event have sent the same digest or text. */
+export function hasOneDigest(holders: readonly Held[]): boolean {
+  return holders.every(({ value }) => value === holders[0]?.value)
+}
+
 export interface WalkOptions extends ReplicaRange {
   /** Called once for each node that fails during the scan. May throw to abort the scan. */
   unreachable(id: string, error: unknown): void

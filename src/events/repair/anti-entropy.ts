@@ -57,6 +57,7 @@ export class AntiEntropy {
   readonly #handoff: Handoff
   readonly #swept: Findings = new Map()
   readonly #audited: Findings = new Map()
+  readonly #runningSweeps = new Set<Sweep>()
   readonly #tasks = new Set<Promise<unknown>>()
   /** The number of removed peers, and how many of those a complete sweep has made up for. */
   #removals = 0
@@ -104,6 +105,11 @@ export class AntiEntropy {
   /** True from the removal of a peer until a sweep has reached all others, and replaced its replicas. */
   get isRestoring(): boolean {
     return this.#restored < this.#removals
+  }
+
+  /** True while a sweep copies events to this node. A node that joins after a removal knows of it in no other way. */
+  get isFilling(): boolean {
+    return [...this.#runningSweeps].some(({ hasCopiedHere }) => hasCopiedHere)
   }
 
   /** True while a background task is running. Scheduled tasks don't count. */
@@ -231,7 +237,8 @@ export class AntiEntropy {
     )
     const removals = this.#removals
     const isWhole = scope !== 'own' && !options.from && options.to === undefined && peers.isComplete
-    const report = await sweep.run(options)
+    this.#runningSweeps.add(sweep)
+    const report = await sweep.run(options).finally(() => this.#runningSweeps.delete(sweep))
     this.#sweeps++
     this.#copied += report.copied
     const isComplete = isWhole && report.unreachable.length === 0 && !sweep.hasDeferred

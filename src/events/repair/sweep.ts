@@ -6,7 +6,7 @@ import { hashOf } from '../peers/peers.ts'
 import { planRepair, type RepairPlan, type RepairReport } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import type { UnderReplicatedEvents } from './under-replicated.ts'
-import type { WalkedRow } from '../reading/walk.ts'
+import { hasOneDigest, type WalkedRow } from '../reading/walk.ts'
 import { Comparison, type ComparisonHost, type Inspector, type Tally } from './comparison.ts'
 
 export interface RepairOptions {
@@ -47,6 +47,8 @@ const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirm
 export class Sweep {
   /** True if the sweep has left an under-replicated event to another node. */
   hasDeferred = false
+  /** True once the sweep has copied an event to this node. */
+  hasCopiedHere = false
   readonly #host: SweepHost
   readonly #scope: SweepScope
   readonly #unreachable = new Set<string>()
@@ -103,10 +105,7 @@ export class Sweep {
     const isOwn = holders.includes(nodes.localId) || underReplicated.has(key)
     if (this.#scope === 'own' && !isOwn) return false
     this.#counts.events++
-    if (
-      new Set(held.map(({ value }) => value)).size > 1 &&
-      !(await this.#replicasAgree(key, holders))
-    ) {
+    if (!hasOneDigest(held) && !(await nodes.replicasAgree(key, holders, REPAIR))) {
       this.#counts.conflicts++
       conflict(key, holders)
       return false
@@ -156,6 +155,7 @@ export class Sweep {
         await this.#host.nodes.put(target, { key, text })
         holders.push(target)
         this.#counts.copied++
+        this.hasCopiedHere ||= target === this.#host.nodes.localId
       } catch (error) {
         // The target's retention has dropped the event since the scan began, and this node's will too.
         if (isExpired(error)) return NOTHING_LEFT
@@ -167,19 +167,6 @@ export class Sweep {
   #whyMissing({ unconfirmed }: RepairPlan): string {
     if (unconfirmed === 0) return 'too few nodes'
     return `no answer from ${[...this.#unreachable].join(', ')}`
-  }
-
-  /**
-   * True if the nodes' copies of an event are equal as JSON. Unlike their digests, this ignores the order of fields.
-   */
-  #replicasAgree(key: string, holders: readonly string[]): Promise<boolean> {
-    const { nodes } = this.#host
-    return nodes.reading(key, REPAIR, async (read) => {
-      const asked = await Promise.allSettled(holders.map((id) => readFromAny(read, [id])))
-      return nodes.agree(
-        asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),
-      )
-    })
   }
 }
 

@@ -47,6 +47,7 @@ export async function eventsFeature(
       const own = {
         id: store.nodeId,
         replicationFactor: given.replicationFactor ?? 1,
+        hasSweeps: given.sweepIntervalMs !== 0,
         coordinator,
         log,
       }

@@ -40,7 +40,8 @@ function refilling(node: string, status: CoordinatorStatus): Finding[] {
       `Events are being copied to the new or restored ${ids.length === 1 ? 'disk' : 'disks'} of ${listed(ids)}.`,
     uncheckedPeers.length > 0 &&
       `It is not known whether events are missing on ${listed(uncheckedPeers)}, since calls for events fail there.`,
-    restoring === true && 'The replicas of events that a removed member held are being replaced.',
+    restoring === true &&
+      'Missing replicas of events, such as those that a removed member held, are being replaced.',
   ]
   return problems
     .filter((says) => says !== false)

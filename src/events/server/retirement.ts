@@ -14,6 +14,7 @@ export interface RetirementParts extends RelayParts {
   readonly coordinator: Coordinator
   readonly log: EventLog
   readonly replicationFactor: number
+  readonly hasSweeps: boolean
 }
 
 type Request = FastifyRequest<{ Querystring: { id?: string; direct?: string } }>
@@ -69,20 +70,24 @@ export class Retirement {
 
   /** Lists what the event log would lose with this node. */
   async auditEvents(): Promise<OnlyHere[]> {
-    const { id, coordinator, replicationFactor } = this.#parts
-    const { onlyHere, atRisk, unreachable } = await coordinator.audit()
-    const { hints, consumers = [] } = coordinator.status()
+    const { id, coordinator, replicationFactor, hasSweeps } = this.#parts
+    const { onlyHere, atRisk, conflicts, unreachable } = await coordinator.audit()
+    const { hints, consumers = [], peers, leavingPeers = [] } = coordinator.status()
+    const isTooSmall = peers - leavingPeers.length < Math.max(1, replicationFactor - 1)
     // Sweeps make no copies in place of those on a node that is down.
-    const stays = replicationFactor === 1 || unreachable.length > 0
-    const remedy =
-      unreachable.length > 0
-        ? `${listed(unreachable)} did not answer`
-        : `skerry cluster decommission ${id} hands them over`
+    const stays = replicationFactor === 1 || unreachable.length > 0 || isTooSmall || !hasSweeps
+    let remedy = `skerry cluster decommission ${id} hands them over`
+    if (isTooSmall) remedy = 'too few members would stay; add a node'
+    if (unreachable.length > 0) remedy = `${listed(unreachable)} did not answer`
     const found: OnlyHere[] = []
     if (onlyHere > 0) found.push({ what: `${counted(onlyHere, 'event')} (${remedy})`, stays })
     if (atRisk > 0) {
       const what = `${counted(atRisk, 'replica')} that events with too few can’t spare (${remedy})`
       found.push({ what, stays })
+    }
+    if (conflicts > 0) {
+      const what = `its version of ${counted(conflicts, 'event')} (other members have another one)`
+      found.push({ what, stays: true })
     }
     if (hints > 0) found.push({ what: `${counted(hints, 'hint')} for other members` })
     for (const { name } of consumers) {
