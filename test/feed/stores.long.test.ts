@@ -43,7 +43,9 @@ describe('on PostgreSQL', () => {
   test('the leading server keeps deletes for a follower of another, and all tell of a purge', async () => {
     const [name, clock] = [newName(), new SkippingClock()]
     const store = () => postgresStore(postgres.url, { name, leaseMs, timeoutMs })
-    const leading = await listening(createServer({ port: 0, store: store() }, clock.env))
+    const leading = await listening(
+      createServer({ port: 0, store: store(), keepTombstones: 0 }, clock.env),
+    )
     const other = await listening(createServer({ port: 0, store: store() }, clock.env))
     await other.state.set('a/1', 0)
     const { cursor } = await ask(other, 'a/*')

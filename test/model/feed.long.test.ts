@@ -104,7 +104,10 @@ test.each(Array.from({ length: RUNS }, (_, run) => SEED + run))(
     let [data, directories] = [`${dir}/0`, 0]
     let office!: Server
     const open = async () => {
-      office = await createServer({ id: 'office', port, data, filters }, clock.env)
+      office = await createServer(
+        { id: 'office', port, data, filters, keepTombstones: 0 },
+        clock.env,
+      )
       await office.listen()
     }
     await open()

@@ -168,7 +168,7 @@ export class Gossip {
     const report = this.#reports.get(nodeId)?.report
     if (report === undefined || report.disk?.state === state) return
     const refusingSinceMs = Number(this.#context.env.now() / NS_PER_MS)
-    const disk = { ...report.disk, state, locked, refusingSinceMs }
+    const disk = { ...report.disk, state, locked: locked || undefined, refusingSinceMs }
     this.keep(encode({ ...report, madeMs: report.madeMs + 1, disk }))
   }
 

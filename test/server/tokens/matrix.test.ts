@@ -62,6 +62,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/compare': [DELETERS, { body: '[{"op":"set","path":"users/a","data":1}]' }],
   'POST /_skerry/forget': [OPERATORS],
   'GET /_skerry/audit': [OPERATORS],
+  'POST /_skerry/recover': [OPERATORS],
   'POST /_skerry/leader': [OPERATORS],
   'POST /_skerry/applied/*': [READERS],
   'GET /_skerry/rollout': [MONITORS],
