@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
 import { LeaseWatch } from '../../../src/core/lease.ts'
 import { Database } from '../../../src/features/postgres/database.ts'
+import { scratchDir } from '../../cli/command.ts'
 import { freePort } from '../../free-port.ts'
 import { Line } from './line.ts'
 import { answerOf, type Options, ready, serverOn, started } from './nodes.ts'
@@ -40,7 +41,12 @@ test('the option storeLeaseMs sets the lease after which another server takes ov
   const leases = vi.spyOn(LeaseWatch.prototype, 'isFree')
   onTestFinished(() => leases.mockRestore())
   await ready(
-    await started({ postgres: postgres.url, postgresName: newName(), storeLeaseMs: 60_000 }),
+    await started({
+      postgres: postgres.url,
+      postgresName: newName(),
+      storeLeaseMs: 60_000,
+      data: scratchDir(),
+    }),
   )
   const watch = leases.mock.contexts[0] as LeaseWatch
   const record = { holder: 'silent', term: 9, beat: 0 }
