@@ -341,7 +341,7 @@ export class Client {
     this.#watchesById.clear()
     if (this.#isDelivering()) await delivered(this.#platform, this.sync, () => this.#isDelivering())
     // Closing waits for the storage to be read, so the counts below are complete.
-    await this.#end(false)
+    await this.#end()
     return this.sync.state.pending + this.sync.state.refused.length
   }
 
@@ -349,7 +349,8 @@ export class Client {
    * Closes the client, and erases the signed-in user's data from this device. The user's clients in other tabs close
    * too, with SKERRY_CLIENT_ERASED as their `lastError`.
    * @param options.unsent true to erase undelivered writes too
-   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost; the client then stays open
+   * @throws SKERRY_WRITES_UNSENT if undelivered writes would be lost. The client then stays open, unless they were
+   * made during this call.
    * @throws SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
@@ -363,7 +364,7 @@ export class Client {
       shared.clear()
       shared.end()
     }
-    await this.#end(true)
+    await this.#end({ unsent })
   }
 
   /** Ends this client after another tab has signed its user out. */
@@ -375,11 +376,11 @@ export class Client {
       shared.fail(lastError)
       shared.end()
     }
-    void this.#end(false)
+    void this.#end()
     this.sync.change({ pending: 0, refused: [], overruled: [], lastError })
   }
 
-  #end(erase: boolean): Promise<void> | undefined {
+  #end(erase?: { readonly unsent: boolean }): Promise<void> | undefined {
     this.#connection.close()
     this.#requests.close(clientError('CLIENT_CLOSED'))
     this.sync.change({ online: false })

@@ -21,6 +21,7 @@ import type { OfflineHost } from './host.ts'
 import type { Replica } from './replica/replica.ts'
 import type { Device } from './session/device.ts'
 import type { UserSession } from './session/user-session.ts'
+import type { EraseOptions } from './session/user-storage.ts'
 import { Timer } from './timer.ts'
 
 /**
@@ -165,7 +166,10 @@ export class Offline {
       if (isBehind()) throw clientError('CONDITION_UNCHECKED')
       const results = await send(copies)
       const session = this.#device?.latest
-      results.forEach(({ path }, at) => session?.files.wrote(path, copies[at]!.data))
+      if (session)
+        await Promise.all(
+          results.map(({ path }, at) => session.files.wrote(path, copies[at]!.data)),
+        )
       await session?.replica.reread(results).catch((error: unknown) => this.#failed(error))
       return results
     })
@@ -192,7 +196,7 @@ export class Offline {
       .catch((error: unknown) => Promise.reject(storageError(error)))
   }
 
-  async close(erase: boolean): Promise<void> {
+  async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#retryTimer.cancel()
     // An erase has to wait for the token, which tells whose data to erase.

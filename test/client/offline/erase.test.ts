@@ -1,8 +1,10 @@
 import { open, readdir, readFile, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { diskEngine } from '../../../src/client/offline/storage/disk.ts'
+import { FileStore } from '../../../src/client/offline/files/file-store.ts'
 import { type Engine, MemoryEngine } from '../../../src/client/offline/storage/engine.ts'
 import { Storage } from '../../../src/client/offline/storage/storage.ts'
+import type { FileReference } from '../../../src/core/file.ts'
 import { scratchDir } from '../../cli/command.ts'
 import { tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../../server/running.ts'
@@ -78,21 +80,46 @@ test('erase refuses to drop a write that is still being stored', async () => {
   expect(await written).toMatchObject({ outcome: 'pending' })
 })
 
-test('erase needs no room, and removes the copies of a damaged log', async () => {
-  const { directory, signIn, found } = await device()
-  const { user } = await signIn('adalind')
-  const log = (await readdir(directory)).find((name) => /^(?!.*bytes).*log$/.test(name))!
-  for (const copy of ['damaged-1', 'new']) await writeFile(`${directory}/${log}.${copy}`, 'adalind')
-  const file = await open(`${directory}/${log}`)
-  const append = vi.spyOn(Object.getPrototypeOf(file) as typeof file, 'appendFile')
-  await file.close()
-  onTestFinished(() => append.mockRestore())
-  append.mockImplementation((text) =>
-    text === '' ? Promise.resolve() : Promise.reject(new Error('ENOSPC')),
-  )
-  await user.erase()
-  expect(await found('adalind')).toEqual([])
-})
+test.each(['abandon', 'eraseBytes'] as const)(
+  'erase keeps a sale and its photo that another tab stores during %s',
+  async (step) => {
+    const options = { offline: true, directory: scratchDir() }
+    const [leaving, selling] = [connected(NOWHERE, options), connected(NOWHERE, options)]
+    const spy = vi.spyOn(FileStore.prototype, step).mockImplementationOnce(async () => {
+      await selling.set('sales/1', await selling.files.put(new Blob(['photo'])))
+    })
+    onTestFinished(() => spy.mockRestore())
+    await expect(leaving.erase()).rejects.toMatchObject({ code: 'SKERRY_WRITES_UNSENT' })
+    await selling.close()
+    const next = connected(NOWHERE, options)
+    const sale = await next.get<FileReference>('sales/1')
+    expect(await (await next.files.get('sales/1', sale!.data)).text()).toBe('photo')
+  },
+)
+
+test.each([false, true])(
+  'erase needs no room, and removes the copies of a damaged log (unsent: %s)',
+  async (unsent) => {
+    const { node, directory, signIn, found } = await device()
+    const { user, photo } = await signIn('adalind')
+    if (unsent) {
+      await node.close()
+      await user.set('adalind/2', photo)
+    }
+    const log = (await readdir(directory)).find((name) => /^(?!.*bytes).*log$/.test(name))!
+    for (const copy of ['damaged-1', 'new'])
+      await writeFile(`${directory}/${log}.${copy}`, 'adalind')
+    const file = await open(`${directory}/${log}`)
+    const append = vi.spyOn(Object.getPrototypeOf(file) as typeof file, 'appendFile')
+    await file.close()
+    onTestFinished(() => append.mockRestore())
+    append.mockImplementation((text) =>
+      text === '' ? Promise.resolve() : Promise.reject(new Error('ENOSPC')),
+    )
+    await user.erase({ unsent })
+    expect(await found('adalind')).toEqual([])
+  },
+)
 
 test('erase closes a second tab, which then shows and saves nothing', async () => {
   const { node, client, signIn, found } = await device()

@@ -122,16 +122,35 @@ test('kept entries are saved if room is freed while an earlier save is still evi
   expect(client.sync.state).toMatchObject({ noRoomFor: [], complete: true })
 })
 
-test('a file is sent for its path though there was no room to note that path at first', async () => {
+test('a file is sent for a write with a condition though there was no room to note its path at first', async () => {
   const client = await tablet().visit(await runningNode())
   const file = await client.files.put(photo(100).blob)
   await files(client).toMatchObject({ unsent: 0 })
   const update = vi.spyOn(FileStore.prototype, 'update').mockRejectedValueOnce(new Error('ENOSPC'))
   const fetched = vi.spyOn(system, 'fetch')
   onTestFinished(() => [update, fetched].forEach((spy) => spy.mockRestore()))
-  await client.set('checks/1', file)
+  await client.set('checks/1', file, { ifNoneMatch: '*' })
   await expect
-    .poll(() => fetched.mock.calls.map(([url]) => url).join())
+    .poll(() => fetched.mock.calls.map(([url]) => url).join(), PATIENT)
+    .toContain('path=checks%2F1')
+})
+
+test('a file is sent for an accepted write whose tab had no room for more, and ended after the delivery', async () => {
+  const [node, device] = [await runningNode(), tablet()]
+  const client = await device.visit(node)
+  const file = await client.files.put(photo(100).blob)
+  await files(client).toMatchObject({ unsent: 0 })
+  const update = vi.spyOn(FileStore.prototype, 'update').mockRejectedValue(new Error('ENOSPC'))
+  onTestFinished(() => update.mockRestore())
+  await client.set('checks/1', file)
+  await client.sync.caughtUp()
+  await client.close()
+  update.mockRestore()
+  const fetched = vi.spyOn(system, 'fetch')
+  onTestFinished(() => fetched.mockRestore())
+  await device.visit(node)
+  await expect
+    .poll(() => fetched.mock.calls.map(([url]) => url).join(), PATIENT)
     .toContain('path=checks%2F1')
 })
 

@@ -95,7 +95,7 @@ describe('the storage', () => {
       await user.entries.save([], async ({ blocks }) => blocks.put({ pattern: 'c', lines: '[]' }))
       await storage.settle({ ...landed(), overruled: [{ write: set('c', 3n), partly: false }] })
       await storage.settle(refused(set('a', 1n)))
-      await user[end]()
+      await user[end]({ unsent: true })
       await storage.storage.open()
       const writes = end === 'erase' ? [] : [{ path: 'b' }]
       expect(await storage.outgoing()).toMatchObject({

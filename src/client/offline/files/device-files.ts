@@ -9,7 +9,7 @@ import type { FileProgress } from '../../status.ts'
 import type { PendingWrite } from '../../writes.ts'
 import { isFull, storageError } from '../error.ts'
 import { awaitsWrite, type FileStore, isDraft } from './file-store.ts'
-import { partsOf } from '../parts.ts'
+import { pathsByFile, withPaths } from '../outbox/references.ts'
 import type { Quota } from '../storage/quota.ts'
 import { areCovered, type EntryTable } from '../replica/table.ts'
 import type { OfflineHost } from '../host.ts'
@@ -128,37 +128,28 @@ export class DeviceFiles implements LocalFiles {
   setWrites(writes: readonly PendingWrite[]): void {
     if (!this.#isUsed) return
     const before = this.#written
-    this.#written = new Map()
-    for (const { path, data } of writes.flatMap(partsOf)) {
-      const hashes = referencesIn(data).map(({ $file }) => $file)
-      for (const hash of hashes)
-        this.#written.set(hash, (this.#written.get(hash) ?? new Set<string>()).add(path))
-      this.#note(
-        hashes.filter((hash) => !before.get(hash)?.has(path)),
-        path,
-      )
-    }
+    this.#written = pathsByFile(writes)
+    // A write has noted its paths, but a tab that did not know of it yet may have sent the file and cleared them.
+    for (const [hash, paths] of this.#written)
+      for (const path of paths) if (!before.get(hash)?.has(path)) this.#note([hash], path)
     if (before.size + this.#written.size > 0) this.#wake()
   }
 
-  /** Notes the references of a write that went past the outbox. */
-  wrote(path: string, data: unknown): void {
+  /** Notes the references of a write that went past the outbox. Resolves once they are stored, or wait for room. */
+  async wrote(path: string, data: unknown): Promise<void> {
     const files = referencesIn(data)
     this.#note(
       files.map(({ $file }) => $file),
       path,
     )
-    if (files.length > 0) this.#wake()
+    if (files.length === 0) return
+    this.#wake()
+    await this.#noted
   }
 
   #note(hashes: readonly string[], path: string): void {
     if (hashes.length === 0) return
-    // Send only this device's own files: sending a fetched one would give the path access to somebody else's file.
-    const noted = this.store.update(hashes, ({ paths, atMs }) =>
-      atMs === 0
-        ? {}
-        : { isUnsent: true, isUnreferenced: false, paths: [...new Set([...paths, path])] },
-    )
+    const noted = this.store.update(hashes, (row) => withPaths(row, [path]))
     this.#noted = Promise.allSettled([
       this.#noted,
       noted.catch((error: unknown) => {

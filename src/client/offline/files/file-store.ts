@@ -68,7 +68,11 @@ export class FileStore {
   update(hashes: readonly string[], change: (row: FileRow) => Partial<FileRow>): Promise<void> {
     return this.#storage.change(RECORD, async ({ files }) => {
       const rows = await Promise.all(hashes.map((hash) => files.get(`file ${hash}`)))
-      for (const row of rows) if (row) files.put({ ...row, ...change(row) })
+      for (const row of rows) {
+        const changes = row && change(row)
+        // A row that stays as it is must need no room.
+        if (row && changes !== row) files.put({ ...row, ...changes })
+      }
     })
   }
 
@@ -236,9 +240,14 @@ export class FileStore {
     if (drafts.length > 0) await this.#purge(drafts)
   }
 
+  /** Removes the bytes of these files without a trace, and leaves their rows to the caller. */
+  async eraseBytes(rows: readonly FileRow[]): Promise<void> {
+    for (const chunks of [this.#bytes.own, this.#bytes.cache]) await this.#purgeChunks(chunks, rows)
+  }
+
   /** Removes the bytes before the rows, so that a crash leaves no bytes unknown. */
   async #purge(rows: readonly FileRow[]): Promise<void> {
-    for (const chunks of [this.#bytes.own, this.#bytes.cache]) await this.#purgeChunks(chunks, rows)
+    await this.eraseBytes(rows)
     await this.#storage.purge(RECORD, async ({ files }) =>
       rows.forEach(({ key }) => files.delete(key)),
     )

@@ -14,6 +14,7 @@ import {
 } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
 import { readReceipts, receiptKeys, saveReceipts } from './receipts.ts'
+import { noteReferences } from './references.ts'
 import type { Settlement } from './settlement.ts'
 
 /** Limit on the overruled writes that wait to be dismissed. An app that never looks must not fill the disk. */
@@ -49,8 +50,8 @@ export class OutboxStore {
   }
 
   /**
-   * Adds a write to the outbox, together with the client's clock. Appends take turns, so that none overtakes one that
-   * waits for room. Those that wait share a transaction.
+   * Adds a write to the outbox, together with the client's clock and the paths of its files. Appends take turns, so
+   * that none overtakes one that waits for room. Those that wait share a transaction.
    */
   async append(mint: Mint): Promise<PendingWrite> {
     if (this.#group === undefined) {
@@ -84,6 +85,7 @@ export class OutboxStore {
         next = minted[0]
         return minted[1]
       })
+      await noteReferences(tables, made)
       putRecord(tables, next)
       for (const write of made) tables.outbox.put(outboxRowOf(write))
       return made
@@ -237,6 +239,12 @@ export async function recordIn({ client }: Tables): Promise<ClientRecord> {
 
 export function putRecord({ client }: Tables, record: ClientRecord): void {
   client.put({ ...record, key: CLIENT_KEY })
+}
+
+/** Counts the writes and files of which the device has the only copy. */
+export async function unsentIn(tables: Tables): Promise<number> {
+  const files = (await tables.files.all()).filter(({ isUnsent }) => isUnsent)
+  return (await pendingIn(tables)).length + (await tables.refused.all()).length + files.length
 }
 
 export async function pendingIn({ outbox }: Tables): Promise<OutboxRow[]> {

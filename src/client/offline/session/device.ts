@@ -24,7 +24,7 @@ import { StrandedWork } from './stranded.ts'
 import { SyncSession, type Users } from './sync-session.ts'
 import { takeOver } from './takeover.ts'
 import { UserSession } from './user-session.ts'
-import type { UserStorage } from './user-storage.ts'
+import type { EraseOptions, UserStorage } from './user-storage.ts'
 
 const REOPEN_MS = 1000
 
@@ -160,7 +160,7 @@ export class Device implements Users {
     return lasts()
   }
 
-  async close(erase: boolean): Promise<void> {
+  async close(erase?: EraseOptions): Promise<void> {
     this.#isClosed = true
     this.#stranded.close()
     this.#sync?.end()
@@ -169,7 +169,7 @@ export class Device implements Users {
       const session = this.#current ?? (await this.#opening)
       await session.close()
       if (!erase) return
-      await session.stored.erase()
+      await session.stored.erase(erase)
       session.outbox.tellTabs()
       await this.#storages.unassign(session.stored.name)
     } finally {

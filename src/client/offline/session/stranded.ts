@@ -1,6 +1,7 @@
 import { clientError } from '../../error.ts'
 import type { Stranded } from '../../status.ts'
 import type { OfflineHost } from '../host.ts'
+import { unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import type { Engine } from '../storage/engine.ts'
 import { type DatabaseFactory, IndexedEngine } from '../storage/indexeddb.ts'
 import { isNode } from '../storage/node.ts'
@@ -65,17 +66,10 @@ async function strandedIn(catalogue: Catalogue): Promise<Stranded[]> {
     const address = NAMED_BY_ADDRESS.exec(name)?.[1]
     if (!address || [...clients].some((client) => client.name === `skerry ${address}`)) continue
     const engine = await catalogue.open(name)
-    const unsent = await countUnsent(engine).finally(() => engine.close())
+    const unsent = await engine
+      .read(WRITE_TABLES, (tables) => unsentIn(rowsIn(tables)))
+      .finally(() => engine.close())
     if (unsent > 0) counts.set(address, unsent + (counts.get(address) ?? 0))
   }
   return Array.from(counts, ([storage, unsent]) => ({ storage, unsent }))
-}
-
-function countUnsent(engine: Engine): Promise<number> {
-  return engine.read(['record', 'outbox', 'refused'], async (tables) => {
-    const { outbox, refused, files } = rowsIn(tables)
-    const pending = (await outbox.all()).filter(({ landed }) => !landed)
-    const unsentFiles = (await files.all()).filter(({ isUnsent }) => isUnsent)
-    return pending.length + (await refused.all()).length + unsentFiles.length
-  })
 }

@@ -1,9 +1,16 @@
+import { clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import { type ByteStorages, FileStore } from '../files/file-store.ts'
-import { OutboxStore } from '../outbox/outbox-store.ts'
+import { OutboxStore, unsentIn, WRITE_TABLES } from '../outbox/outbox-store.ts'
 import { SavedEntries } from '../replica/saved-entries.ts'
 import type { Evictable } from '../storage/quota.ts'
+import type { Tables } from '../storage/schema.ts'
 import type { Storage } from '../storage/storage.ts'
+
+export interface EraseOptions {
+  /** True to erase undelivered writes and files too. */
+  readonly unsent: boolean
+}
 
 /** What one user has stored on the device, whether or not they are signed in. */
 export class UserStorage implements Evictable {
@@ -38,9 +45,22 @@ export class UserStorage implements Evictable {
     await Promise.all([forget(), this.files.erase()])
   }
 
-  /** Removes everything. Files go first, since only their rows tell which bytes are theirs. */
-  async erase(): Promise<void> {
-    await this.files.erase()
-    await this.storage.erase()
+  /**
+   * Removes everything. The bytes of files go first, since only their rows tell which are theirs. Another tab may write
+   * at any time, so both steps look for unsent work in their own transaction.
+   * @throws SKERRY_WRITES_UNSENT
+   */
+  async erase({ unsent }: EraseOptions): Promise<void> {
+    const check = async (tables: Tables): Promise<void> => {
+      const left = unsent ? 0 : await unsentIn(tables)
+      if (left > 0) throw clientError('WRITES_UNSENT', left)
+    }
+    await this.files.abandon()
+    const files = await this.storage.read(WRITE_TABLES, async (tables) => {
+      await check(tables)
+      return tables.files.all()
+    })
+    await this.files.eraseBytes(files)
+    await this.storage.erase(check)
   }
 }

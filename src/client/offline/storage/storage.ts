@@ -111,10 +111,15 @@ export class Storage {
     throw clientError('CLIENT_ERASED')
   }
 
-  /** Removes the user's entries, writes and client id, even on a full device. Other tabs can't bring them back. */
-  erase(): Promise<void> {
+  /**
+   * Removes all of the user's rows, even on a full device. Other tabs can't bring them back.
+   * @param check runs first in the same transaction, and throws to keep the rows
+   */
+  erase(check?: Transaction<void>): Promise<void> {
     this.backup = []
-    return this.purge(['record', 'outbox', 'refused', 'copies'], async ({ records, clear }) => {
+    return this.purge(['record', 'outbox', 'refused', 'copies'], async (tables) => {
+      const { records, clear } = tables
+      await check?.(tables)
       for (const { key } of await records.all()) if (key !== STORAGE_MAP_KEY) records.delete(key)
       for (const name of ['outbox', 'refused', 'copies'] as const) clear(name)
     })

@@ -1,0 +1,33 @@
+import { referencesIn } from '../../../core/file.ts'
+import type { PendingWrite } from '../../writes.ts'
+import { partsOf } from '../parts.ts'
+import type { FileRow, Tables } from '../storage/schema.ts'
+
+/** Lists the paths at which these writes refer to files, by the hash of the file. */
+export function pathsByFile(writes: readonly PendingWrite[]): Map<string, Set<string>> {
+  const found = new Map<string, Set<string>>()
+  for (const { path, data } of writes.flatMap(partsOf))
+    for (const { $file } of referencesIn(data))
+      found.set($file, (found.get($file) ?? new Set<string>()).add(path))
+  return found
+}
+
+/** Returns the row of a file that has to be sent for these paths too. That is `row` itself if nothing changes. */
+export function withPaths(row: FileRow, paths: Iterable<string>): FileRow {
+  // Send only this device's own files: sending a fetched one would give the path access to somebody else's file.
+  if (row.atMs === 0) return row
+  const all = [...new Set([...row.paths, ...paths])]
+  if (row.isUnsent && !row.isUnreferenced && all.length === row.paths.length) return row
+  return { ...row, isUnsent: true, isUnreferenced: false, paths: all }
+}
+
+/** Marks the files of new writes as unsent. A later transaction might find no room, or its tab might be gone. */
+export async function noteReferences(
+  { files }: Tables,
+  writes: readonly PendingWrite[],
+): Promise<void> {
+  for (const [hash, paths] of pathsByFile(writes)) {
+    const row = await files.get(`file ${hash}`)
+    if (row && row.atMs !== 0) files.put(withPaths(row, paths))
+  }
+}
