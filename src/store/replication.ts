@@ -95,6 +95,8 @@ export interface Merged {
 export interface Beaten {
   readonly entry: Entry
   readonly by: SequencedEntry
+  /** If this merge has joined the two field by field: the version that was stored before, and its sender. */
+  readonly before?: Pick<SequencedEntry, 'entry' | 'from'>
 }
 
 /** The garbage-collection horizon: how far tombstones have been removed under a replicated path or glob. */

@@ -157,7 +157,7 @@ describe('over a link', () => {
     ])
   })
 
-  test('a pulled count equals that of a leader which has lost sales', async () => {
+  test('a pulled counter keeps the sales that its leader has lost, until they are recovered', async () => {
     const { loop, office, shop, pass } = await linked({
       keys: ['stock/*'],
       directions: new Map([['stock/*', 'pull']]),
@@ -173,8 +173,11 @@ describe('over a link', () => {
     for (const left of [9, 8]) {
       await restored.sell()
       await pass(restored, shop)
-      expect([restored.data(), shop.data()]).toEqual([`{"left":${left}}`, `{"left":${left}}`])
+      expect([restored.data(), shop.data()]).toEqual([`{"left":${left}}`, `{"left":${left - 5}}`])
     }
+    await restored.sync.recover({ from: 'shop' })
+    await pass(restored, shop)
+    expect([restored.data(), shop.data()]).toEqual(['{"left":3}', '{"left":3}'])
   })
 })
 

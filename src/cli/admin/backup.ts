@@ -105,8 +105,8 @@ async function restore(dir: string, flags: RestoreFlags): Promise<void> {
   answer(flags, { event: 'restored', data, ...manifest }, [
     `Restored ${contentsOf(manifest)} to ${data}, as of ${new Date(manifest.taken).toLocaleString()}.`,
     ...(lacking > 0 ? [gaps] : []),
+    'Nodes of version 0.3.0 that pull keys from it go back to this backup once it starts. If you have such nodes, run skerry export --key at one of them now, and import that here afterwards.',
     `Start the node with its usual options and --data ${shellWord(data)}. Then do what skerry status says.`,
-    "Nodes of version 0.3.0 that pull keys from it go back to this backup's versions. If you have such nodes, first run skerry export --key at one of them, and import that here afterwards.",
     'Never run its old data directory beside it: both would claim to be the same node.',
   ])
 }

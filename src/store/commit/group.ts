@@ -323,7 +323,7 @@ export class Group extends Staging {
       }
       if (winner !== entry && order !== 0) {
         const by = this.held(path)!
-        beaten.push({ entry, by })
+        beaten.push(held && winner !== held.entry ? { entry, by, before: held } : { entry, by })
         if (this.#context.archive?.keeps(path) && lossOf(entry, winner))
           this.#recordLoser(entry, by)
         this.#raiseFloor(entry, by)

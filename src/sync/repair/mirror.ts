@@ -194,19 +194,23 @@ export class Mirror {
   #judge(beaten: readonly Beaten[] = []): { kept: Set<string>; writes: Write[] } {
     const { peer, sharing } = this.#link
     const [kept, writes] = [new Set<string>(), [] as Write[]]
-    for (const { entry, by } of beaten) {
+    for (const { entry, by, before = by } of beaten) {
       const { path, data } = entry
       if (!sharing.followsAt(path) || data === by.entry.data) continue
       // A repair and the stream can overtake each other, so the leader itself may just have sent the newer version.
       if (by.from === peer.nodeId && by.seq > this.#seqAtStart) continue
-      if (this.#followsLeader(by, this.#keyOf(path), true))
+      if (this.#followsLeader(before, this.#keyOf(path), true))
         writes.push(replacementOf(by.entry, data))
       else kept.add(path)
     }
     return { kept, writes }
   }
 
-  #followsLeader(held: SequencedEntry, key: string, leaderHasVersion: boolean): boolean {
+  #followsLeader(
+    held: Pick<SequencedEntry, 'entry' | 'from'>,
+    key: string,
+    leaderHasVersion: boolean,
+  ): boolean {
     const { store, handover } = this.#link
     const stamp = stampOf(held.entry)
     return followsLeader({

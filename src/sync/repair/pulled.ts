@@ -27,7 +27,10 @@ export function followsLeader(facts: AheadFacts): boolean {
 }
 
 /** True if this node wrote the stored version, or the whole write on which later patches of others lie. */
-export function isOwnWrite({ entry, from }: SequencedEntry, nodeId: string): boolean {
+export function isOwnWrite(
+  { entry, from }: Pick<SequencedEntry, 'entry' | 'from'>,
+  nodeId: string,
+): boolean {
   if (from !== '') return from === JOINED && wholeOrigin(entry) === nodeId
   // An imported or released version has no sender either, but is another node's write.
   return entry.data === null || stampOrigin(entry) === nodeId || entry.via === nodeId

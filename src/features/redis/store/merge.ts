@@ -28,8 +28,8 @@ export function merging(
     renumbered: (merged, renumber) => ({
       ...merged,
       contests: merged.contests.map((each) => ({ ...each, seq: renumber(each.seq) })),
-      beaten: merged.beaten.map(({ entry, by }) => ({
-        entry,
+      beaten: merged.beaten.map(({ by, ...rest }) => ({
+        ...rest,
         by: { ...by, seq: renumber(by.seq) },
       })),
     }),
