@@ -82,9 +82,9 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
     ...(await tables.outbox.all()),
     ...(await tables.refused.all()).map(({ write }) => write),
   ]
-  const outboxes = new Map(own.map(({ stamp, outbox }) => [stamp, outbox]))
-  const fresh = work.writes.filter(({ stamp, outbox }) => outboxes.get(stamp) !== outbox)
-  if (fresh.some(({ stamp }) => outboxes.has(stamp))) return false
+  const [known, stamps] = [new Set(own.map(identityOf)), new Set(own.map(({ stamp }) => stamp))]
+  const fresh = work.writes.filter((write) => !known.has(identityOf(write)))
+  if (fresh.some(({ stamp }) => stamps.has(stamp))) return false
   if (fresh.length > 0) await saveReceipts(tables, work.receipts)
   // A retry needs a new client id, as in `OutboxStore.requeue`.
   const client = takeover.platform.randomHex(32)
@@ -111,6 +111,11 @@ async function adopt(tables: Tables, work: UnsentWork, takeover: Takeover): Prom
   return true
 }
 
+/** Names a write by its first stamp, since either copy may have been restamped after a correction of the clock. */
+function identityOf({ outbox, stamp, setBack = 0n }: QueuedWrite): string {
+  return `${outbox} ${stamp + setBack}`
+}
+
 /** False if a retry would lend the taker's rights to another person. Status 401 means that nobody was signed in. */
 function mayRetry({ author, refusal }: QueuedWrite, { taker, isDevice }: Takeover): boolean {
   return isDevice || author === undefined || author === taker || refusal?.status === 401
@@ -124,11 +129,15 @@ async function remove(
 ): Promise<void> {
   if ((await recordIn(tables)).takeover !== id) return
   const parts = writes.flatMap(partsOf)
-  const stamps = new Set(parts.map(({ stamp }) => stamp))
+  const [moved, stamps] = [new Set(parts.map(identityOf)), new Set(parts.map(({ stamp }) => stamp))]
+  // A tab that was sending a write may have stored it again as it was before the release, without its outbox id.
+  const isMoved = (write: QueuedWrite): boolean =>
+    write.outbox === undefined ? stamps.has(write.stamp) : moved.has(identityOf(write))
   const hashes = new Set(parts.flatMap(({ data }) => referencesIn(data).map(({ $file }) => $file)))
-  const [refused, rows] = [await tables.refused.all(), await tables.files.all()]
-  for (const write of writes) tables.outbox.delete(keyOf(write))
-  for (const { key, write } of refused) if (stamps.has(write.stamp)) tables.refused.delete(key)
+  const [outbox, refused] = [await tables.outbox.all(), await tables.refused.all()]
+  const rows = await tables.files.all()
+  for (const row of outbox) if (isMoved(row)) tables.outbox.delete(row.key)
+  for (const { key, write } of refused) if (isMoved(write)) tables.refused.delete(key)
   for (const row of rows) {
     // A tab of the author may have just written another reference to the file, or be about to write the first.
     const isCopied = files.some(
