@@ -443,7 +443,7 @@ test.each(table)('to look into: %s', (_what, given, says) => {
 
 test('the table has each kind', () => {
   const said = new Set(table.flatMap(([, given]) => judge(given).items.map(({ kind }) => kind)))
-  // Real nodes show these, in findings.test.ts and in the tests of workers, events, people, PostgreSQL and other programs.
+  // Real nodes show these, in findings.test.ts and in the tests of workers, people, PostgreSQL and other programs.
   expect(FINDING_KINDS.filter((kind) => !said.has(kind))).toEqual([
     'jobs',
     'jobs-waiting',
@@ -451,9 +451,6 @@ test('the table has each kind', () => {
     'long-reader',
     'people',
     'lost-files',
-    'consumer',
-    'refilling',
-    'leaving',
     'standby',
   ])
 })
