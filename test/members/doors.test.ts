@@ -7,7 +7,7 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { scratchDir } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
 import { runningNode } from '../server/running.ts'
-import { cutOff, inStep, LAMP } from './fleet.ts'
+import { after, cutOff, inStep, LAMP } from './fleet.ts'
 import { PATH } from './shop.ts'
 
 async function stocked(options?: ServerOptions) {
@@ -38,7 +38,7 @@ test('additions under one key count once, also at nodes that are apart and in a 
   await inStep([office, north, south], { ...LAMP, left: -21 })
 })
 
-test('a repeated sale is booked once: by its own path, or by a refusal if it is pushed', async () => {
+test('a repeated sale is booked once, whether it is set or pushed', async () => {
   const { url, state } = await stocked()
   const answers: number[] = []
   for (const op of ['push', 'push', 'set', 'set']) {
@@ -49,7 +49,7 @@ test('a repeated sale is booked once: by its own path, or by a refusal if it is 
     const headers = { 'idempotency-key': op }
     answers.push((await fetch(`${url}/_skerry/batch`, { method: 'POST', headers, body })).status)
   }
-  expect(answers).toEqual([200, 409, 200, 200])
+  expect(answers).toEqual([200, 200, 200, 200])
   expect(await state.list('sales/*')).toHaveLength(2)
   expect((await state.get(PATH))?.data).toEqual({ left: 8 })
 })
@@ -182,3 +182,20 @@ test.each(['patch', 'set'] as const)(
     expect((await state.get(PATH))?.data).toEqual({ code: 'A', n: 1 })
   },
 )
+
+test('a delete keeps the name of its author when a later patch loses to it', async () => {
+  const history = { '**': 5 }
+  const office = await runningNode({ id: 'office', history })
+  const { north, cutter } = await cutOff(office, { history })
+  const by = (name: string) => ({ name, authenticated: true, may: () => true })
+  await office.state.text.perform({ op: 'delete', path: PATH, by: by('boss') })
+  await after({ updated: office.store.time() + 1_000_000n }, north)
+  await north.state.text.perform({ op: 'patch', path: PATH, data: '{"cents":1}', by: by('ada') })
+  cutter.mend()
+  for (const { state, store } of [office, north]) {
+    const current = async () => (await store.history!(PATH, { limit: 1 })).current
+    await expect.poll(current).toMatchObject({ data: null, by: 'boss', members: {} })
+    const { versions } = await state.text.history(PATH)
+    expect(versions[0]).toMatchObject({ writer: 'office', entry: { by: 'boss' } })
+  }
+})

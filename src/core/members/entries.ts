@@ -50,7 +50,7 @@ export function mergedEntry(path: string, version: Version, least: bigint, salt 
   const kept = members.length <= MAX_MERGED_BYTES && { members }
   return withAuthor(
     { path, created: version.whole.created, updated, origin, data, ...kept },
-    last.author,
+    data === null ? version.whole.author : last.author,
   )
 }
 

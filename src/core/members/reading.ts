@@ -8,9 +8,13 @@ import { isWrite, lastWrite, newestOf, type Stamped } from './rule/writes.ts'
 
 // Answers questions about the members of an entry, for history and status.
 
-/** Returns the last write of an entry; with a name, the last one that has set that top-level member or a part of it. */
+/**
+ * Returns the last write of an entry; with a name, the last one that has set that top-level member or a part of it.
+ * For a tombstone it is the delete, since later changes have lost to that.
+ */
 export function lastWriteIn(entry: Entry, name?: string): Stamped {
   const version = versionIn(entry)
+  if (entry.data === null) return version.whole
   if (name === undefined) return lastWrite(version)
   const within = [...version.members].filter(([key]) => namesOf(key)[0] === name)
   return newestOf(within.map(([, { assignment }]) => assignment)) ?? version.whole

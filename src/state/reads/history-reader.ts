@@ -281,12 +281,17 @@ export class HistoryReader {
     const version = this.#versions.of(stored)
     if (stored.members === undefined)
       return { version, kind, entry, writer: this.#versions.writerOf(stored), keptAt }
+    if (entry.data === null) {
+      // A tombstone that 0.3.0 has merged bears the name of a later change, which lost to it.
+      const signed = this.#signed(entry, lastWriteIn(stored).author)
+      return { version, kind, entry: signed, writer: this.#versions.writerOf(stored), keptAt }
+    }
     // An edit that arrives late is not the last write of its version, but it is what has made that version.
-    const edit = before && entry.data !== null ? newEditIn(stored, before) : undefined
+    const edit = before && newEditIn(stored, before)
     const writer = edit
       ? this.#versions.shownOrigin(edit.author.origin)
       : this.#versions.writerOf(stored)
-    const members = entry.data === null ? [] : this.#members(stored, entry)
+    const members = this.#members(stored, entry)
     const signed =
       edit && edit.stamp !== lastWriteIn(stored).stamp ? this.#signed(entry, edit.author) : entry
     return { version, kind, entry: signed, writer, keptAt, ...(members.length > 0 && { members }) }

@@ -24,7 +24,8 @@ export function isFormat4({ members }: Entry): boolean {
 /** Encodes all of a version but its data and its pages. Times are relative to `stamp`. */
 export function packHead({ whole, members, object }: Version, stamp: bigint): Uint8Array {
   const writer = new FieldWriter(stamp)
-  writer.author({ origin: whole.author.origin })
+  // A tombstone bears the name of its deleter, also after a join with later changes.
+  writer.author(whole.instead === null ? whole.author : { origin: whole.author.origin })
   const tuples = Array.from(members, ([key, { assignment, added, doubted }]) => [
     key,
     writer.write(assignment),

@@ -1,5 +1,6 @@
 import { runThrough } from '../../../core/backlog.ts'
 import { type Entry, isTombstone, stampOf } from '../../../core/entry.ts'
+import { lastWriteIn } from '../../../core/members/members.ts'
 import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
 import { BTree } from '../../../core/tree.ts'
 import { TimeSlice } from '../../../core/time-slice.ts'
@@ -128,7 +129,8 @@ export class Inspector {
       : {}
     const deleter = tombstone ?? versions.find(({ entry }) => isTombstone(entry))?.entry
     const last = versions.find(({ entry }) => !isTombstone(entry))
-    return { writer: deleter ? (deleter.by ?? this.originOf(deleter)) : '', ...(last && { last }) }
+    const writer = deleter ? (lastWriteIn(deleter).author.by ?? this.originOf(deleter)) : ''
+    return { writer, ...(last && { last }) }
   }
 
   /** Lists up to `limit` deleted paths that pass `isAsked`, newest first, each with who deleted it. */
