@@ -48,10 +48,30 @@ test.each([
     await expect(state.delete('notes/*', { where })).rejects.toMatchObject({
       code: 'SKERRY_CONDITION_MISFIT',
     })
-    await state.delete('notes/kept')
-    expect(await state.delete('notes/*', { where })).toBe(2)
+    await state.set('notes/kept', { tags: { n: null } })
+    await state.patch('notes/kept', Object.hasOwn(where, 'tags') ? { tags: null } : {})
+    expect(await state.delete('notes/*', { where })).toBe(3)
   }
 })
+
+test.each([{ ne: 'tea' }, { notIn: ['tea'] }])(
+  'a delete by %j is refused if no entry has the field',
+  async (condition) => {
+    for (const index of [undefined, { [GLOB]: ['grop', 'group'] }]) {
+      const node = await shop({ index })
+      const { state } = node
+      await expect(state.delete(GLOB, { where: { grop: condition } })).rejects.toMatchObject({
+        code: 'SKERRY_CONDITION_FIELD_UNKNOWN',
+      })
+      expect(await left(node)).toBe(ALL)
+      expect(await state.delete('empty/*', { where: { grop: condition } })).toBe(0)
+      await state.delete(GLOB, { where: { group: condition } })
+      // Only entries that do not match have the field now.
+      await state.set('articles/bare', {})
+      expect(await state.delete(GLOB, { where: { group: condition } })).toBe(1)
+    }
+  },
+)
 
 test('a delete by glob refuses a parameter that it does not know, but no cache buster', async () => {
   const node = await shop({ history: { '**': 1 } })

@@ -39,6 +39,12 @@ export const stateErrors = {
       `'${excerpt(member)}' of '${excerpt(path)}' has another type than the condition, so the entry would go whatever it holds; ` +
       'nothing was deleted. Use has for an array, or compare with a value of its type',
   },
+  CONDITION_FIELD_UNKNOWN: {
+    status: 400,
+    message: (member: string, glob: string) =>
+      `no entry of '${excerpt(glob)}' has '${excerpt(member)}', so the condition holds for all; ` +
+      'nothing was deleted. Check its spelling, or use exists to delete entries that lack it',
+  },
   RANGE_INVALID: {
     status: 400,
     message: (name: string, value: unknown, why: string) =>

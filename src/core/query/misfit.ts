@@ -16,3 +16,13 @@ export function misfitIn({ clauses }: Query, fields: Fields): Clause | undefined
     )
   })
 }
+
+/** Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. */
+export function negatedIn({ clauses }: Query): Set<string> {
+  const negative = clauses.filter(({ operator }) => OPERATORS[operator].isNegative)
+  return new Set(negative.map(({ member }) => member))
+}
+
+export function hasField(fields: Fields, member: string): boolean {
+  return keysAt(fields, member).some((key) => key !== undefined)
+}

@@ -11,8 +11,9 @@ import {
 } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { PATH } from '../../core/query/key.ts'
-import { misfitIn } from '../../core/query/misfit.ts'
+import { hasField, misfitIn, negatedIn } from '../../core/query/misfit.ts'
 import type { Where } from '../../core/query/options.ts'
+import type { Query } from '../../core/query/query.ts'
 import { runThrough } from '../../core/backlog.ts'
 import { authorName, type EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Delivery, Write, Writer, Written } from '../../store/store.ts'
@@ -313,6 +314,7 @@ export class Planner {
       return fields && query.accepts(shown, fields) && !misfitIn(query, fields) ? null : undefined
     }
     const writes: Write[] = []
+    const unseen = negatedIn(query)
     if (this.#options.store.catchUp) await this.#options.store.catchUp()
     await search.each(glob, query, { members: [] }, (fields) => {
       if (++total.listedDeletes > MAX_LISTED_DELETES) {
@@ -322,9 +324,21 @@ export class Planner {
       const misfit = misfitIn(query, fields)
       if (misfit) throw skerryError('CONDITION_MISFIT', misfit.member, path)
       rules.delete(path, by)
+      for (const member of unseen) if (hasField(fields, member)) unseen.delete(member)
       writes.push({ path, decide, by, caller })
     })
+    if (writes.length > 0 && unseen.size > 0) await this.#assertKnown(glob, query, unseen)
     return { writes, result: countDeleted }
+  }
+
+  /** Refuses fields that no entry has. A negative condition on one, as after a typo, holds for all entries. */
+  async #assertKnown(glob: string, query: Query, unseen: Set<string>): Promise<void> {
+    const see = (entry: Entry): void => {
+      for (const member of unseen) if (hasField(fieldsOf(entry), member)) unseen.delete(member)
+    }
+    await this.#options.search.scan(glob, see, query)
+    const [member] = unseen
+    if (member !== undefined) throw skerryError('CONDITION_FIELD_UNKNOWN', member, glob)
   }
 
   #assertDeletes(request: WriteRequest & { op: 'delete' }): void {
