@@ -56,10 +56,12 @@ export interface Write {
   /** True if a write filter may change the amounts, so that the first use of the key may show others. */
   readonly isFiltered?: boolean | undefined
   /**
-   * Makes this write stand for its whole request, in which it comes first and stores nothing. If its idempotency key was
-   * used with this digest of the request before, none of the writes is made.
+   * Makes this write stand for its whole request, in which it precedes the others and stores nothing. If its idempotency
+   * key was used with this digest of the request before, none of the writes is made.
    */
   readonly requestDigest?: string | undefined
+  /** Sums up the results of that request. The store keeps the summary with the key, and gives it to a repeat. */
+  readonly outcomeOf?: ((written: ReadonlyMap<Write, Written>) => number[]) | undefined
   /** Makes such a repeat fail, and with it the other writes of its request. */
   readonly refusesRetry?: boolean | undefined
   /**
@@ -101,6 +103,8 @@ export interface Written {
   readonly changed: boolean
   /** Set if an earlier write with the same idempotency key has made the change. */
   readonly isRetry?: true
+  /** What `outcomeOf` made of the first try. Keys that 0.3.0 stored have none. */
+  readonly outcome?: readonly number[] | undefined
   /** The sequence number of the path's newest change; 0 if the path has no record. */
   readonly seq: number
 }

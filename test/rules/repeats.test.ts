@@ -29,6 +29,8 @@ const WAYS: Record<string, Way> = {
     ],
   ],
   'batch that adds and sets': ['POST', '_skerry/batch', [add, { op: 'set', path: 'x/2', data: 1 }]],
+  'batch that pushes and adds': ['POST', '_skerry/batch', [sale, add]],
+  'batch of additions': ['POST', '_skerry/batch', [add, add]],
   restore: ['POST', '_skerry/history/x/1', { restore: 'FIRST' }],
   undo: ['POST', '_skerry/history/x/1', { undo: 'VERSION' }],
 }
@@ -61,13 +63,16 @@ test.each(Object.keys(WAYS))(
     await node.state.set('x/1', { n: 1, list: [] })
     const { seq } = node.store
     const again = await send(WAYS[name]!)
-    const indexes = async (answer: Response) => (await answer.text()).match(/"index":"\w+"/g)
+    const outcome = async (answer: Response) => [
+      answer.headers.get('skerry-deleted'),
+      (await answer.text()).match(/"index":"\w+"|"deleted":\d+/g),
+    ]
     expect([
       again.status,
       again.headers.get('idempotent-replayed'),
-      await indexes(again),
+      await outcome(again),
       node.store.seq,
-    ]).toEqual([first.status, 'true', await indexes(first), seq])
+    ]).toEqual([first.status, 'true', await outcome(first), seq])
     expect((await send(WAYS[name]!, 'another')).ok).toBe(true)
     expect(node.store.seq).toBeGreaterThan(seq)
   },
@@ -86,6 +91,30 @@ test('a key is refused for another write, and stays free if its write was refuse
   ] as const)
     expect((await send(way)).status).toBe(422)
   expect(node.store.seq).toBe(seq)
+})
+
+test('a repeated delete keeps its 404, and spares an entry that was made since', async () => {
+  const { node, send } = await shop()
+  expect((await send(['DELETE', 'x/2'])).status).toBe(404)
+  await node.state.set('x/2', 1)
+  const again = await send(['DELETE', 'x/2'])
+  expect([again.status, again.headers.get('idempotent-replayed')]).toEqual([404, 'true'])
+  expect(await node.state.get('x/2')).toBeDefined()
+})
+
+test.each([
+  ['other data in its push', [sale, add], [{ ...sale, data: 3 }, add]],
+  ['a further addition', [add], [add, { ...add, path: 'x/2' }]],
+  ['another first path', [add, sale], [{ ...add, path: 'x/2' }, sale]],
+])('a batch with %s gets 422 under a used key', async (_, first, other) => {
+  const { node, send } = await shop()
+  await node.state.set('x/2', { n: 0 })
+  expect((await send(['POST', '_skerry/batch', first])).status).toBe(200)
+  const { seq } = node.store
+  expect([(await send(['POST', '_skerry/batch', other])).status, node.store.seq]).toEqual([
+    422,
+    seq,
+  ])
 })
 
 test('a push makes one entry if it is sent twice at once, by the command, or to another node', async () => {

@@ -8,6 +8,8 @@ import { redactedCommitment } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
 import { idempotencyKeyOf } from './conditions.ts'
 
+export const REPLAYED_HEADER = 'idempotent-replayed'
+
 const WHOLE = /^\d{1,9}$/
 
 const PARAMETERS = ['commit', 'timeoutMs']
@@ -63,7 +65,7 @@ export async function commitShortfall(
   reply: FastifyReply,
   { commitment, isRepeat }: Performed<unknown>,
 ): Promise<Pick<Commitment, 'committed' | 'missing'> | undefined> {
-  if (isRepeat) void reply.header('idempotent-replayed', 'true')
+  if (isRepeat) void reply.header(REPLAYED_HEADER, 'true')
   const found = await commitment
   if (found === undefined || found.reached) return undefined
   void reply.code(202)

@@ -19,7 +19,7 @@ import { targetPath, targetQuery } from '../http/address.ts'
 import { Answers } from './answers.ts'
 import { assertMayTest, batchRoute } from './batch.ts'
 import { readBodiesAsJson, bodyText, JSON_TYPE } from './body.ts'
-import { commitAskedBy, commitShortfall } from './commit.ts'
+import { commitAskedBy, commitShortfall, REPLAYED_HEADER } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
 import { charactersOf, listJson, listPieces } from './lists.ts'
@@ -234,7 +234,10 @@ async function remove(
   const asked = { ...conditionOf(request.headers), op: 'delete' as const, path, where, by }
   const done = await performed(state, request, asked)
   const { deleted } = done.result as { deleted: number }
-  if (deleted === 0 && !isGlob(path) && !done.isRepeat) throw skerryError('NOT_FOUND', path)
+  if (deleted === 0 && !isGlob(path) && (!done.isRepeat || done.isOutcomeKept)) {
+    if (done.isRepeat) void reply.header(REPLAYED_HEADER, 'true')
+    throw skerryError('NOT_FOUND', path)
+  }
   void reply.header(DELETED_HEADER, deleted)
   const short = await commitShortfall(reply, done)
   if (short === undefined) return reply.code(204).send()

@@ -42,6 +42,8 @@ export interface Performed<T> {
   readonly result: T
   /** Set if nothing was written, because the request was made under its idempotency key before. */
   readonly isRepeat?: true
+  /** Set if a repeat has the numbers of entries that the first try deleted. Otherwise they are 0. */
+  readonly isOutcomeKept?: true
   /** Resolves once enough nodes acknowledge, or on timeout; never rejects. Undefined without a commit level. */
   readonly commitment: Promise<Commitment> | undefined
 }

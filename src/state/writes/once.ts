@@ -1,11 +1,17 @@
 import type { Hash } from '../../core/entry.ts'
 import { exactJson } from '../../core/query/target.ts'
-import type { Write } from '../../store/store.ts'
-import type { CommitOptions } from './commitment.ts'
-import { isGlobDelete, type Plan, type WriteRequest } from './writing.ts'
+import type { Write, Written } from '../../store/store.ts'
+import type { CommitOptions, Performed } from './commitment.ts'
+import { isGlobDelete, type Plan, type WriteRequest, type WriteResult } from './writing.ts'
 
 // An idempotency key works in two ways. The store notes it for the whole request, and skips a repeat. Pushes and
 // additions also carry it in their path and their ledger row, so they count once at other nodes too.
+
+/** The path under which the keys of all batches are noted, so that two batches can't share one. */
+const BATCH = '_skerry/batch'
+
+/** The result of a single delete that the store has replaced by a range delete. */
+const IN_RANGE: Written = { entry: undefined, changed: true, seq: 0 }
 
 /** Gives a request's key to its push or addition. `item` is its place in a batch. */
 export function withKey(request: WriteRequest, key: string, item?: number): WriteRequest {
@@ -29,30 +35,66 @@ export function allWithKey(
   )
 }
 
-/** Makes the store skip a plan if its requests were made under their key before. */
-export function plannedOnce<T>(
+/** Makes the store skip a plan if its requests were made under their key before. A list of requests is a batch. */
+export function plannedOnce<T extends WriteResult | WriteResult[]>(
   plan: Plan<T>,
-  requests: readonly WriteRequest[],
+  requests: WriteRequest | readonly WriteRequest[],
   options: CommitOptions,
   hash: Hash,
 ): Plan<T> {
   const { idempotencyKey: key, commit, from } = options
-  if (key === undefined || requests.every(isAddition) || isRefusedByAdditions(requests)) return plan
-  const digests = requests.map((request) => {
-    const given = Object.entries(request).filter(
-      ([name, value]) => !/^(by|data)$/.test(name) && value !== undefined,
+  const all = [requests].flat()
+  if (key === undefined || all.length === 0) return plan
+  const { path, by } = all[0]!
+  // Stored keys, and servers of 0.3.0 on the same store, know a batch only by its first path.
+  const isKnownByPath = !all.every(isAddition) && !isRefusedByAdditions(all)
+  const scopes = [...(Array.isArray(requests) ? [BATCH] : []), ...(isKnownByPath ? [path] : [])]
+  if (scopes.length === 0) return plan
+  const requestDigest = hash(all.map((request) => digestOf(request, hash)).join())
+  // Nothing tells which entries the first delete took, so their commit level can't be checked again.
+  const refusesRetry = commit !== undefined && all.some(isGlobDelete)
+  const outcomeOf: Write['outcomeOf'] = (written) =>
+    deletesIn(plan.result(plan.writes.map((write) => written.get(write) ?? IN_RANGE))).map(
+      ({ deleted }) => deleted,
     )
-    return hash(exactJson(Object.fromEntries(given)) + ('data' in request ? request.data : ''))
-  })
-  const { path, by } = requests[0]!
-  const opening: Write = {
-    ...{ path, by, caller: from?.caller, decide: () => undefined },
-    idempotencyKey: `request\n${key}`,
-    requestDigest: hash(digests.join()),
-    // Nothing tells which entries the first delete took, so their commit level can't be checked again.
-    refusesRetry: commit !== undefined && requests.some(isGlobDelete),
+  const openings = scopes.map((scope, at): Write => ({
+    ...{ path: scope, by, caller: from?.caller, decide: () => undefined },
+    ...{ idempotencyKey: `request\n${key}`, requestDigest, refusesRetry },
+    outcomeOf: at === 0 && all.some(({ op }) => op === 'delete') ? outcomeOf : undefined,
+  }))
+  return {
+    writes: [...openings, ...plan.writes],
+    result(written) {
+      const result = plan.result(written.slice(openings.length))
+      const deletes = deletesIn(result)
+      written[0]!.outcome?.forEach((deleted, at) => (deletes[at]!.deleted = deleted))
+      return result
+    },
   }
-  return { writes: [opening, ...plan.writes], result: (written) => plan.result(written.slice(1)) }
+}
+
+/** Tells whether the store has skipped a request as a repeat, and whether it knows what the first try did. */
+export function repeatIn(
+  writes: readonly Write[],
+  written: readonly Written[],
+): Pick<Performed<unknown>, 'isRepeat' | 'isOutcomeKept'> | undefined {
+  if (written[0]?.outcome) return { isRepeat: true, isOutcomeKept: true }
+  // Only the node that made a request knows the key of the whole. Others know its pushes and additions.
+  const own = writes.findIndex(({ requestDigest }) => requestDigest === undefined)
+  const isRepeat =
+    written[0]?.isRetry ?? (own > 0 && written.slice(own).every(({ isRetry }) => isRetry))
+  return isRepeat ? { isRepeat } : undefined
+}
+
+function digestOf(request: WriteRequest, hash: Hash): string {
+  const given = Object.entries(request).filter(
+    ([name, value]) => !/^(by|data)$/.test(name) && value !== undefined,
+  )
+  return hash(exactJson(Object.fromEntries(given)) + ('data' in request ? request.data : ''))
+}
+
+function deletesIn(result: WriteResult | WriteResult[]): { deleted: number }[] {
+  return [result].flat().filter((each) => 'deleted' in each)
 }
 
 function isAddition(request: WriteRequest): request is WriteRequest & { op: 'patch' } {

@@ -16,7 +16,7 @@ import {
 } from './commitment.ts'
 import { deliver, requestOf } from './delivery.ts'
 import { Line } from './line.ts'
-import { allWithKey, plannedOnce, withKey } from './once.ts'
+import { allWithKey, plannedOnce, repeatIn, withKey } from './once.ts'
 import type { Rules } from '../rules/rules.ts'
 import {
   isGlobDelete,
@@ -85,7 +85,7 @@ export class Writer {
       const { writes, result } = joined(plans, (_item, write) => write)
       return plannedOnce(
         { writes, result: (written) => result(written).at(-1)! },
-        [asked],
+        asked,
         options,
         env.hash,
       )
@@ -144,7 +144,7 @@ export class Writer {
     const { idempotencyKey: key, from } = options
     if (key === undefined) return planner.plan(request, from?.caller)
     const plan = planner.plan(withKey(request, key), from?.caller)
-    const once = (planned: Plan) => plannedOnce(planned, [request], options, env.hash)
+    const once = (planned: Plan) => plannedOnce(planned, request, options, env.hash)
     return plan instanceof Promise ? plan.then(once) : once(plan)
   }
 
@@ -179,13 +179,8 @@ export class Writer {
     const result = plan.result(written)
     for (const { entry, changed, isRetry } of written)
       if (changed && !isRetry && entry!.data !== null) rules.afterWrite(entry!.path)
-    // Only the node that made a request knows the key in its first write. Others know its pushes and additions.
-    const isRepeat =
-      written[0]?.isRetry ??
-      (written.length > 1 &&
-        plan.writes[0]!.requestDigest !== undefined &&
-        written.slice(1).every(({ isRetry }) => isRetry))
-    return isRepeat ? { result, commitment, isRepeat } : { result, commitment }
+    const repeat = repeatIn(plan.writes, written)
+    return repeat ? { result, commitment, ...repeat } : { result, commitment }
   }
 }
 

@@ -112,7 +112,8 @@ export class Group extends Staging {
     for (const write of writes) {
       if (written.length > 0 && this.slice.isOver) await this.slice.next()
       if (write.requestDigest !== undefined) {
-        if (await this.#keys.isRepeatedRequest(write)) return this.#repeated(writes)
+        const use = await this.#keys.earlierUse(write)
+        if (use !== undefined) return this.#repeated(write, writes, use.outcome)
         written.push(left(undefined))
         continue
       }
@@ -125,6 +126,11 @@ export class Group extends Staging {
       this.#assertRoom()
       if (write.isKeyedPath) written.push(this.#pushOnce(write))
       else written.push(write.idempotencyKey ? await this.#writeOnce(write) : this.write(write))
+    }
+    const [first] = writes
+    if (first?.outcomeOf) {
+      const results = new Map(writes.map((write, at) => [write, written[at]!]))
+      this.#keys.noteOutcome(first, first.outcomeOf(results))
     }
     return written
   }
@@ -191,15 +197,15 @@ export class Group extends Staging {
   }
 
   /** Answers a request that was made before with what its paths hold now. */
-  #repeated(writes: readonly Write[]): Written[] {
-    if (writes[0]!.refusesRetry) this.#refuseRetry(writes[0]!)
+  #repeated(opening: Write, writes: readonly Write[], outcome: Written['outcome']): Written[] {
+    if (opening.refusesRetry) this.#refuseRetry(opening)
     return writes.map(({ path, expansion }) => {
       const isOne = typeof path === 'string' && expansion === undefined && !isGlob(path)
       const held = isOne ? this.held(path) : undefined
       this.#assertRoom()
       // The tombstone of an entry that was deleted since may be gone too.
       const entry = held?.entry ?? tombstone(path as string, 0n, '')
-      return { entry, seq: held?.seq ?? 0, changed: held !== undefined, isRetry: true }
+      return { entry, seq: held?.seq ?? 0, changed: held !== undefined, isRetry: true, outcome }
     })
   }
 

@@ -26,6 +26,8 @@ const MAX_USES = 256
 interface Use extends KeyedAddition {
   /** The checksum of the amounts. Other nodes than the accepting one lack it, since a stocktake may have cut the row. */
   readonly checksum?: number
+  /** What a whole request has done, if its repeat can't tell that from the entries. */
+  readonly outcome?: readonly number[] | undefined
 }
 
 /** The idempotency keys of additions and of whole requests, as one group commit sees them. */
@@ -60,17 +62,22 @@ export class IdempotencyKeys {
   }
 
   /**
-   * True if a whole request was made under this key before. Otherwise notes the key.
+   * Returns the first use of a whole request's key. If this is the first, notes the key.
    * @throws SKERRY_IDEMPOTENCY_KEY_REUSED if that was another request
    */
-  async isRepeatedRequest(write: Write): Promise<boolean> {
+  async earlierUse(write: Write): Promise<Pick<Use, 'outcome'> | undefined> {
     await this.load(write)
     const [id, checksum] = [keyId(write, this.#context), crc32OfAscii(write.requestDigest!)!]
     const use = this.#useOf(id)
     if (use === undefined) this.#keep({ id, serial: this.#context.clock.time(), checksum })
     else if (use.checksum !== checksum)
       throw skerryError('IDEMPOTENCY_KEY_REUSED', write.path as string)
-    return use !== undefined
+    return use
+  }
+
+  /** Adds the outcome of a whole request to its key. */
+  noteOutcome(write: Write, outcome: readonly number[]): void {
+    this.#keep({ ...this.#useOf(keyId(write, this.#context))!, outcome })
   }
 
   /** True if the first use of a write's key is in this commit, and so not durable yet. */
@@ -145,16 +152,19 @@ function bucketOf(id: bigint): string {
 }
 
 function packUses(uses: readonly Use[]): Uint8Array {
-  return pack(uses.map(({ id, serial, checksum = 0 }) => [id, serial, checksum]))
+  return pack(
+    uses.map(({ id, serial, checksum = 0, outcome = [] }) => [id, serial, checksum, ...outcome]),
+  )
 }
 
 function unpackUses(bucket: Uint8Array): Use[] {
   return readTuple(unpack(bucket), 'keys').map((use) => {
-    const [id, serial, checksum] = readTuple(use, 'key')
+    const [id, serial, checksum, ...outcome] = readTuple(use, 'key')
     return {
       id: readStamp(id, 'id'),
       serial: readStamp(serial, 'serial'),
       checksum: readCount(checksum, 'checksum'),
+      outcome: outcome.length > 0 ? outcome.map((each) => readCount(each, 'outcome')) : undefined,
     }
   })
 }
