@@ -143,7 +143,7 @@ function zoneOf(time: string): string | undefined {
 function typeHint({ member, operator, operands }: Clause, { ranks }: Seen): string | undefined {
   const isTime = isOwnTime(member)
   if (isTime && OPERATORS[operator].takes.includes(MOMENT)) return undefined
-  const wantsArray = operator === 'has' || operator === 'hasAny'
+  const wantsArray = OPERATORS[operator].lists === 'elements'
   const wanted = wantsArray ? [rankOf(COMPOSITE)] : operands.map(rankOf)
   const held = typesOf([...ranks])
   if (

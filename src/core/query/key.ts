@@ -7,6 +7,12 @@ export type Key = undefined | null | boolean | number | bigint | string | typeof
 /** The number of leading characters by which queries compare strings. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
+/** A range of keys, with inclusive bounds. */
+export type Span = readonly [low: Key, high: Key]
+
+/** An upper bound for ranges: it sorts after every text that is a key. */
+export const LAST_TEXT = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
+
 /** Matches the first `MAX_KEY_CHARACTERS` of a JSON string. An escape counts as one character. */
 const KEY_PREFIX = new RegExp(String.raw`^"(?:[^"\\]|\\u.{4}|\\.){0,${MAX_KEY_CHARACTERS}}`)
 

@@ -1,19 +1,36 @@
-import { COMPOSITE, compareKeys, type Fields, type Key, MAX_KEY_CHARACTERS, rankOf } from './key.ts'
+import {
+  COMPOSITE,
+  compareKeys,
+  type Fields,
+  type Key,
+  keyOf,
+  LAST_TEXT,
+  MAX_KEY_CHARACTERS,
+  rankOf,
+  type Span,
+} from './key.ts'
 import { isNested, isOwnTime } from './member.ts'
 import type { Operators } from './options.ts'
-import { folded, momentOf } from './texts.ts'
+import { daysAround, folded, momentOf } from './texts.ts'
 
 /** Tests a member's value. An index has only keys: where the key alone can't tell, the test then passes. */
 export type Test = (key: Key, fields: Fields) => boolean
 
+/** All that scans, indexes and views know of an operator. */
 interface Operator {
   /** The types of its operands. */
   readonly takes: readonly string[]
   readonly takesList?: true
+  /** Set if the operands list all that can match: the values of the field, or the elements of its array. */
+  readonly lists?: 'values' | 'elements'
   /** True if the test may need more of a value than its key. */
   readonly readsWhole?: true
+  /** True if it takes the values inside an array of objects as one array, instead of testing each. */
+  readonly takesArrays?: true
   /** True if it matches what its opposite does not. Inside an array, it must then hold for each value. */
-  readonly isNegative?: boolean
+  readonly isNegative?: true
+  /** Returns a range with every key that passes the test. */
+  readonly span: (operand: Key, member: string) => Span
   readonly test: (operands: readonly Key[], member: string) => Test
 }
 
@@ -26,7 +43,8 @@ const SCALAR = [...ORDERED, 'boolean', 'null']
 function equality(isEqual: boolean): Operator {
   return {
     takes: SCALAR,
-    isNegative: !isEqual,
+    ...(isEqual ? { lists: 'values' } : { isNegative: true }),
+    span: () => [undefined, COMPOSITE],
     test(operands) {
       const all = new Set(operands)
       return (key) => all.has(key) === isEqual
@@ -37,6 +55,10 @@ function equality(isEqual: boolean): Operator {
 function comparison(holds: (sign: number) => boolean): Operator {
   return {
     takes: ORDERED,
+    span(bound) {
+      const [lowest, highest] = typeof bound === 'string' ? ['', LAST_TEXT] : [-Infinity, Infinity]
+      return [holds(-1) ? lowest : bound, holds(1) ? highest : bound]
+    },
     test([bound]) {
       return (key) => rankOf(key) === rankOf(bound) && holds(compareKeys(key, bound))
     },
@@ -46,6 +68,13 @@ function comparison(holds: (sign: number) => boolean): Operator {
 function period(isBefore: boolean): Operator {
   return {
     takes: [MOMENT],
+    span(operand, member) {
+      const moment = momentOf(operand)!
+      const [first, last]: Span = isOwnTime(member)
+        ? [keyOf(moment), keyOf(moment)]
+        : daysAround(moment)
+      return isBefore ? [-Infinity, last] : [first, LAST_TEXT]
+    },
     test([operand], member) {
       const bound = momentOf(operand)!
       return (key) => {
@@ -58,7 +87,10 @@ function period(isBefore: boolean): Operator {
 
 const has: Operator = {
   takes: SCALAR,
+  lists: 'elements',
   readsWhole: true,
+  takesArrays: true,
+  span: () => [COMPOSITE, COMPOSITE],
   test(operands, member) {
     const all = new Set(operands)
     return (key, { whole }) => {
@@ -73,6 +105,7 @@ const has: Operator = {
 const contains: Operator = {
   takes: ['string'],
   readsWhole: true,
+  span: () => ['', LAST_TEXT],
   test([operand], member) {
     const part = folded(operand as string)
     return (key, { whole }) => {
@@ -96,6 +129,7 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
   hasAny: { ...has, takesList: true },
   startsWith: {
     takes: ['string'],
+    span: (start) => [start, (start as string) + LAST_TEXT],
     test([start]) {
       return (key) => typeof key === 'string' && key.startsWith(start as string)
     },
@@ -105,6 +139,8 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
   before: period(true),
   exists: {
     takes: ['boolean'],
+    takesArrays: true,
+    span: (exists) => (exists === true ? [null, COMPOSITE] : [undefined, undefined]),
     test([exists]) {
       return (key) => (key !== undefined) === exists
     },
@@ -113,7 +149,7 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
 
 /** True if the operator is applied to each value of a member inside an array. The others take them as one array. */
 export function looksIntoArrays(operator: keyof Operators, member: string): boolean {
-  return isNested(member) && operator !== 'has' && operator !== 'hasAny' && operator !== 'exists'
+  return isNested(member) && !OPERATORS[operator].takesArrays
 }
 
 /** Makes the test of a condition. Inside an array of objects, one value must pass, or with `ne` and `notIn` all. */

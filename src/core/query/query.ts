@@ -39,7 +39,12 @@ export interface Clause {
 
 /** True for `eq` and `in`, whose operands list all values that meet the condition. */
 export function isEquality({ operator }: Clause): boolean {
-  return operator === 'eq' || operator === 'in'
+  return OPERATORS[operator].lists === 'values'
+}
+
+/** True for `has` and `hasAny`, whose operands list the elements that an array must have one of. */
+export function isContainment({ operator }: Clause): boolean {
+  return OPERATORS[operator].lists === 'elements'
 }
 
 /** The validated conditions and sort order of a list. Scans, indexes, views and offline clients all share it. */

@@ -1,12 +1,25 @@
 import type { Entry } from '../../core/entry.ts'
 import { keyOfMember, memberJson } from '../../core/query/fields.ts'
-import { COMPOSITE, compareKeys, type Fields, type Key, PATH } from '../../core/query/key.ts'
+import {
+  COMPOSITE,
+  compareKeys,
+  type Fields,
+  type Key,
+  PATH,
+  type Span,
+} from '../../core/query/key.ts'
 import { namesOf, ownKey, UPDATED } from '../../core/query/member.ts'
 import { looksIntoArrays } from '../../core/query/operators.ts'
-import { type Clause, isEquality, type Position, type Query } from '../../core/query/query.ts'
+import {
+  type Clause,
+  isContainment,
+  isEquality,
+  type Position,
+  type Query,
+} from '../../core/query/query.ts'
+import { spansOf, TYPE_SPANS } from '../../core/query/spans.ts'
 import { elementHashes, hashesFor } from './elements.ts'
 import { type RecordReader, RecordWriter } from './encoding.ts'
-import { type Span, spansOf, TYPE_SPANS } from './spans.ts'
 import { RecordTree } from './tree.ts'
 
 /** The number of examples that hints get of each type of value, and the most rows that are read to find them. */
@@ -262,9 +275,7 @@ export class Rows {
 
   /** Lists the hashes of the elements that a condition asks of the member; undefined if none does. */
   #hashesIn(member: string, clauses: readonly Clause[]): number[] | undefined {
-    const clause = clauses.find(
-      (each) => each.member === member && (each.operator === 'has' || each.operator === 'hasAny'),
-    )
+    const clause = clauses.find((each) => each.member === member && isContainment(each))
     return clause && hashesFor(this.#members.indexOf(member), clause.operands)
   }
 
