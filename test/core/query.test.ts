@@ -54,9 +54,9 @@ test('options travel with their glob in one text, which is the same in any order
   expect(() => optionsIn('a/*\n{"filter":1}', invalidRange)).toThrow('filter')
 })
 
-test('options nest four levels deep, and an object is not quoted in an error', () => {
-  expect(parseExact('where', ' [[[[1]]]] ', invalidRange)).toEqual([[[[1]]]])
-  expect(() => parseExact('where', '[[[[[1]]]]]', invalidRange)).toThrow('with dots')
+test('options nest six levels deep, and an object is not quoted in an error', () => {
+  expect(parseExact('where', ' [[[[[[1]]]]]] ', invalidRange)).toEqual([[[[[[1]]]]]])
+  expect(() => parseExact('where', '[[[[[[[1]]]]]]]', invalidRange)).toThrow('with dots')
   expect(() => invalidRange('after', { secret: 1 }, 'no')).toThrow("can't be this object or list")
   expect(memberOf({}, 'toString')).toBeUndefined()
 })

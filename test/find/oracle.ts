@@ -96,9 +96,16 @@ const operators = fc.oneof(
   fc.record({ exists: fc.boolean() }),
 )
 
+const conditions = (minKeys: number) =>
+  fc.dictionary(fc.constantFrom(...MEMBERS, '$path'), operators, { minKeys, maxKeys: 2 })
+
+const withBranches = fc
+  .tuple(fc.oneof(fc.constant({}), conditions(0)), fc.array(conditions(1), { maxLength: 3 }))
+  .map(([where, $or]) => ({ ...where, $or }))
+
 export const anyRange = fc
   .record({
-    where: fc.dictionary(fc.constantFrom(...MEMBERS, '$path'), operators, { maxKeys: 2 }),
+    where: fc.oneof(conditions(0), conditions(0), withBranches),
     orderBy: fc.constantFrom(undefined, ...MEMBERS, '$path', '$created', '$updated'),
     collate: fc.constantFrom(undefined, undefined, 'de'),
     order: fc.constantFrom(undefined, 'asc', 'desc'),
@@ -137,6 +144,16 @@ function holds(entry: Entry, member: string, operator: string, given: unknown): 
   return { lt: a < b, lte: a <= b, gt: a > b, gte: a >= b }[operator]!
 }
 
+type Conditions = NonNullable<Range['where']>
+
+function meets(entry: Entry, where: Conditions): boolean {
+  return Object.entries(where).every(([member, each]) =>
+    member === '$or'
+      ? (each as Conditions[]).some((branch) => meets(entry, branch))
+      : Object.entries(each as Operators).every(([op, given]) => holds(entry, member, op, given)),
+  )
+}
+
 /** The groups that an entry counts in. */
 export function groupsOf(entry: Entry, member: string): unknown[] {
   const whole = wholeIn(entry, member)
@@ -147,7 +164,9 @@ export function groupsOf(entry: Entry, member: string): unknown[] {
 }
 
 /** True if `ne` or `notIn` matches the entry only because its value has another type. */
-export function isMisfit(entry: Entry, where: NonNullable<Range['where']>): boolean {
+export function isMisfit(entry: Entry, { $or = [], ...where }: Conditions): boolean {
+  const met = ($or as Conditions[]).filter((branch) => meets(entry, branch))
+  if (met.length > 0 && met.every((branch) => isMisfit(entry, branch))) return true
   const typeOf = (value: unknown) => (typeof value).replace('bigint', 'number')
   return Object.entries(where).some(([member, each]) => {
     const { ne = null, notIn = [ne] } = each as Operators
@@ -166,11 +185,7 @@ export function answer(
   { where = {}, orderBy, order, limit, collate }: Range,
 ): Entry[] {
   const found = all
-    .filter((entry) =>
-      Object.entries(where).every(([member, each]) =>
-        Object.entries(each as Operators).every(([op, given]) => holds(entry, member, op, given)),
-      ),
-    )
+    .filter((entry) => meets(entry, where))
     .sort((a, b) => (a.path < b.path ? -1 : 1))
   if (orderBy === undefined) {
     return found

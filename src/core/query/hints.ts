@@ -34,7 +34,7 @@ export class Hints {
   constructor(query: Query, { groupBy, sum }: CountOptions = {}) {
     this.#query = query
     this.#sum = sum
-    const compared = query.clauses.filter(({ operator }) => operator !== 'exists')
+    const compared = query.allClauses.filter(({ operator }) => operator !== 'exists')
     const named = [...compared.map(({ member }) => member), query.options.orderBy, groupBy, sum]
     this.#members = [...new Set(named)].filter((member) => member !== undefined)
   }
@@ -83,8 +83,8 @@ export class Hints {
     if (seen.ranks.size === 1 && seen.ranks.has(rankOf(undefined))) {
       return `is in none of the entries searched; ${spellingOf(member)}`
     }
-    const { clauses, options } = this.#query
-    for (const clause of clauses) {
+    const { allClauses, options } = this.#query
+    for (const clause of allClauses) {
       if (clause.member !== member || clause.operator === 'exists') continue
       const hint = formHint(clause, seen) ?? typeHint(clause, seen)
       if (hint !== undefined) return hint

@@ -1,13 +1,22 @@
 import { keysAt } from './fields.ts'
 import { type Fields, rankOf } from './key.ts'
 import { OPERATORS } from './operators.ts'
-import type { Clause, Query } from './query.ts'
+import { allHold, type Clause, type Conjunction, type Query } from './query.ts'
 
 /**
  * Finds a condition that a matching entry meets only because its value has another type: `tags != keep` holds for any
  * array, and `code != 5` for the text "5". A missing member and null are values of every type.
  */
-export function misfitIn({ clauses }: Query, fields: Fields): Clause | undefined {
+export function misfitIn({ clauses, branches = [] }: Query, fields: Fields): Clause | undefined {
+  const ofBranches = branches
+    .filter((branch) => allHold(branch, fields))
+    .map((branch) => misfitAmong(branch, fields))
+  return (
+    misfitAmong(clauses, fields) ?? (ofBranches.includes(undefined) ? undefined : ofBranches[0])
+  )
+}
+
+function misfitAmong(clauses: Conjunction, fields: Fields): Clause | undefined {
   return clauses.find(({ member, operator, operands }) => {
     const ranks = operands.filter((operand) => operand !== null).map(rankOf)
     if (!OPERATORS[operator].isNegative || ranks.length === 0) return false

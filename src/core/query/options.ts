@@ -51,14 +51,23 @@ type ElementOf<V> = unknown extends V
     ? OperandFor<E>
     : never
 
+type Condition<T, Name> =
+  | Compared<T, Name>
+  | Operators<Compared<T, Name>, Name extends keyof T ? ElementOf<T[Name]> : Operand>
+
+/** The branches of `$or`. Each has conditions by member, and no `$or` of its own. */
+type Branches<T> = readonly { readonly [Name in Member<T>]?: Condition<T, Name> }[]
+
 /**
- * Conditions by member, at most 16; all must hold. A plain value stands for `eq`.
+ * Conditions by member, at most 16; all must hold. A plain value stands for `eq`. Of the at most 16 branches in `$or`,
+ * one must hold too.
  * @example { group: 'tea', stock: { lt: 5 }, 'maker.country': { in: ['IN', 'LK'] } }
+ * @example { done: false, $or: [{ owner: 'ada' }, { helpers: { has: 'ada' } }] }
  */
 export type Where<T = unknown> = {
-  readonly [Name in Member<T>]?:
-    | Compared<T, Name>
-    | Operators<Compared<T, Name>, Name extends keyof T ? ElementOf<T[Name]> : Operand>
+  readonly [Name in Member<T> | '$or']?: Name extends '$or'
+    ? Branches<T>
+    : Condition<T, Name> | (string extends Name ? Branches<T> : never)
 }
 
 /** The options that select entries of a glob: conditions, and a range of creation times. */

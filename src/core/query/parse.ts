@@ -7,8 +7,8 @@ import { NEWER_NODE } from './target.ts'
 /** The most characters of a query's options as JSON. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The deepest nesting of a query's options. The deepest valid form is `{ where: { n: { in: [1] } } }`. */
-const MAX_DEPTH = 4
+/** The deepest nesting of a query's options. The deepest valid form is `{ where: { $or: [{ n: { in: [1] } }] } }`. */
+const MAX_DEPTH = 6
 
 const NAMES = [
   'where',

@@ -1,11 +1,12 @@
 import { matches } from '../path.ts'
-import { compareKeys, type Fields, type Key, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
+import { compareKeys, type Fields, type Key, keyJson, keyOf, MAX_KEY_CHARACTERS } from './key.ts'
 import { isMember } from './member.ts'
 import { MOMENT, OPERATORS, type Test, testOf } from './operators.ts'
 import type { ListOptions, Operators } from './options.ts'
 import { collation, momentOf, type TextOrder } from './texts.ts'
 
 const MAX_CONDITIONS = 16
+const MAX_BRANCHES = 16
 const MAX_VALUES = 1000
 
 /** The sort position of an entry in a list. It also serves as a paging cursor. */
@@ -37,6 +38,9 @@ export interface Clause {
   readonly holds: Test
 }
 
+/** Conditions that must all hold. */
+export type Conjunction = readonly Clause[]
+
 /** True for `eq` and `in`, whose operands list all values that meet the condition. */
 export function isEquality({ operator }: Clause): boolean {
   return OPERATORS[operator].lists === 'values'
@@ -50,7 +54,12 @@ export function isContainment({ operator }: Clause): boolean {
 /** The validated conditions and sort order of a list. Scans, indexes, views and offline clients all share it. */
 export class Query {
   readonly options: QueryOptions
-  readonly clauses: readonly Clause[]
+  /** The conditions that every match meets: those outside `$or`. */
+  readonly clauses: Conjunction
+  /** The branches of `$or`; undefined without it. */
+  readonly branches: readonly Conjunction[] | undefined
+  /** All conditions, those of branches too. */
+  readonly allClauses: readonly Clause[]
   readonly isDescending: boolean
   readonly limit: number
   /** The members of the conditions and of the order. */
@@ -61,11 +70,26 @@ export class Query {
     assertOptions(options, refuse)
     const { where = {}, orderBy, order, limit = Infinity } = options
     this.options = options
-    this.clauses = clausesOf(where, refuse)
+    const { clauses, branches } = conditionsOf(where, refuse)
+    this.clauses = clauses
+    this.branches = branches
+    this.allClauses = clauses.concat(...(branches ?? []))
     this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
     this.limit = limit
     this.#collation = collationIn(options, refuse)
-    this.members = [...new Set(this.clauses.map(({ member }) => member).concat(orderBy ?? []))]
+    this.members = [...new Set(this.allClauses.map(({ member }) => member).concat(orderBy ?? []))]
+  }
+
+  /** The ways to look up the matches. Each is a list of conjunctions, of which every match meets at least one. */
+  get plans(): (readonly Conjunction[])[] {
+    const { clauses, branches } = this
+    return [[clauses], ...(branches ? [branches.map((branch) => [...clauses, ...branch])] : [])]
+  }
+
+  /** The conditions as texts, which are the same for queries that differ only in the order of their conditions. */
+  get signature(): string[] {
+    const { clauses, branches } = this
+    return [...textsOf(clauses), ...(branches ? [JSON.stringify(branches.map(textsOf))] : [])]
   }
 
   readonly compare: PositionOrder = (a, b) => {
@@ -99,10 +123,34 @@ export class Query {
   accepts(entry: Position, fields: Fields): boolean {
     const { after } = this.options
     if (!this.isInPeriod(entry) || !this.isWithin(entry.path)) return false
-    for (const { member, holds } of this.clauses)
-      if (!holds(fields(member, this.members), fields)) return false
+    if (!this.meets(fields)) return false
     return after === undefined || this.compare(this.placeOf(entry, fields), after) > 0
   }
+
+  /** True if the fields meet `where`. */
+  meets(fields: Fields): boolean {
+    const { clauses, branches, members } = this
+    if (!allHold(clauses, fields, members)) return false
+    return branches === undefined || branches.some((branch) => allHold(branch, fields, members))
+  }
+}
+
+/** @param members those to read in one pass over the data */
+export function allHold(
+  clauses: Conjunction,
+  fields: Fields,
+  members?: readonly string[],
+): boolean {
+  for (const { member, holds } of clauses) if (!holds(fields(member, members), fields)) return false
+  return true
+}
+
+function textsOf(clauses: Conjunction): string[] {
+  return clauses
+    .map(
+      ({ member, operator, operands }) => `${member}:${operator}:${operands.map(keyJson).join()}`,
+    )
+    .sort()
 }
 
 export function assertMember(name: string, member: unknown, refuse: Refuse): void {
@@ -138,8 +186,24 @@ function collationIn({ collate, orderBy }: QueryOptions, refuse: Refuse): TextOr
   return collation(collate) ?? refuse('collate', collate, 'use a language such as de, or time')
 }
 
-function clausesOf(where: unknown, refuse: Refuse): Clause[] {
+function conditionsOf(where: unknown, refuse: Refuse) {
   if (!isRecord(where)) refuse('where', where, 'use an object with conditions by member')
+  const { $or: given, ...others } = where
+  // With anything but a list, `$or` names a field of the data.
+  if (!Array.isArray(given)) return { clauses: clausesOf(where, refuse), branches: undefined }
+  if (given.length > MAX_BRANCHES)
+    refuse('where.$or', `${given.length} branches`, `use at most ${MAX_BRANCHES}`)
+  const branches = Array.from(given, (branch: unknown) => {
+    if (!isRecord(branch) || Object.keys(branch).length === 0)
+      refuse('where.$or', branch, 'give each branch as an object with at least one condition')
+    if (Array.isArray(branch['$or']))
+      refuse('where.$or', branch, 'a branch takes no $or; list its branches beside the others')
+    return clausesOf(branch, refuse)
+  })
+  return { clauses: clausesOf(others, refuse), branches }
+}
+
+function clausesOf(where: Record<string, unknown>, refuse: Refuse): Clause[] {
   const clauses = Object.entries(where).flatMap(([member, given]) => {
     assertMember('where', member, refuse)
     const operators = Object.entries(isRecord(given) ? given : { eq: given })
@@ -153,6 +217,7 @@ function clausesOf(where: unknown, refuse: Refuse): Clause[] {
 function clauseOf(member: string, word: string, given: unknown, refuse: Refuse): Clause {
   const name = `where.${member}`
   if (!Object.hasOwn(OPERATORS, word)) {
+    if (member === '$or') refuse(name, word, 'give it a list of branches')
     refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested member`)
   }
   const operator = word as keyof Operators

@@ -23,6 +23,7 @@ export function needsNewerNode({
   )
   return (
     collate !== undefined ||
+    Array.isArray(where?.['$or']) ||
     members.some((member) => isOwnTime(member) || /(^|\.)"/.test(member ?? '')) ||
     operators.some((name) => /^(ne|notIn|has|hasAny|contains|since|before)$/.test(name))
   )

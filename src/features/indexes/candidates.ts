@@ -1,5 +1,5 @@
 import { matches } from '../../core/path.ts'
-import type { Position, Query } from '../../core/query/query.ts'
+import { allHold, type Position, type Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import type { Row, Rows } from './rows.ts'
 
@@ -37,13 +37,15 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Posi
 
 /** Yields each index row that meets the query's conditions, and undefined for the others, so callers can pause. */
 export function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
-  const clauses = query.clauses.filter(({ member }) => rows.has(member))
+  const plans = query.plans.map((plan) =>
+    plan.map((clauses) => clauses.filter(({ member }) => rows.has(member))),
+  )
   for (const row of candidates) {
     const fields = rows.fieldsOf(row)
     const passes =
       query.isInPeriod(row) &&
       query.isWithin(row.path) &&
-      clauses.every(({ member, holds }) => holds(fields(member), fields))
+      plans.every((plan) => plan.some((clauses) => allHold(clauses, fields)))
     yield passes && matches(glob, row.path) ? row : undefined
   }
 }

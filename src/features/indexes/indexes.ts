@@ -100,13 +100,13 @@ export class Indexes implements SecondaryIndexes {
     members: readonly string[],
     visitor: (place: Position, fields: Fields) => void,
   ): Promise<boolean> {
-    const needed = [...members, ...query.clauses.map(({ member }) => member)]
+    const needed = [...members, ...query.allClauses.map(({ member }) => member)]
     const best = this.#best(glob, needed)
     const selective = this.#selective(glob, query)
     await selective?.built(false)
     // Reading the candidates is faster than waiting for the check of an index.
     const readsFirst = best?.state === 'checking' && selective !== undefined
-    const readsWhole = query.clauses.some(({ operator }) => OPERATORS[operator].readsWhole)
+    const readsWhole = query.allClauses.some(({ operator }) => OPERATORS[operator].readsWhole)
     const isCovered = !readsFirst && !readsWhole && needed.every((member) => best?.rows.has(member))
     const index = isCovered ? best : selective
     if (index === undefined || !(await index.isCurrent(isCovered))) return false
@@ -126,12 +126,16 @@ export class Indexes implements SecondaryIndexes {
     return this.#read(glob, unread(), (entry) => visitor(entry, fieldsOf(entry)))
   }
 
-  /** Finds an index on one of the query's filter fields. For a query with a limit, the sort field qualifies too. */
-  #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
-    const members = clauses.map(({ member }) => member)
-    if (orderBy !== undefined && limit < Infinity) members.push(orderBy)
-    const index = this.#best(glob, members)
-    return members.some((member) => index?.rows.has(member)) ? index : undefined
+  /** Finds an index for a filter field, or for one of each branch. With a limit, the sort field qualifies too. */
+  #selective(glob: string, query: Query): Index | undefined {
+    const { orderBy } = query.options
+    const sorted = orderBy !== undefined && query.limit < Infinity ? [orderBy] : []
+    const index = this.#best(glob, [...query.allClauses.map(({ member }) => member), ...sorted])
+    if (index === undefined) return undefined
+    const { rows } = index
+    return sorted.some((member) => rows.has(member)) || rows.plansOf(query).length > 0
+      ? index
+      : undefined
   }
 
   /** Picks the best index for a glob: the one that includes the most of the JSON fields in `members`. */

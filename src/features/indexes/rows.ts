@@ -12,6 +12,7 @@ import { namesOf, ownKey, UPDATED } from '../../core/query/member.ts'
 import { looksIntoArrays } from '../../core/query/operators.ts'
 import {
   type Clause,
+  type Conjunction,
   isContainment,
   isEquality,
   type Position,
@@ -170,13 +171,44 @@ export class Rows {
     return examples
   }
 
+  /** Lists the plans of a query that this index can serve: those with an indexed field in each conjunction. */
+  plansOf({ plans }: Query): (readonly Conjunction[])[] {
+    return plans.filter((plan) =>
+      plan.every((clauses) => clauses.some(({ member }) => this.has(member))),
+    )
+  }
+
   /**
-   * Finds the index rows that may match a query, by the field with the most selective condition. If none is selective,
-   * a query with a limit uses its sort field.
+   * Finds the index rows that may match a query. Takes one lookup for each branch, if that finds the fewest rows.
    * @param wanted extra fields to include in the returned rows
    */
   candidates(query: Query, wanted: readonly string[] = []): Candidates {
-    const { clauses, options, limit, isDescending } = query
+    if (query.plans.length === 1) return this.#candidates(query.clauses, wanted, query)
+    const needed = [...wanted, ...query.members]
+    const sizeOf = (clauses: Conjunction): number =>
+      Math.min(
+        ...clauses.flatMap(({ member }) =>
+          this.has(member) ? this.#estimate(member, clauses) : [],
+        ),
+      )
+    const [best] = this.plansOf(query)
+      .map((plan) => ({ plan, size: plan.reduce((sum, clauses) => sum + sizeOf(clauses), 0) }))
+      .sort((a, b) => a.size - b.size)
+    const { orderBy } = query.options
+    const isSorted = orderBy !== undefined && query.limit < Infinity && this.has(orderBy)
+    if (best === undefined || (isSorted && best.size >= MANY))
+      return this.#candidates(query.clauses, needed, query)
+    const lookups = best.plan.map((clauses) => this.#candidates(clauses, needed).rows)
+    return { rows: { [Symbol.iterator]: () => distinct(lookups) }, isOrdered: false }
+  }
+
+  /**
+   * Looks up rows by the field with the most selective condition. If none is selective, a query with a limit uses its
+   * sort field.
+   * @param ordered the query whose order the rows should have, if that is cheap
+   */
+  #candidates(clauses: Conjunction, wanted: readonly string[], ordered?: Query): Candidates {
+    const { options = {}, limit = Infinity, isDescending = false } = ordered ?? {}
     const { orderBy, collate, after } = options
     const named = clauses.map(({ member }) => member)
     const preferred = orderBy !== undefined && limit < Infinity ? [orderBy] : []
@@ -332,6 +364,13 @@ export class Rows {
     const elements = keys.includes(COMPOSITE) ? Array.from({ length: number() }, number) : undefined
     return { path, created, keys, elements }
   }
+}
+
+/** Yields the rows of several lookups, each path once. */
+function* distinct(lookups: readonly Iterable<Row>[]): Generator<Row> {
+  const seen = new Set<string>()
+  for (const rows of lookups)
+    for (const row of rows) if (seen.size < seen.add(row.path).size) yield row
 }
 
 /** Decodes an index record into a row. The record's indexed value is placed at position `at` of the row's keys. */

@@ -1,15 +1,21 @@
 import type { Entry } from '../../core/entry.ts'
 import { fieldsOf, keysAt } from '../../core/query/fields.ts'
-import type { Key } from '../../core/query/key.ts'
-import { isEquality, type Query } from '../../core/query/query.ts'
+import { COMPOSITE, type Fields, type Key } from '../../core/query/key.ts'
+import {
+  type Clause,
+  type Conjunction,
+  isContainment,
+  isEquality,
+  type Query,
+} from '../../core/query/query.ts'
 import { Patterns } from '../../core/patterns.ts'
 import type { View } from './view.ts'
 
-/** A lookup table for live queries of the form `field = value` on one glob. Maps each value to its queries. */
+/** A lookup table for live queries with `field = value` or `field has value` on one glob. Maps each value to its queries. */
 interface Table {
   readonly pattern: string
-  /** The JSON field that the queries test for equality; undefined for the queries without such a test. */
-  readonly member: string | undefined
+  /** A condition of the kind that the queries have; undefined for the queries without such a condition. */
+  readonly clause: Clause | undefined
   readonly views: Map<Key, Set<View>>
 }
 
@@ -19,58 +25,92 @@ export class Router {
   readonly #patterns = new Patterns<Table>()
   readonly #routes = new Map<
     View,
-    { query?: Query | undefined; name: string; keys: readonly Key[] }
+    { query: Query | undefined; clauses: readonly (Clause | undefined)[] }
   >()
 
   /** Subscribes a live view to changes that may match `query`. Without a query, it gets all changes of its glob. */
   add(view: View, query: Query | undefined): void {
     const { pattern } = view
-    const nameOf = (member = ''): string => `${pattern}\n${member}`
-    const viewCount = (member: string, [key]: readonly Key[]): number =>
-      this.#tables.get(nameOf(member))?.views.get(key)?.size ?? 0
-    // Choose the most selective condition: in `{ open: true, customer: 7 }`, the value that fewer views share.
-    const [clause] = (query?.clauses ?? [])
-      .filter((each) => isEquality(each) && each.operands.length > 0)
-      .sort((a, b) => viewCount(a.member, a.operands) - viewCount(b.member, b.operands))
-    const { member, operands: keys = [undefined] } = clause ?? {}
-    const name = nameOf(member)
-    const table: Table = this.#tables.get(name) ?? { pattern, member, views: new Map() }
-    this.#tables.set(name, table)
-    this.#patterns.add(table)
-    for (const key of keys)
-      table.views.set(key, (table.views.get(key) ?? new Set<View>()).add(view))
-    this.#routes.set(view, { query, name, keys })
+    const clauses = (query && this.#mostSelective(pattern, query)) ?? [undefined]
+    for (const clause of clauses) {
+      const name = nameOf(pattern, clause)
+      const table: Table = this.#tables.get(name) ?? { pattern, clause, views: new Map() }
+      this.#tables.set(name, table)
+      this.#patterns.add(table)
+      for (const key of clause?.operands ?? [undefined])
+        table.views.set(key, (table.views.get(key) ?? new Set<View>()).add(view))
+    }
+    this.#routes.set(view, { query, clauses })
   }
 
   delete(view: View): void {
-    const route = this.#routes.get(view)
-    if (route === undefined) return
-    this.#routes.delete(view)
-    const table = this.#tables.get(route.name)!
-    const { views } = table
-    for (const key of route.keys) {
-      views.get(key)?.delete(view)
-      if (views.get(key)?.size === 0) views.delete(key)
+    for (const clause of this.#routes.get(view)?.clauses ?? []) {
+      const name = nameOf(view.pattern, clause)
+      const table = this.#tables.get(name)
+      // An earlier branch has emptied it.
+      if (table === undefined) continue
+      const { views } = table
+      for (const key of clause?.operands ?? [undefined]) {
+        views.get(key)?.delete(view)
+        if (views.get(key)?.size === 0) views.delete(key)
+      }
+      if (views.size > 0) continue
+      this.#tables.delete(name)
+      this.#patterns.delete(table)
     }
-    if (views.size > 0) return
-    this.#tables.delete(route.name)
-    this.#patterns.delete(table)
+    this.#routes.delete(view)
   }
 
-  /** Visits the live views whose query matches the entry. Lets the caller pause after each view and each table. */
+  /**
+   * Visits the live views whose query matches the entry, some of them repeatedly. Lets the caller pause after each view
+   * and each table.
+   */
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
-    for (const { member, views } of this.#patterns.matching(entry.path)) {
-      const keys = member === undefined ? [undefined] : keysAt(fields, member)
+    for (const { clause, views } of this.#patterns.matching(entry.path)) {
+      const keys = keysFor(clause, fields)
       const found =
         keys.length === 1
           ? views.get(keys[0])
           : new Set(keys.flatMap((key) => [...(views.get(key) ?? [])]))
       for (const view of found ?? []) {
-        if (this.#routes.get(view)!.query?.accepts(entry, fields) !== false) visitor(view)
+        const route = this.#routes.get(view)
+        if (route && route.query?.accepts(entry, fields) !== false) visitor(view)
         yield
       }
       yield
     }
   }
+
+  /**
+   * Chooses conditions of which every match meets one; undefined if there are none to look up. In
+   * `{ open: true, customer: 7 }`, that is the one whose value fewer views share.
+   */
+  #mostSelective(pattern: string, { plans }: Query): Clause[] | undefined {
+    const viewCount = (...clauses: Clause[]): number =>
+      clauses.reduce((sum, clause) => {
+        const table = this.#tables.get(nameOf(pattern, clause))
+        return sum + (table?.views.get(clause.operands[0])?.size ?? 0)
+      }, 0)
+    const bestOf = (clauses: Conjunction): Clause | undefined =>
+      clauses
+        .filter((each) => (isEquality(each) || isContainment(each)) && each.operands.length > 0)
+        .sort((a, b) => viewCount(a) - viewCount(b))[0]
+    return plans
+      .map((plan) => plan.map(bestOf))
+      .filter((clauses) => clauses.every((clause) => clause !== undefined))
+      .sort((a, b) => viewCount(...a) - viewCount(...b))[0]
+  }
+}
+
+function nameOf(pattern: string, clause: Clause | undefined): string {
+  return clause ? `${pattern}\n${isEquality(clause)} ${clause.member}` : pattern
+}
+
+/** Lists the values of an entry to look up in the table for a kind of condition. */
+function keysFor(clause: Clause | undefined, fields: Fields): Key[] {
+  if (clause === undefined) return [undefined]
+  const { member } = clause
+  if (isEquality(clause)) return keysAt(fields, member)
+  return fields(member) === COMPOSITE ? [...new Set(fields.whole!(member))] : []
 }

@@ -27,13 +27,11 @@ export function queryOf(range: Range): Query {
 }
 
 /** Builds a canonical cache key for a query, so that equivalent queries share one subscription result. */
-export function listName(pattern: string, { clauses, isDescending, options }: Query): string {
+export function listName(pattern: string, { signature, isDescending, options }: Query): string {
   const { orderBy, collate, limit, from, to, after } = options
   const place = after && `${after.created} ${after.path}\n${keyJson(after.key)}`
   const parts = [orderBy, collate, limit, from?.toString(), to?.toString(), place, options.within]
-  const where = clauses.map(
-    ({ member, operator, operands }) => `${member}:${operator}:${operands.map(keyJson).join()}`,
-  )
-  const isWhole = isDescending && where.length === 0 && parts.every((part) => part === undefined)
-  return isWhole ? pattern : `${pattern}\n${JSON.stringify([isDescending, parts, where.sort()])}`
+  const isWhole =
+    isDescending && signature.length === 0 && parts.every((part) => part === undefined)
+  return isWhole ? pattern : `${pattern}\n${JSON.stringify([isDescending, parts, signature])}`
 }

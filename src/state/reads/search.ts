@@ -57,7 +57,7 @@ export class Search {
       (query.options.orderBy ?? CREATED) === CREATED && query.limit <= MAX_ONE_BY_ONE
     if (isByCreation && !reader?.comparesEntries && this.#store.creations?.covers(glob) === true) {
       await this.#byCreation(glob, query, selection, add)
-      return query.clauses.length === 0 ? 'index' : 'scan'
+      return query.allClauses.length === 0 ? 'index' : 'scan'
     }
     await this.scan(glob, add, query)
     return 'scan'

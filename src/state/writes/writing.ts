@@ -302,7 +302,7 @@ export class Planner {
   ): Promise<Plan> {
     const { rules, search } = this.#options
     const query = queryOf({ where })
-    if (query.clauses.length === 0) {
+    if (query.signature.length === 0) {
       throw skerryError('CONDITION_INVALID', "'where' is empty; leave it out to delete all")
     }
     rules.assertOpen(glob, 'read')

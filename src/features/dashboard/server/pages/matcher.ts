@@ -2,7 +2,7 @@ import { skerryError } from '../../../../core/errors.ts'
 import { matches } from '../../../../core/path.ts'
 import { fieldsOf } from '../../../../core/query/fields.ts'
 import { Hints } from '../../../../core/query/hints.ts'
-import { type Clause, Query } from '../../../../core/query/query.ts'
+import { Query } from '../../../../core/query/query.ts'
 import { invalidRange, whereOf } from '../../../../core/query/words.ts'
 import { type SearchTerms, termsOf } from '../../search-terms.ts'
 import { groupOf } from '../sorted-paths.ts'
@@ -26,7 +26,7 @@ export class Matcher {
   #isPath = false
   readonly #terms: SearchTerms
   readonly #group: string
-  readonly #clauses: readonly Clause[]
+  readonly #query: Query
 
   /**
    * Parses a search.
@@ -43,9 +43,8 @@ export class Matcher {
       throw skerryError('REQUEST_INVALID', `a search has at most ${most}`)
     }
     const where = whereOf(this.#terms.conditions.map(({ text }) => text))
-    const query = new Query({ where }, invalidRange)
-    this.#clauses = query.clauses
-    this.#hints = new Hints(query)
+    this.#query = new Query({ where }, invalidRange)
+    this.#hints = new Hints(this.#query)
   }
 
   /** True if the search has words or conditions, so that entry values must be read. Otherwise paths are enough. */
@@ -77,7 +76,7 @@ export class Matcher {
     if (data.length > MAX_SEARCHED_CHARACTERS) return false
     const fields = fieldsOf({ path, data })
     this.#hints.see(fields)
-    return this.#clauses.every(({ member, holds }) => holds(fields(member), fields))
+    return this.#query.meets(fields)
   }
 
   /** Returns an excerpt of `data` around the first search word that does not occur in `path`. */
