@@ -59,7 +59,9 @@ test.each([
   [[{ $or: [{ a: 1 }] }], /takes no \$or/],
   [Array.from({ length: 17 }, (_, a) => ({ a })), /at most 16/],
   [{ group: 'tea' }, /a list of branches/],
-])('a malformed $or is refused, and deletes nothing: %#', async ($or, message) => {
+  [[{ stock: 1 }, { grop: { ne: 'tea' } }], /grop/],
+  [[{ stock: 1 }, { barcode: { ne: 5 } }], /barcode/],
+])('a mistaken $or is refused, and deletes nothing: %#', async ($or, message) => {
   const { state } = await shop()
   await expect(state.delete('articles/*', { where: { $or } as never })).rejects.toThrow(message)
   expect(await state.keys('articles/*')).toHaveLength(4)

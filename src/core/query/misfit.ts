@@ -27,8 +27,8 @@ function misfitAmong(clauses: Conjunction, fields: Fields): Clause | undefined {
 }
 
 /** Names the fields of the conditions that an entry meets by lacking the field, as with `ne`. */
-export function negatedIn({ clauses }: Query): Set<string> {
-  const negative = clauses.filter(({ operator }) => OPERATORS[operator].isNegative)
+export function negatedIn({ allClauses }: Query): Set<string> {
+  const negative = allClauses.filter(({ operator }) => OPERATORS[operator].isNegative)
   return new Set(negative.map(({ member }) => member))
 }
 
