@@ -62,7 +62,7 @@ export interface SyncState {
   readonly overruled: readonly OverruledWrite[]
   /** Unsent work that this client will not deliver, as after a change of the address. It is found soon after the start. */
   readonly stranded: readonly Stranded[]
-  /** True once this device has all entries of the option `keep`, as of some connection. False without that option. */
+  /** True once this device has all entries of the option `keep`, as of some connection. False without that option, and while the node fails to send them. */
   readonly complete: boolean
   /** The progress in entries while kept globs are loaded or brought up to date; otherwise undefined. */
   readonly loading: { readonly loaded: number; readonly total: number } | undefined

@@ -21,56 +21,115 @@ export const DEPTH = 10
 const BUCKET_DEPTH = 3
 const SUM_MODULUS = 2 ** 48
 
-interface Leaf<V> {
+/** The number of entries in a branch, and the length of their paths and data. */
+export interface BranchSize {
+  readonly count: number
+  readonly characters: number
+}
+
+/** One entry, or all entries of a bucket. */
+interface Summary extends BranchSize {
   readonly hash: number
-  readonly print: number
-  readonly version: V
+  readonly sum: number
+}
+
+/** The entries of a branch at {@link BUCKET_DEPTH}, with running totals, so that higher branches read no entries. */
+class Bucket implements Summary {
+  readonly hash: number
+  readonly leaves = new Map<string, Summary>()
+  sum = 0
+  characters = 0
+
+  constructor(hash: number) {
+    this.hash = hash
+  }
+
+  get count(): number {
+    return this.leaves.size
+  }
 }
 
 /**
  * A hash tree over visible entries, by which a device and a node find where they differ. It needs no tombstones and
  * no position in a feed, so it works after any absence and with any node. Its hashes are part of the protocol.
+ * It holds paths and hashes, but no data.
  */
-export class HashTree<V extends Visible> {
-  readonly #buckets = new Map<number, Map<string, Leaf<V>>>()
+export class HashTree {
+  readonly #buckets = new Map<number, Bucket>()
+  #count = 0
+  #characters = 0
 
-  get(path: string): V | undefined {
-    return this.#buckets.get(branchOf(hashOfPath(path), BUCKET_DEPTH))?.get(path)?.version
-  }
-
-  set(path: string, version: V | undefined): void {
+  /** Adds, replaces or removes the entry at a path. Returns false if nothing changed. */
+  set(path: string, version: Visible | undefined): boolean {
     const hash = hashOfPath(path)
     const at = branchOf(hash, BUCKET_DEPTH)
-    const bucket = this.#buckets.get(at) ?? this.#buckets.set(at, new Map()).get(at)!
-    if (version === undefined) bucket.delete(path)
-    else bucket.set(path, { hash, print: printOf(version), version })
+    const bucket = this.#buckets.get(at) ?? this.#buckets.set(at, new Bucket(hash)).get(at)!
+    const before = bucket.leaves.get(path)
+    const after = version && leafOf(hash, version)
+    if (after?.sum === before?.sum) return false
+    if (after === undefined) bucket.leaves.delete(path)
+    else bucket.leaves.set(path, after)
+    const characters = (after?.characters ?? 0) - (before?.characters ?? 0)
+    bucket.sum = (bucket.sum + (after?.sum ?? 0) + SUM_MODULUS - (before?.sum ?? 0)) % SUM_MODULUS
+    bucket.characters += characters
+    this.#characters += characters
+    this.#count += Number(after !== undefined) - Number(before !== undefined)
+    return true
   }
 
-  versions(branch: string): V[] {
-    return this.#leaves(branch).map(({ version }) => version)
+  paths(branch: string): string[] {
+    const paths: string[] = []
+    for (const { leaves } of this.#bucketsOf(branch))
+      for (const [path, { hash }] of leaves) if (isIn(branch, hash)) paths.push(path)
+    return paths
+  }
+
+  size(branch: string): BranchSize {
+    if (branch === '') return { count: this.#count, characters: this.#characters }
+    const size = { count: 0, characters: 0 }
+    for (const { count, characters } of this.#summaries(branch, branch.length)) {
+      size.count += count
+      size.characters += characters
+    }
+    return size
   }
 
   /** Returns the sums of a branch's eight children. Equal sums mean equal entries. */
   sums(branch: string): string[] {
     const sums = Array<number>(8).fill(0)
-    for (const { hash, print } of this.#leaves(branch)) {
+    for (const { hash, sum } of this.#summaries(branch, branch.length + 1)) {
       const child = branchOf(hash, branch.length + 1) % 8
-      sums[child] = (sums[child]! + print) % SUM_MODULUS
+      sums[child] = (sums[child]! + sum) % SUM_MODULUS
     }
     return sums.map((sum) => sum.toString(36))
   }
 
-  #leaves(branch: string): Leaf<V>[] {
-    const number = parseInt(`0${branch}`, 8)
+  /** Summarizes a branch in parts that each lie within one branch of the given depth. */
+  #summaries(branch: string, depth: number): Summary[] {
+    const buckets = this.#bucketsOf(branch)
+    if (depth <= BUCKET_DEPTH) return buckets
+    return [...(buckets[0]?.leaves.values() ?? [])].filter(({ hash }) => isIn(branch, hash))
+  }
+
+  #bucketsOf(branch: string): Bucket[] {
     const bucketAt = (digit: string) =>
       parseInt(branch.padEnd(BUCKET_DEPTH, digit).slice(0, BUCKET_DEPTH), 8)
-    const leaves: Leaf<V>[] = []
+    const buckets: Bucket[] = []
     for (let at = bucketAt('0'), last = bucketAt('7'); at <= last; at++) {
-      for (const leaf of this.#buckets.get(at)?.values() ?? [])
-        if (branchOf(leaf.hash, branch.length) === number) leaves.push(leaf)
+      const bucket = this.#buckets.get(at)
+      if (bucket !== undefined) buckets.push(bucket)
     }
-    return leaves
+    return buckets
   }
+}
+
+function leafOf(hash: number, version: Visible): Summary {
+  const characters = version.path.length + (version.data?.length ?? 0)
+  return { hash, sum: printOf(version), count: 1, characters }
+}
+
+function isIn(branch: string, hash: number): boolean {
+  return branch === '' || branchOf(hash, branch.length) === parseInt(branch, 8)
 }
 
 export function packed({ path, created, updated, data }: Visible): Packed {

@@ -23,6 +23,7 @@ import { answerClientError, answerFailure, failureOf, logFailure } from './http/
 import {
   diagnoseAll,
   diagnoseDisk,
+  diagnoseKept,
   diagnoseReaders,
   diagnoseServer,
   diagnoseStamps,
@@ -225,6 +226,7 @@ export class Server {
       { name: 'disk', diagnose: () => diagnoseDisk(this.id, this.store.disk) },
       { name: 'readers', diagnose: () => diagnoseReaders(this.id, this.store.disk) },
       { name: 'clock', diagnose: () => diagnoseStamps(this.id, this.store.stampsAheadMs) },
+      { name: 'keep', diagnose: () => diagnoseKept(this.id, this.#text.keptFailures) },
       { name: 'links', diagnose: () => this.#links.diagnose() },
       ...this.#features,
     ])

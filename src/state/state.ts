@@ -11,6 +11,7 @@ import {
   type WriteOptions,
 } from './writes/commitment.ts'
 import { ChangeFeed } from './feed/feed.ts'
+import type { KeptFailure } from './live/kept-failures.ts'
 import { Live } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { Evictor } from './expiry/evictor.ts'
@@ -109,6 +110,11 @@ export class State extends Queries {
   /** The number of live views. A live view holds the data of one watched path or query, for all its subscribers. */
   get watched(): number {
     return this.#live.size
+  }
+
+  /** The globs that devices have lately failed to keep, since this node could not serve them. */
+  get keptFailures(): KeptFailure[] {
+    return this.#live.keptFailures.current
   }
 
   /** The number of times that a slow subscriber got a snapshot instead of patches. */

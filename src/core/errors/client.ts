@@ -10,6 +10,10 @@ export const clientErrors = {
     message: () =>
       'a write with a condition needs a connection and no pending writes; nothing was written, try again after sync.caughtUp()',
   },
+  KEEP_FAILED: {
+    status: 502,
+    message: (glob: string) => `the node can't send '${glob}' of the option keep; see its log`,
+  },
   CONNECTION_LOST: {
     status: 503,
     message: () =>

@@ -30,6 +30,7 @@ export const FINDINGS = {
   'jobs-waiting': row('waits for its registry before it starts jobs'),
   'cannot-merge': row('can’t pass counts and patches through its pivot peers'),
   'refused-writes': row('refuses writes that clients keep'),
+  keep: row('can’t keep devices up to date'),
   files: row('has files that its leader does not get'),
   'space-low': row('has little space left', 'SkerrySpaceLow'),
   'long-reader': row('has a reader of its database that makes the write-ahead log grow'),

@@ -2,6 +2,7 @@ import { messageOf } from '../../core/errors.ts'
 import { byUrgency, type Diagnosis, type Finding } from '../../core/fleet/findings.ts'
 import type { DiskReport } from '../../core/fleet/report.ts'
 import { counted, countOf, fillingWords, listed, spanOf } from '../../core/fleet/words.ts'
+import type { KeptFailure } from '../../state/live/kept-failures.ts'
 import type { DiskHealth } from '../../store/disk-health.ts'
 import type { NodeStatus } from './health.ts'
 
@@ -105,6 +106,26 @@ export function diagnoseStamps(node: string, aheadMs = 0): Diagnosis {
       'Check its clock. Once that is right, the next link corrects the dates. A single node needs a second one for that, for a minute.',
   }
   return { findings: [finding] }
+}
+
+/** Reports the globs that devices want to keep, and that this node can't serve. */
+export function diagnoseKept(node: string, failures: readonly KeptFailure[]): Diagnosis {
+  const findings = (['large', 'failed'] as const).flatMap((reason): Finding[] => {
+    const paths = failures.filter((each) => each.reason === reason).map(({ pattern }) => pattern)
+    if (paths.length === 0) return []
+    const globs = listed([...new Set(paths)])
+    const [cause, remedy] =
+      reason === 'large'
+        ? [
+            'its memory for watches is used up',
+            'Keep fewer entries on devices, or give the node a larger heap with NODE_OPTIONS=--max-old-space-size.',
+          ]
+        : ['reading it fails', 'Look in its log for a failing read filter or a damaged record.']
+    const says = `can’t keep ${globs} up to date on devices: ${cause}.`
+    const advice = `Connected devices read from the node meanwhile, but offline they show old entries. ${remedy}`
+    return [{ kind: 'keep', urgency: 'now', node, says, advice, paths }]
+  })
+  return { findings }
 }
 
 function unready({ id: node, ready, disk }: ServerFacts): Finding | undefined {

@@ -41,6 +41,8 @@ export interface Contents {
   readonly characters: number
   /** The length of the entries that are held, but not shown. Default 0. */
   readonly spareCharacters?: number
+  /** The memory that the shown entries take, in characters. Default: their length. */
+  readonly heldCharacters?: number
   get(path: string): Entry | undefined
   /**
    * Applies a non-empty set of changes to the watched data.

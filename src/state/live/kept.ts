@@ -2,23 +2,50 @@ import type { Job } from '../../core/backlog.ts'
 import type { Entry } from '../../core/entry.ts'
 import { type BranchAnswer, DEPTH, HashTree, packed, type Question } from '../../core/hash-tree.ts'
 import { matches } from '../../core/path.ts'
-import { lengthOf } from '../reads/timeline.ts'
+import { detached } from '../../core/text.ts'
 import type { Changes, Contents } from './contents.ts'
 
-/** The size from which an answer to a device takes no further branch. A cut line loses at most one answer. */
+/** The size from which an answer to a device takes no further branch. A lost connection loses at most one answer. */
 const PAGE_CHARACTERS = 128 * 1024
 
 /** The size up to which the entries of a branch cost less than another round of sums. */
 const SMALL_CHARACTERS = 400
 
+/** The estimated length that times and punctuation add to an entry in a message. */
+const FRAME_CHARACTERS = 90
+
+/** The memory of an entry in the tree apart from its path, in the characters that views are charged in. */
+const LEAF_CHARACTERS = 30
+
 /**
- * The entries of a glob that devices keep. A patch lists changed entries whole, and the paths of removed ones. A
+ * Completes the answers to a device by reading the entries that they name. An entry may be newer than the tree by
+ * then, or gone; its patch follows.
+ */
+export type Plan = (read: (paths: readonly string[]) => Promise<Entry[]>) => Promise<BranchAnswer[]>
+
+/**
+ * The hash tree of a glob that devices keep. A patch lists changed entries whole, and the paths of removed ones. A
  * snapshot has only the number of entries: it tells a device to find the differences by {@link KeptContents.compare}.
  */
 export class KeptContents implements Contents {
-  characters = 0
-  #count = 0
-  readonly #tree = new HashTree<Entry>()
+  /** The entries themselves, if they can't be read again one by one. */
+  readonly #entries: Map<string, Entry> | undefined
+  readonly #tree = new HashTree()
+  #pathCharacters = 0
+
+  /** @param holdsEntries true under a `readList` filter, whose result for an entry depends on all others */
+  constructor(holdsEntries = false) {
+    this.#entries = holdsEntries ? new Map() : undefined
+  }
+
+  get characters(): number {
+    return this.#lengthOf('')
+  }
+
+  get heldCharacters(): number {
+    if (this.#entries) return this.characters
+    return this.#pathCharacters + LEAF_CHARACTERS * this.#count
+  }
 
   /** Offers no earlier version, since devices take no diffs. */
   get(): undefined {
@@ -26,11 +53,12 @@ export class KeptContents implements Contents {
   }
 
   set(path: string, entry: Entry | undefined): boolean {
-    const before = this.#tree.get(path)
-    this.#tree.set(path, entry)
-    this.characters += lengthOf(entry) - lengthOf(before)
-    this.#count += Number(entry !== undefined) - Number(before !== undefined)
-    return before !== entry
+    const before = this.#count
+    if (!this.#tree.set(detached(path), entry)) return false
+    this.#pathCharacters += (this.#count - before) * path.length
+    if (entry) this.#entries?.set(path, entry)
+    else this.#entries?.delete(path)
+    return true
   }
 
   apply(changes: Changes): string[] {
@@ -40,8 +68,8 @@ export class KeptContents implements Contents {
   }
 
   delete(glob: string): boolean {
-    const gone = this.#tree.versions('').filter(({ path }) => matches(glob, path))
-    for (const { path } of gone) this.set(path, undefined)
+    const gone = this.#tree.paths('').filter((path) => matches(glob, path))
+    for (const path of gone) this.set(path, undefined)
     return gone.length > 0
   }
 
@@ -49,23 +77,36 @@ export class KeptContents implements Contents {
     return [`${this.#count}`]
   }
 
-  /** Answers the first questions of a device: as many as fill a page, and at least one. */
-  compare(questions: readonly Question[]): BranchAnswer[] {
-    const answers: BranchAnswer[] = []
+  /** Plans the answers to the first questions of a device: as many as fill a page, and at least one. */
+  compare(questions: readonly Question[]): Plan {
+    const answers: (string[] | string)[] = []
     let [room, visited] = [PAGE_CHARACTERS, 0]
-    for (const [branch, count] of questions) {
-      const entries = this.#tree.versions(branch)
-      const characters = entries.reduce((sum, entry) => sum + lengthOf(entry), 0)
-      const lacksMost = 2 * count <= entries.length
+    for (const [branch, held] of questions) {
+      const [{ count }, characters] = [this.#tree.size(branch), this.#lengthOf(branch)]
+      const lacksMost = 2 * held <= count
       const isSent =
         characters <= (lacksMost ? PAGE_CHARACTERS : SMALL_CHARACTERS) ||
-        (entries.length === 1 && (lacksMost || branch !== '')) ||
+        (count === 1 && (lacksMost || branch !== '')) ||
         branch.length === DEPTH
-      answers.push(isSent ? entries.map(packed) : this.#tree.sums(branch).join(' '))
+      answers.push(isSent ? this.#tree.paths(branch) : this.#tree.sums(branch).join(' '))
       if (isSent) room -= characters
       // Branches that overlap could make one request walk the tree many times.
-      if (room <= 0 || (visited += entries.length) > this.#count) break
+      if (room <= 0 || (visited += count) > this.#count) break
     }
-    return answers
+    return async (read) => {
+      const paths = answers.flatMap((answer) => (typeof answer === 'string' ? [] : answer))
+      const entries = this.#entries ?? new Map((await read(paths)).map((one) => [one.path, one]))
+      const entriesAt = (some: string[]) => some.flatMap((path) => entries.get(path) ?? [])
+      return answers.map((each) => (typeof each === 'string' ? each : entriesAt(each).map(packed)))
+    }
+  }
+
+  get #count(): number {
+    return this.#tree.size('').count
+  }
+
+  #lengthOf(branch: string): number {
+    const { count, characters } = this.#tree.size(branch)
+    return characters + FRAME_CHARACTERS * count
   }
 }

@@ -18,7 +18,8 @@ import type { Rules } from '../rules/rules.ts'
 import { bytesOf, SUBSCRIPTION_BYTES, WatchBudget, WatchedEntries } from './budget.ts'
 import { type Contents, EntryContents, ListContents, ReloadNeeded } from './contents.ts'
 import { ViewFilter } from './filtered.ts'
-import { KeptContents } from './kept.ts'
+import { KeptContents, type Plan } from './kept.ts'
+import { KeptFailures } from './kept-failures.ts'
 import { Patterns } from '../../core/patterns.ts'
 import { Router } from './router.ts'
 import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
@@ -28,7 +29,10 @@ import { admitted, Window } from './window.ts'
 /** The time for which a live view without subscribers is kept, in case a subscriber reconnects. */
 const LINGER_MS = 30_000
 
-/** Limit on the live views kept without subscribers. The oldest is evicted first. */
+/** The same for a kept glob, so that a device that returns after a weekend finds its hash tree. */
+const KEPT_LINGER_MS = 7 * 86_400_000
+
+/** Limit on the live views without subscribers, for watches and for kept globs each. The oldest is evicted first. */
 const MAX_LINGERING = 64
 
 /** The fewest entries that a live query keeps beyond its limit, to replace results that are deleted. */
@@ -49,10 +53,14 @@ const CHANGE_OVERHEAD = 200
 /** The part of the memory for watched entries up to which a new view may displace another. */
 const SMALL_VIEW = 1 / 16
 
+/** The most entries that are read at once for a device. */
+const READ_AT_ONCE = 100
+
 /** The live views of a store: one for each watched pattern and query. */
 export class Live {
   /** The number of times that a slow subscriber got a snapshot instead of patches. */
   collapses = 0
+  readonly keptFailures: KeptFailures
   readonly #store: EntryStore
   readonly #env: Env
   readonly #rules: Rules
@@ -87,6 +95,7 @@ export class Live {
     this.#budget = new WatchBudget(options.maxWatchBytes)
     this.#backlog = new Backlog(env)
     this.#directBacklog = new Backlog(env)
+    this.keptFailures = new KeptFailures(env)
     this.#search = search
     this.#store = store
     this.#rules = rules
@@ -116,7 +125,8 @@ export class Live {
 
   /** Subscribes a device to the entries of a pattern; see {@link KeptContents}. */
   keep(pattern: string, subscriber: Subscriber): Subscription {
-    return this.#join({ pattern, name: keptName(pattern), query: undefined }, subscriber)
+    const subject = { pattern, name: keptName(pattern), query: undefined, isKept: true }
+    return this.#join(subject, subscriber)
   }
 
   /** Answers a device's questions as of all commits so far. Undefined unless the pattern is kept and loaded. */
@@ -126,24 +136,47 @@ export class Live {
   ): Promise<BranchAnswer[] | undefined> {
     await this.#store.catchUp?.()
     await caughtUp(this.#store, this.#env)
-    let answers: BranchAnswer[] | undefined
-    const answer = (): void => {
-      const contents = this.#byQuery.get(keptName(pattern))?.contents
-      if (contents instanceof KeptContents) answers = contents.compare(questions)
+    const view = this.#byQuery.get(keptName(pattern))
+    let plan: Plan | undefined
+    const makePlan = (): void => {
+      const contents = view && this.#isOpen(view) && view.contents
+      if (contents instanceof KeptContents) plan = contents.compare(questions)
     }
-    await this.#backlog.run(jobOf(answer))
-    return answers
+    await this.#backlog.run(jobOf(makePlan))
+    try {
+      return await plan?.((paths) => this.#readShown(pattern, paths))
+    } catch (error) {
+      // The tree may name a record that can no longer be read, so the next subscriber builds a new one.
+      this.#end(view!, 'failed')
+      throw error
+    }
+  }
+
+  /** Reads the entries that a kept pattern shows at these paths. */
+  async #readShown(pattern: string, paths: readonly string[]): Promise<Entry[]> {
+    const entries: Entry[] = []
+    const slice = new TimeSlice(this.#env)
+    for (let at = 0; at < paths.length; at += READ_AT_ONCE) {
+      if (slice.isOver) await slice.next()
+      const reads = paths.slice(at, at + READ_AT_ONCE).map((path) => this.#store.read(path))
+      for (const entry of await Promise.all(reads)) if (entry) entries.push(entry)
+    }
+    return this.#rules.reader(pattern)?.all(entries) ?? entries
   }
 
   #join(watched: Subject, subscriber: Subscriber, version?: string): Subscription {
     const subject = { ...watched, caller: subscriber.caller }
     const { pattern, name, caller } = subject
-    if (this.#budget.isUsedUp(caller)) tooLarge(subject)
+    if (this.#budget.isUsedUp(caller)) {
+      if (subject.isKept) this.keptFailures.add(name, { pattern, reason: 'large' })
+      tooLarge(subject)
+    }
     const existing = this.#mapOf(subject).get(name)
     const view = existing ?? this.#open(subject)
     this.#budget.add(caller, SUBSCRIPTION_BYTES)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
+    if (existing?.contents) this.keptFailures.delete(name)
     const subscription: Subscription = new Subscription(subscriber, this.#env, {
       needsSnapshot: () => view.sendSnapshot(subscription),
       lag: () => this.#lagOf(view),
@@ -224,13 +257,17 @@ export class Live {
     const { pattern, query } = view
     try {
       await this.#rules.beforeRead(pattern, query)
-      const isWhole = !query || this.#rules.reader(pattern)?.comparesEntries === true
+      const comparesEntries = this.#rules.reader(pattern)?.comparesEntries === true
       const isIndexed = !!query && this.#search.indexesFor(pattern)?.serves(pattern, query) === true
-      const load = () => (isWhole ? this.#loadWhole(view) : this.#loadWindow(view, query))
+      const load = () => {
+        if (view.isKept && !comparesEntries) return this.#loadHashes(view)
+        return query && !comparesEntries ? this.#loadWindow(view, query) : this.#loadWhole(view)
+      }
       const scan = () => this.#scan(`${view.caller}\n${isIndexed}`, load)
       if (query) await this.#inQueue(`${pattern}\n${isIndexed}`, scan)
       else await (isGlob(pattern) ? scan() : load())
       this.#charge(view)
+      if (this.#isOpen(view)) this.keptFailures.delete(view.name)
     } catch (error) {
       const isLarge = error instanceof SkerryError && error.code === 'SKERRY_WATCH_TOO_LARGE'
       this.#end(view, isLarge ? 'large' : 'failed')
@@ -306,6 +343,19 @@ export class Live {
     }
   }
 
+  /** Builds the hash tree of a kept pattern, and holds no entry meanwhile. Restarts like {@link Live.#loadWhole}. */
+  async #loadHashes(view: View): Promise<void> {
+    for (let isFilled = false; !isFilled && this.#isOpen(view);) {
+      const [kept, filter] = [new KeptContents(), this.#filterOf(view)]
+      const add = (entry: Entry): void => {
+        kept.set(entry.path, filter ? filter.reader.show(entry) : entry)
+        this.#chargeLoad(view, kept.heldCharacters)
+      }
+      const seq = await this.#store.visit(view.pattern, add, new TimeSlice(this.#env))
+      isFilled = await this.#backlog.run(view.fill(seq, kept, filter))
+    }
+  }
+
   #filterOf({ pattern, query }: View): ViewFilter | undefined {
     const reader = this.#rules.reader(pattern, query)
     return reader && new ViewFilter(reader)
@@ -335,9 +385,13 @@ export class Live {
 
   #linger(view: View): void {
     if (!this.#isOpen(view)) return
-    const [oldest] = this.#lingering.keys()
-    if (oldest !== undefined && this.#lingering.size >= MAX_LINGERING) this.#drop(oldest)
-    const cancel = this.#env.setTimer(LINGER_MS, () => this.#drop(view))
+    const alike = [...this.#lingering.keys()].filter(({ isKept }) => isKept === view.isKept)
+    if (alike.length >= MAX_LINGERING) this.#drop(alike[0]!)
+    // A read filter may depend on more than the entry, so its results are not reused for long.
+    const isLasting = view.isKept && this.#rules.reader(view.pattern) === undefined
+    const cancel = this.#env.setTimer(isLasting ? KEPT_LINGER_MS : LINGER_MS, () =>
+      this.#drop(view),
+    )
     this.#lingering.set(view, cancel)
   }
 
@@ -412,7 +466,8 @@ export class Live {
   }
 
   #reload(view: View): void {
-    if (view.invalidate()) void this.#load(view)
+    if (view.isKept && this.#lingering.has(view)) this.#drop(view)
+    else if (view.invalidate()) void this.#load(view)
   }
 
   /** Updates a live view for changes not listed path by path: rollbacks, glob deletes and bulk writes. */
@@ -438,6 +493,9 @@ export class Live {
 
   /** Ends a live view and all its subscriptions. If a write caused the view to fail, that write still succeeds. */
   #end(view: View, reason: EndReason): void {
+    const { name, pattern, isKept, subscriptions } = view
+    if (isKept && subscriptions.size > 0 && (reason === 'large' || reason === 'failed'))
+      this.keptFailures.add(name, { pattern, reason })
     this.#drop(view)
     for (const subscription of view.subscriptions) subscription.end(reason)
   }
@@ -469,12 +527,12 @@ export function assertWatchable(pattern: string, { options: { limit = 0 } }: Que
 
 /** Builds a live view's contents from its entries. */
 async function contentsOf(
-  { pattern, name, query }: View,
+  { pattern, isKept, query }: View,
   entries: readonly Entry[],
   slice: TimeSlice,
 ): Promise<Contents> {
-  if (name === keptName(pattern)) {
-    const kept = new KeptContents()
+  if (isKept) {
+    const kept = new KeptContents(true)
     await slice.each(entries, (entry) => kept.set(entry.path, entry))
     return kept
   }

@@ -19,7 +19,7 @@ const SNAPSHOT_CHARACTERS = 62
 /** The largest snapshot, in characters, built without yielding to the event loop: a few milliseconds of work. */
 const MAX_AT_ONCE = 1024 * 1024
 
-export type Subject = Pick<View, 'pattern' | 'name' | 'query' | 'caller'>
+export type Subject = Pick<View, 'pattern' | 'name' | 'query' | 'caller' | 'isKept'>
 
 /**
  * The current entries of a watched path or glob, shared by all its subscribers. A view is loaded from the store once,
@@ -33,6 +33,8 @@ export class View {
   readonly query: Query | undefined
   /** The caller that opened the view. It is charged for the view's memory. */
   readonly caller?: string | undefined
+  /** True if the view serves devices that keep its entries. */
+  readonly isKept?: boolean | undefined
   readonly subscriptions = new Set<Subscription>()
   /** The length of the entries that the running load has read. */
   loadedCharacters = 0
@@ -63,6 +65,7 @@ export class View {
   /** @param nextVersion generates version ids. The ids must increase across all live views, not only this one. */
   constructor(subject: Subject, env: Env, nextVersion: () => string) {
     this.caller = subject.caller
+    this.isKept = subject.isKept
     this.name = subject.name
     this.query = subject.query
     this.pattern = subject.pattern
@@ -83,7 +86,8 @@ export class View {
   /** The length of all entries that the view keeps in memory. A reload counts in place of what it replaces. */
   get heldCharacters(): number {
     const spare = (this.#contents?.spareCharacters ?? 0) + (this.#filter?.spareCharacters ?? 0)
-    return Math.max(this.characters + spare, this.loadedCharacters, this.#changedCharacters)
+    const shown = this.#contents?.heldCharacters ?? this.characters
+    return Math.max(shown + spare, this.loadedCharacters, this.#changedCharacters)
   }
 
   /**

@@ -87,6 +87,31 @@ test('a device keeps what the filters show, also of its own writes', async () =>
   await expect.poll(async () => dataOf(await client.list('articles/*'))).toEqual({ plain: 'plain' })
 })
 
+test('while a kept glob fails, the device and the status say so, and reads go to the node', async () => {
+  const read = (_: string, entry: { data: unknown }) => {
+    if (entry.data === 'broken') throw new Error('the filter has a fault')
+    return entry
+  }
+  const node = await runningNode({ filters: { 'articles/*': { read } } })
+  await node.state.set('articles/lamp', 100)
+  const client = await tablet({ keep }).visit(node)
+  const lamp = client.watch('articles/lamp')
+  const findings = () => node.status().fleet[0]!.findings
+  await node.state.set('articles/other', 'broken')
+  for await (const { complete } of client.sync.watch()) if (!complete) break
+  await expect(client.sync.caughtUp()).rejects.toMatchObject({ code: 'SKERRY_KEEP_FAILED' })
+  expect(findings()).toMatchObject([{ kind: 'keep', paths: ['articles/*'] }])
+  await node.state.set('articles/lamp', 200)
+  for await (const entry of lamp) if (entry?.data === 200) break
+  await node.state.set('articles/desk', 300)
+  expect((await client.get('articles/desk'))?.data).toBe(300)
+
+  await node.state.delete('articles/other')
+  for await (const { complete } of client.sync.watch()) if (complete) break
+  expect(findings()).toEqual([])
+  expect(dataOf(await client.list('articles/*'))).toEqual({ lamp: 200, desk: 300 })
+})
+
 test('a person lists, watches and keeps what the token may read, and loses it with the right', async () => {
   const token = 'ada-0123456789abcdef'
   const nodeFor = async (...paths: string[]) => {

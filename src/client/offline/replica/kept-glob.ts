@@ -1,7 +1,7 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { Copy } from '../../../core/copy.ts'
 import { HashTree, MAX_QUESTIONS, type Packed, type Question } from '../../../core/hash-tree.ts'
-import { type ClientError, errorIn } from '../../error.ts'
+import { type ClientError, clientError, errorIn } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
 import type { Intake } from './intake.ts'
 import { Selector } from './selector.ts'
@@ -28,6 +28,7 @@ export class KeptGlob {
   total = 0
   /** True once the device has caught up, and the node sends each change. */
   isLive = false
+  /** The reason why the glob is not kept up to date, until a retry succeeds. */
   failure: ClientError | undefined
   readonly #table: EntryTable
   readonly #intake: Intake
@@ -78,7 +79,7 @@ export class KeptGlob {
     return this.#host.follow(request, (members) => {
       try {
         if (members.has('error')) throw errorIn(members.get('error')!)
-        if (members.has('ended')) this.#retry()
+        if (members.has('ended')) this.#ended()
         else if (members.has('snapshot')) this.#receive(members)
       } catch (error) {
         this.#retry(error as ClientError)
@@ -105,11 +106,16 @@ export class KeptGlob {
     void this.#work()
   }
 
+  /** The node ends a subscription after any error. Only a repeated one counts as a failure. */
+  #ended(): void {
+    this.#retry(this.#failures > 0 ? clientError('KEEP_FAILED', this.glob) : undefined)
+  }
+
   #retry(failure?: ClientError): void {
     if (this.#isEnded) return
     this.#stop()
     this.isLive = this.#hasSnapshot = false
-    this.failure = failure
+    this.failure = failure ?? this.failure
     const waitMs = backoffSpanMs(this.#failures++, FIRST_RETRY_MS, MAX_RETRY_MS)
     this.#stop = this.#host.platform.after(waitMs, () => (this.#stop = this.#subscribe()))
     if (failure) this.#host.failed(failure)
@@ -159,7 +165,7 @@ export class KeptGlob {
 
   /** Fetches the branches that differ. Returns false if the node is reading the glob anew. */
   async #compare(): Promise<boolean> {
-    const tree = new HashTree<Version>()
+    const tree = new HashTree()
     const held = this.#table.matching(this.glob).filter(isListed)
     for (const version of held) tree.set(version.path, version)
     this.loaded = held.length
@@ -175,7 +181,7 @@ export class KeptGlob {
         if (typeof answer === 'string') open.push(...differing(tree, branch, answer.split(' ')))
         else {
           this.loaded += answer.length - count
-          for (const { path } of tree.versions(branch)) missing.add(path)
+          for (const path of tree.paths(branch)) missing.add(path)
           versions.push(
             ...answer.map((each) => unpacked(each, this.#intake.hello.node, goneSinceMs)),
           )
@@ -198,9 +204,9 @@ export class KeptGlob {
   }
 }
 
-function differing(tree: HashTree<Version>, branch: string, sums: readonly string[]): Question[] {
+function differing(tree: HashTree, branch: string, sums: readonly string[]): Question[] {
   return tree.sums(branch).flatMap((sum, digit): Question[] => {
     const child = `${branch}${digit}`
-    return sum === sums[digit] ? [] : [[child, tree.versions(child).length]]
+    return sum === sums[digit] ? [] : [[child, tree.size(child).count]]
   })
 }

@@ -32,6 +32,8 @@ interface View {
   answer?: Answer | undefined
   /** True if the table has just taken the node's value, which makes the watch live. */
   isFresh?: boolean
+  /** True while a kept glob that the watch depends on fails. */
+  hasKeptFailed?: boolean
 }
 
 /** The entries that watches have shown, so that unchanged ones keep their identity. */
@@ -141,12 +143,13 @@ export class Replica {
     return this.#intake !== undefined && this.#kept.every(({ isCaughtUp }) => isCaughtUp)
   }
 
-  /** True if the read concerns only kept entries, and so needs no node. */
+  /** True if the read concerns only kept entries that the node keeps up to date, and so needs no node. */
   keeps(target: string): boolean {
     const { keep } = this.#host
     if (sharedKeys(keep, [patternOf(target)]).length === 0) return false
     const { globs } = new Selector(target, this.#table)
-    return globs.length > 0 && areCovered(globs, sharedKeys(keep, this.#table.rights))
+    const hasFailed = this.#keptAmong(globs).some(({ failure }) => failure)
+    return globs.length > 0 && !hasFailed && areCovered(globs, sharedKeys(keep, this.#table.rights))
   }
 
   stampAt(path: string): bigint {
@@ -268,6 +271,10 @@ export class Replica {
     return [...new Set(globs)]
   }
 
+  #keptAmong(globs: readonly string[]): KeptGlob[] {
+    return this.#kept.filter(({ glob }) => sharedKeys([glob], globs).length > 0)
+  }
+
   get #lacksKept(): boolean {
     return this.#store.extent === 'nothing' && this.#host.keep.length > 0
   }
@@ -306,7 +313,8 @@ export class Replica {
     const globs = this.#keptGlobs
     // Report a first load as complete only once a reload would find it.
     const isSaved = status.state.complete || !globs.some((glob) => this.#store.isUnsaved(glob))
-    const complete = isSaved && !this.#lacksKept && this.#table.hasAll({ globs, conditions: [] })
+    const isFailing = this.#lacksKept || this.#kept.some(({ failure }) => failure)
+    const complete = isSaved && !isFailing && this.#table.hasAll({ globs, conditions: [] })
     const sum = (name: 'loaded' | 'total') => this.#kept.reduce((all, one) => all + one[name], 0)
     const total = sum('total')
     const isLoading = this.#kept.some(({ isLive, failure }) => !isLive && !failure)
@@ -333,7 +341,7 @@ export class Replica {
       : this.#answers.find(selector)
     view.answer = answer
     const { versions, complete } = answer
-    const kept = this.#kept.filter(({ glob }) => sharedKeys([glob], selector.globs).length > 0)
+    const kept = this.#keptAmong(selector.globs)
     const isKept = kept.length > 0 && this.keeps(shared.pattern)
     const live = isKept ? kept.every(({ isLive }) => isLive) : shared.live || view.isFresh === true
     view.isFresh = false
@@ -345,8 +353,10 @@ export class Replica {
       )
       shared.show(isGlob(selector.target) ? entries : (entries[0] ?? null), complete, live)
     }
-    const failure = isKept && kept.find((each) => each.failure)?.failure
-    if (failure && shared.failure !== failure && !complete) shared.fail(failure)
-    else shared.setLive(live)
+    shared.setLive(live)
+    // A watch whose kept glob has failed gets its changes by a subscription of its own.
+    const hasFailed = kept.some(({ failure }) => failure)
+    if (hasFailed && !view.hasKeptFailed) this.#host.resubscribe(shared)
+    view.hasKeptFailed = hasFailed
   }
 }
