@@ -69,18 +69,22 @@ export function applyOperations(
   maxCharacters: number,
   worked?: (characters: number) => void,
 ): string {
-  if (jsonKind(patch) !== 'array') throw skerryError('PATCH_INVALID', 'an array is expected')
-  const texts = splitElements(patch)
-  if (texts.length > MAX_OPERATIONS) {
-    throw skerryError('PATCH_INVALID', `it has more than ${MAX_OPERATIONS} operations`)
-  }
-  const operations = texts.map(readOperation)
+  const operations = operationsIn(patch)
   const patching = new Patching(data, operations, maxCharacters)
   for (const operation of operations) {
     patching.apply(operation)
   }
   worked?.(patching.work)
   return patching.text
+}
+
+function operationsIn(patch: string): PatchOperation[] {
+  if (jsonKind(patch) !== 'array') throw skerryError('PATCH_INVALID', 'an array is expected')
+  const texts = splitElements(patch)
+  if (texts.length > MAX_OPERATIONS) {
+    throw skerryError('PATCH_INVALID', `it has more than ${MAX_OPERATIONS} operations`)
+  }
+  return texts.map(readOperation)
 }
 
 /** Applies the operations of one JSON Patch to an entry's data. */
@@ -259,9 +263,19 @@ function namesIn(pointer: string, at: number): string[] {
 
 /** Lists the names that lead to each value that a valid patch changes. */
 export function changedPointersIn(patch: string): string[][] {
-  const operations = splitElements(patch).map(readOperation)
-  const changes = operations.filter(({ op }) => op !== 'test')
+  const changes = operationsIn(patch).filter(({ op }) => op !== 'test')
   return changes.map(({ pointer, at }) => namesIn(pointer, at))
+}
+
+/**
+ * Lists the values that a patch copies, moves or tests.
+ * @throws SKERRY_PATCH_INVALID
+ */
+export function readPointersIn(patch: string) {
+  return operationsIn(patch).flatMap(
+    ({ at, op, pointer: own, from: pointer = op === 'test' ? own : undefined }) =>
+      pointer === undefined ? [] : { at, op, pointer, names: namesIn(pointer, at) },
+  )
 }
 
 /** A JSON text, and the offset at which a value starts in it. */

@@ -27,6 +27,7 @@ import type { Search } from '../reads/search.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import { amountsIn, applyAddition, isSame } from '../../core/members/members.ts'
+import { assertReadsShown } from './hidden.ts'
 import { PatchEdit } from './members.ts'
 
 /**
@@ -217,6 +218,8 @@ export class Planner {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
+      if (request.form === 'json-patch')
+        assertReadsShown(request.data, held, this.#options.rules.reader(path))
       let read = 0
       const patched = this.#patched(held.data!, request, (characters) => (read = characters))
       const members = edit.check(held, patched)

@@ -1,0 +1,57 @@
+import { runThrough } from '../../core/backlog.ts'
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { isSameJson, jsonKind, membersIn } from '../../core/json.ts'
+import type { ReadFilter } from '../rules/read-filter.ts'
+import { readPointersIn } from './operations.ts'
+
+/**
+ * Refuses a JSON Patch that copies, moves or tests a value which read filters hide or change. An array counts as one
+ * value, since an earlier operation may have shifted its elements.
+ * @throws SKERRY_PATCH_INVALID
+ */
+export function assertReadsShown(patch: string, held: Entry, filter: ReadFilter | undefined): void {
+  const reads = filter ? readPointersIn(patch) : []
+  if (reads.length === 0) return
+  const root = new Pair(held.data!, runThrough(filter!.showAll([held]))[0]?.data ?? undefined)
+  for (const { at, pointer, names } of reads) {
+    const pair = names.reduce((outer, name) => outer.child(name), root)
+    if (pair.isSame) continue
+    // A hidden field answers like a missing one.
+    const why = pair.isHidden ? 'nothing is at' : 'a read filter hides or changes a part of'
+    throw skerryError('PATCH_INVALID', `operation ${at}: ${why} '${pointer}'`)
+  }
+}
+
+/** A value as it is stored and as it is shown. Each is parsed and compared once, however many operations read it. */
+class Pair {
+  readonly #stored: string | undefined
+  readonly #shown: string | undefined
+  readonly #children = new Map<string, Pair>()
+  #fields: ReadonlyMap<string, string>[] | undefined
+  #isSame: boolean | undefined
+
+  constructor(stored: string | undefined, shown: string | undefined) {
+    this.#stored = stored
+    this.#shown = shown
+  }
+
+  get isHidden(): boolean {
+    return this.#shown === undefined
+  }
+
+  get isSame(): boolean {
+    const [stored, shown] = [this.#stored, this.#shown]
+    return (this.#isSame ??= stored && shown ? isSameJson(stored, shown) : stored === shown)
+  }
+
+  /** Returns the pair of a field; this pair itself unless both values are objects. */
+  child(name: string): Pair {
+    const texts = [this.#stored, this.#shown]
+    if (texts.some((text) => text === undefined || jsonKind(text) !== 'object')) return this
+    const [stored, shown] = (this.#fields ??= texts.map((text) => membersIn(text!)))
+    if (!this.#children.has(name))
+      this.#children.set(name, new Pair(stored!.get(name), shown!.get(name)))
+    return this.#children.get(name)!
+  }
+}
