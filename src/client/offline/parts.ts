@@ -6,6 +6,15 @@ export interface ShownWrite extends PendingWrite {
   readonly refused?: Refusal
 }
 
+/** A change of the outbox, with batches split into their parts. All lists are in the order of the stamps. */
+export type ShownChange =
+  /** All pending and refused writes. */
+  | { readonly all: readonly ShownWrite[] }
+  /** New writes, which are later than all others. */
+  | { readonly appended: readonly PendingWrite[] }
+  /** Writes that are no longer pending. */
+  | { readonly settled: readonly PendingWrite[] }
+
 /**
  * Splits a batch into single writes with consecutive timestamps, ending at the batch's timestamp. If `write` is not a
  * batch, returns `[write]`.

@@ -53,7 +53,7 @@ test.each<[string, boolean, Partial<ShownWrite>, object | null]>([
   const table = new EntryTable(system.nowMs)
   if (isHeld) put(table, 'a/1')
   const overlay = new Overlay(table)
-  overlay.setWrites([{ kind: 'set', path: 'a/1', stamp: 6n, data: 1, ...write }])
+  overlay.change({ all: [{ kind: 'set', path: 'a/1', stamp: 6n, data: 1, ...write }] })
   const entry = overlay.get('a/1')?.data ? entryOf(overlay.get('a/1')!) : null
   expect([entry && { ...entry, members: Object.keys(entry.data as object) }]).toMatchObject([shown])
 })
@@ -62,7 +62,9 @@ test('waiting additions show once, whether or not a newer version has them', () 
   const table = new EntryTable(system.nowMs)
   const overlay = new Overlay(table)
   const wait = (...stamps: bigint[]) =>
-    overlay.setWrites(stamps.map((stamp) => ({ kind: 'add', path: 'a/1', stamp, data: { n: -1 } })))
+    overlay.change({
+      all: stamps.map((stamp) => ({ kind: 'add', path: 'a/1', stamp, data: { n: -1 } })),
+    })
   put(table, 'a/1', 5, '{"n":10}')
   wait(6n, 7n, 8n)
   table.set('a/1', { ...table.get('a/1')!, updated: 20n, data: '{"n":109}' })
@@ -80,7 +82,7 @@ test('a list that a limit has cut is complete only up to its last entry', () => 
   for (const n of [1, 2, 3]) put(table, `a/${n}`, n)
   table.cover(selector, table.get('a/2'))
   expect([find().complete, hasAll(table, 'a/*')]).toEqual([true, false])
-  overlay.setWrites([{ kind: 'delete', path: 'a/3', stamp: 9n }])
+  overlay.change({ all: [{ kind: 'delete', path: 'a/3', stamp: 9n }] })
   expect(find()).toMatchObject({ complete: false, versions: [{ path: 'a/2' }] })
   cover(table, 'a/*')
   expect(find()).toMatchObject({ complete: true, versions: [{}, { path: 'a/1' }] })

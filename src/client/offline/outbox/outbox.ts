@@ -11,7 +11,7 @@ import type {
   WriteOutcome,
 } from '../../writes.ts'
 import { storageError } from '../error.ts'
-import { byStamp, partsOf, type ShownWrite } from '../parts.ts'
+import { byStamp, partsOf, type ShownChange, type ShownWrite } from '../parts.ts'
 import { Timer } from '../timer.ts'
 import { assertDrafts, stamped } from './draft.ts'
 import type { OutboxStore } from './outbox-store.ts'
@@ -31,8 +31,8 @@ const MAX_REQUEUE_MS = 3_600_000
 const REFRESH_DELAY_MS = 100
 
 export interface OutboxHost extends Omit<SenderHost, 'onSettled'> {
-  /** Called with all pending and refused writes, whenever they change. */
-  changed(writes: readonly ShownWrite[]): void
+  /** Called whenever the pending or refused writes change. */
+  changed(change: ShownChange): void
   /** Called with acknowledged writes before they leave the pending ones. May repeat a write. */
   onAcknowledged?(writes: readonly PendingWrite[]): void
   /** Called with writes that met another entry on the node than the device had. */
@@ -96,12 +96,6 @@ export class Outbox {
     return this.#contents.refused
   }
 
-  get shown(): readonly ShownWrite[] {
-    if (this.refused.length === 0) return this.writes.flatMap(partsOf)
-    const refused = this.refused.map(({ write, error }) => ({ ...write, refused: error }))
-    return [...refused, ...this.writes].sort(byStamp).flatMap(partsOf)
-  }
-
   observe(stamp: bigint): void {
     this.#stamps.observe(stamp)
   }
@@ -123,9 +117,7 @@ export class Outbox {
     if (outcome === undefined) {
       const decided = this.#sender.isReady ? this.#outcomes.wait(write.stamp) : 'pending'
       this.#appended++
-      this.#publish({
-        writes: [...this.writes.filter(({ stamp }) => stamp !== write.stamp), write],
-      })
+      this.#publishNew(write)
       this.#announce()
       this.#sender.wake()
       queued?.()
@@ -245,7 +237,8 @@ export class Outbox {
     if (lastError) this.#report(new ClientError(lastError))
     if (refused.length + overruled.length === 0) {
       const gone = new Set(settled.map(({ stamp }) => stamp))
-      this.#publish({ writes: this.writes.filter(({ stamp }) => !gone.has(stamp)) })
+      const writes = this.writes.filter(({ stamp }) => !gone.has(stamp))
+      this.#publish({ writes }, { settled: settled.flatMap(partsOf) })
     } else {
       this.#host.onConflict?.(
         [...overruled, ...refused.filter(lacksEntry)].flatMap(({ write }) => partsOf(write)),
@@ -260,13 +253,28 @@ export class Outbox {
     this.#announce()
   }
 
-  #publish(changes: Partial<Contents>): void {
+  #publishNew(write: PendingWrite): void {
+    const { writes, refused } = this
+    // A refresh may have read it already, or later writes of another tab.
+    const [first] = partsOf(write)
+    const isLast = [writes.at(-1), ...refused.map((each) => each.write)].every(
+      (last) => !last || last.stamp < first!.stamp,
+    )
+    if (isLast) this.#publish({ writes: [...writes, write] }, { appended: partsOf(write) })
+    else {
+      const others = writes.filter(({ stamp }) => stamp !== write.stamp)
+      this.#publish({ writes: [...others, write].sort(byStamp) })
+    }
+  }
+
+  /** @param change all that differs, if that is known */
+  #publish(changes: Partial<Contents>, change?: ShownChange): void {
     if (this.#isClosed) return
     const { writes, refused, overruled } = (this.#contents = { ...this.#contents, ...changes })
     // The app gets copies, since a storage in memory holds these very objects.
     const lists = changes.refused && copyOf({ refused, overruled })
     this.#host.status.change({ pending: writes.length, ...lists, ready: true })
-    this.#host.changed(this.shown)
+    this.#host.changed(change ?? { all: shownOf(this.#contents) })
   }
 
   #scheduleRequeue(): void {
@@ -302,6 +310,11 @@ export class Outbox {
     this.#host.status.change({ lastError })
     return lastError
   }
+}
+
+function shownOf({ writes, refused }: Contents): ShownWrite[] {
+  const marked = refused.map(({ write, error }) => ({ ...write, refused: error }))
+  return [...marked, ...writes].sort(byStamp).flatMap(partsOf)
 }
 
 /** True if a refused write may succeed later without being changed, for instance after its access rights are fixed. */

@@ -3,13 +3,24 @@ import type { PendingWrite } from '../../writes.ts'
 import { partsOf } from '../parts.ts'
 import type { FileRow, Tables } from '../storage/schema.ts'
 
+/** Caches the references of each write, since the whole outbox is asked for them after each change. */
+const references = new WeakMap<PendingWrite, [hash: string, path: string][]>()
+
 /** Lists the paths at which these writes refer to files, by the hash of the file. */
 export function pathsByFile(writes: readonly PendingWrite[]): Map<string, Set<string>> {
   const found = new Map<string, Set<string>>()
-  for (const { path, data } of writes.flatMap(partsOf))
-    for (const { $file } of referencesIn(data))
-      found.set($file, (found.get($file) ?? new Set<string>()).add(path))
+  for (const write of writes) {
+    const own = references.get(write) ?? references.set(write, referencesOf(write)).get(write)!
+    for (const [hash, path] of own)
+      found.set(hash, (found.get(hash) ?? new Set<string>()).add(path))
+  }
   return found
+}
+
+function referencesOf(write: PendingWrite): [hash: string, path: string][] {
+  return partsOf(write).flatMap(({ path, data }) =>
+    referencesIn(data).map(({ $file }): [string, string] => [$file, path]),
+  )
 }
 
 /** Returns the row of a file that has to be sent for these paths too. That is `row` itself if nothing changes. */

@@ -6,6 +6,7 @@ import { isEquality } from '../../../core/query/query.ts'
 import { Tally } from '../../../core/query/tally.ts'
 import { patternOf } from '../../../core/query/target.ts'
 import type { Overlay } from './overlay.ts'
+import { candidates, firstAccepted } from './search.ts'
 import { refuse, type Selector } from './selector.ts'
 import { areCovered, type EntryTable } from './table.ts'
 import { isListed, type Version } from './version.ts'
@@ -26,8 +27,8 @@ export class Answers {
     this.#overlay = overlay
   }
 
-  /** @param candidates if given, no other version can belong to the answer */
-  find(selector: Selector, candidates?: readonly Version[]): Answer {
+  /** @param among if given, no other version can belong to the answer */
+  find(selector: Selector, among?: readonly Version[]): Answer {
     const { target, query, globs } = selector
     if (!isGlob(target)) {
       const version = this.#overlay.get(target)
@@ -37,9 +38,13 @@ export class Answers {
     const hasAll = this.#table.hasAll(selector)
     const cut = hasAll ? undefined : this.#table.coverages.get(target)
     const last = cut && areCovered(globs, cut.globs) ? cut.last : undefined
-    const all = candidates ?? this.#overlay.matching(patternOf(target), selector)
+    const accepts = (version: Version) =>
+      selector.accepts(version, version.pending ? undefined : last)
     const versions = selector.first(
-      all.filter((version) => selector.accepts(version, version.pending ? undefined : last)),
+      among?.filter(accepts) ??
+        this.#overlay.search((set, isShown) =>
+          firstAccepted(set, selector, (version) => isShown(version) && accepts(version)),
+        ),
     )
     const isFull = last !== undefined && versions.length === query.limit
     return { versions, complete: hasAll || (isFull && selector.accepts(versions.at(-1)!, last)) }
@@ -64,31 +69,28 @@ export class Answers {
   count(selector: Selector): Count | undefined {
     const tally = new Tally(selector.options, refuse)
     if (!this.#table.hasAll(selector)) return undefined
-    const found = this.#overlay
-      .matching(patternOf(selector.target), selector)
-      .filter((version) => selector.accepts(version))
+    const found = this.#overlay.search((set, isShown) =>
+      candidates(set, selector).filter((version) => isShown(version) && selector.accepts(version)),
+    )
     for (const version of found) tally.add(fieldsOf(version))
     return tally.result('device', this.hints(selector, found))
   }
 
-  /** Tells where a query can't have meant what it did. Scans only if the found entries look wrong and no index helps. */
+  /** Tells where a query can't have meant what it did. Judges a large glob by examples from its indexes. */
   hints({ query, options, target }: Selector, found: readonly Version[]): string[] {
-    const hintsBy = (versions: readonly Version[]): Hints => {
-      const hints = new Hints(query, options)
-      for (const version of versions) hints.see(fieldsOf(version))
-      return hints
+    const [hints, glob] = [new Hints(query, options), patternOf(target)]
+    for (const version of found) hints.see(fieldsOf(version))
+    if (found.length > 0 && hints.texts().length === 0) return []
+    // A count without a lookup has read most entries anyway, and its fields need no index.
+    const maySample =
+      (options.sum ?? options.groupBy) === undefined || query.clauses.some(isEquality)
+    if (maySample && query.members.some((member) => this.#table.indexOf(glob, member))) {
+      // An unknown barcode must cost no more than a known one.
+      hints.sample((member) => this.#overlay.search((set) => set.examples(glob, member)))
+      return hints.texts()
     }
-    const [own, glob] = [hintsBy(found), patternOf(target)]
-    if (found.length > 0 && own.texts().length === 0) return []
-    const indexes = new Map(
-      query.clauses
-        .filter(isEquality)
-        .map(({ member }) => [member, this.#table.indexOf(glob, member)]),
-    )
-    if (![...indexes.values()].some(Boolean))
-      return hintsBy(this.#overlay.matching(glob).filter(isListed)).texts()
-    // An unknown barcode must cost no more than a known one.
-    own.sample((member) => indexes.get(member)?.examples() ?? [])
-    return own.texts()
+    const all = this.#overlay.search((set, isShown) => set.matching(glob).filter(isShown))
+    for (const version of all.filter(isListed)) hints.see(fieldsOf(version))
+    return hints.texts()
   }
 }

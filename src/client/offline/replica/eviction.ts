@@ -1,5 +1,5 @@
 import { EVERYTHING } from '../../../core/path.ts'
-import { patternOf } from '../../../core/query/target.ts'
+import { candidates } from './search.ts'
 import { Selector } from './selector.ts'
 import { type EntryTable, sizeOf } from './table.ts'
 import type { Version } from './version.ts'
@@ -63,8 +63,8 @@ export class Eviction {
   #versionsOf(target: string): Version[] {
     const selector = new Selector(target, this.#table)
     const { last } = this.#table.coverages.get(target) ?? {}
-    return this.#table
-      .matching(patternOf(target), selector)
-      .filter((version) => version.path === target || selector.accepts(version, last))
+    return candidates(this.#table, selector).filter(
+      (version) => version.path === target || selector.accepts(version, last),
+    )
   }
 }

@@ -1,11 +1,11 @@
 import { isGlob } from '../../../core/path.ts'
-import { patternOf } from '../../../core/query/target.ts'
 import { serial } from '../../../core/serial.ts'
 import type { Hello } from '../../connection.ts'
 import { stampOf } from '../../entry.ts'
 import { type ClientError, clientError } from '../../error.ts'
 import type { Platform } from '../../platform.ts'
 import { notedAt, unknownAt } from './own-writes.ts'
+import { candidates } from './search.ts'
 import type { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
 import { deletion, type OwnWrite, rankOf, type Version, versionIn } from './version.ts'
@@ -87,8 +87,7 @@ export class Intake {
     const { target, query, conditions } = selector
     const last = versions.length === query.limit ? versions.at(-1) : undefined
     const listed = new Set(versions.map(({ path }) => path))
-    const missing = this.#table
-      .matching(patternOf(target), selector)
+    const missing = candidates(this.#table, selector)
       .filter((held) => !listed.has(held.path) && selector.accepts(held, last))
       .map(({ path }) => path)
     const isWatch = askedAtMs === undefined

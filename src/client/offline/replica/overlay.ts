@@ -1,8 +1,8 @@
 import { isGlob, matches } from '../../../core/path.ts'
 import { stampOf } from '../../entry.ts'
-import { byStamp, type ShownWrite } from '../parts.ts'
-import type { Selector } from './selector.ts'
+import { byStamp, type ShownChange, type ShownWrite } from '../parts.ts'
 import type { EntryTable } from './table.ts'
+import { VersionSet } from './version-set.ts'
 import { deletion, type Version } from './version.ts'
 
 /** A device's table as the app sees it: with the writes of the outbox on top. */
@@ -10,12 +10,16 @@ export class Overlay {
   /** The paths that may look different since this set was last cleared. */
   readonly changed = new Set<string>()
   readonly #table: EntryTable
-  readonly #shown = new Map<string, Version | undefined>()
+  /** The versions that are shown at the paths with writes. */
+  readonly #shown = new VersionSet()
+  /** The paths with writes at which `#shown` is out of date. */
+  readonly #stale = new Set<string>()
   /** The last version that was shown of each path with additions. It has each of them once. */
   readonly #counted = new Map<string, Version | undefined>()
-  /** The writes by their path or glob, oldest first. */
-  #writes = new Map<string, ShownWrite[]>()
-  #globDeletes: readonly ShownWrite[] = []
+  /** The writes by their path, oldest first. */
+  readonly #writes = new Map<string, readonly ShownWrite[]>()
+  /** The deletes by their glob, oldest first. */
+  readonly #globDeletes = new Map<string, readonly ShownWrite[]>()
 
   constructor(table: EntryTable) {
     this.#table = table
@@ -26,57 +30,123 @@ export class Overlay {
     return this.#writes.has(path)
   }
 
-  setWrites(writes: readonly ShownWrite[]): void {
-    const [before, now] = [this.#writes, new Map<string, ShownWrite[]>()]
-    for (const write of writes)
-      (now.get(write.path) ?? now.set(write.path, []).get(write.path)!).push(write)
-    this.#writes = now
-    this.#globDeletes = writes.filter(({ path }) => isGlob(path))
-    for (const pattern of new Set([...before.keys(), ...now.keys()])) {
-      if (areSame(before.get(pattern), now.get(pattern))) continue
-      const held = this.#table.matching(pattern).map(({ path }) => path)
-      for (const path of isGlob(pattern) ? [...held, ...now.keys()] : [pattern]) this.#touch(path)
-      // Count now, before a newer version comes.
-      if (now.get(pattern)?.some(isAddition)) this.get(pattern)
-      else this.#counted.delete(pattern)
+  /** Follows a change of the outbox. Unless that lists all writes, only the paths that it names cost time. */
+  change(change: ShownChange): void {
+    if ('all' in change) {
+      const lists = byPath(change.all)
+      for (const pattern of [...this.#writes.keys(), ...this.#globDeletes.keys()])
+        if (!lists.has(pattern)) lists.set(pattern, [])
+      this.#replace(lists)
+    } else if ('appended' in change) {
+      for (const write of change.appended) this.#append(write)
+    } else {
+      const lists = byPath(change.settled)
+      for (const [pattern, settled] of lists) {
+        const gone = new Set(settled.map(({ stamp }) => stamp))
+        const stays = ({ stamp, refused }: ShownWrite) => refused !== undefined || !gone.has(stamp)
+        lists.set(pattern, this.#writesAt(pattern).filter(stays))
+      }
+      this.#replace(lists)
     }
   }
 
   get(path: string): Version | undefined {
-    if (this.#shown.has(path)) return this.#shown.get(path)
-    const deletes = this.#globDeletes.filter((write) => matches(write.path, path))
-    const writes = deletes.concat(this.#writes.get(path) ?? []).sort(byStamp)
-    let version = this.#table.get(path)
+    if (!this.#writes.has(path)) return this.#replayed(path)
+    if (this.#stale.delete(path)) this.#shown.set(path, this.#replayed(path))
+    return this.#shown.get(path)
+  }
+
+  /**
+   * Runs a search on the table and on the versions that writes have made, and joins the results.
+   * @param search gets `isShown`, which is false for the versions that a write has replaced
+   */
+  search<T>(search: (set: VersionSet, isShown: (version: Version) => boolean) => T[]): T[] {
+    for (const path of this.#stale) this.get(path)
+    const isUntouched = (version: Version) =>
+      !this.#writes.has(version.path) && this.#replayed(version.path, version) === version
+    return search(this.#table, isUntouched).concat(search(this.#shown, () => true))
+  }
+
+  #writesAt(pattern: string): readonly ShownWrite[] {
+    return (isGlob(pattern) ? this.#globDeletes : this.#writes).get(pattern) ?? []
+  }
+
+  #append(write: ShownWrite): void {
+    const { path } = write
+    const before = this.#writesAt(path)
+    const writes = [...before, write]
+    const hasAdditions = before.some(isAddition)
+    // A first addition changes how the earlier patches are shown.
+    if (before.length === 0 || isGlob(path) || (isAddition(write) && !hasAdditions))
+      return this.#replace(new Map([[path, writes]]))
+    const version = this.#applied(this.get(path), write, hasAdditions)
+    this.#writes.set(path, writes)
+    this.#shown.set(path, version)
+    if (hasAdditions) this.#counted.set(path, version)
+    this.changed.add(path)
+  }
+
+  /** Sets the writes of some paths and globs. */
+  #replace(lists: ReadonlyMap<string, readonly ShownWrite[]>): void {
+    const changed = [...lists].filter(([pattern, now]) => !areSame(this.#writesAt(pattern), now))
+    for (const [pattern, now] of changed) {
+      const all = isGlob(pattern) ? this.#globDeletes : this.#writes
+      if (now.length > 0) all.set(pattern, now)
+      else all.delete(pattern)
+    }
+    for (const [pattern, now] of changed) {
+      if (isGlob(pattern)) {
+        for (const { path } of this.#table.matching(pattern)) this.#touch(path)
+        for (const path of this.#writes.keys()) if (matches(pattern, path)) this.#touch(path)
+        continue
+      }
+      if (now.length === 0) {
+        this.#stale.delete(pattern)
+        this.#shown.set(pattern, undefined)
+      }
+      this.#touch(pattern)
+      // Count now, before a newer version comes.
+      if (now.some(isAddition)) this.get(pattern)
+      else this.#counted.delete(pattern)
+    }
+  }
+
+  /** Applies all writes of a path to the table's version. */
+  #replayed(path: string, held = this.#table.get(path)): Version | undefined {
+    let writes = this.#writes.get(path) ?? []
+    for (const [glob, deletes] of this.#globDeletes)
+      if (matches(glob, path))
+        writes = writes.concat(deletes.map((write) => ({ ...write, path }))).sort(byStamp)
+    let version = held
     const first = writes.find(isAddition)
     // A newer version may have some of the additions already, so it shows once those are answered.
     const isUnclear = first && version?.data && stampOf(version) >= first.stamp
     const counted = isUnclear && this.#counted.get(path)
     if (counted && counted.pending) version = counted
-    for (const write of writes) {
-      const next =
-        written(version, { ...write, path }, '', this.#table.nowMs()) ??
-        (first ? undefined : patched(version, write))
-      const { refused } = write
-      if (next) version = { pending: true, ...(refused && { refused }), ...next }
-    }
+    for (const write of writes) version = this.#applied(version, write, first !== undefined)
     if (first) this.#counted.set(path, version)
-    if (this.#writes.has(path)) this.#shown.set(path, version)
     return version
   }
 
-  /** Lists the versions of a path or glob, as {@link EntryTable.matching} does. */
-  matching(pattern: string, selector?: Selector): Version[] {
-    const held = this.#table.matching(pattern, selector)
-    const own = [...this.#writes.keys()].filter((path) => !isGlob(path) && matches(pattern, path))
-    if (own.length + this.#globDeletes.length === 0) return held
-    const paths = new Set([...held.map(({ path }) => path), ...own])
-    return [...paths].flatMap((path) => this.get(path) ?? [])
+  #applied(version: Version | undefined, write: ShownWrite, hasAdditions: boolean) {
+    const next =
+      written(version, write, '', this.#table.nowMs()) ??
+      (hasAdditions ? undefined : patched(version, write))
+    const { refused } = write
+    return next ? { pending: true as const, ...(refused && { refused }), ...next } : version
   }
 
   #touch(path: string): void {
-    this.#shown.delete(path)
+    if (this.#writes.has(path)) this.#stale.add(path)
     this.changed.add(path)
   }
+}
+
+function byPath(writes: readonly ShownWrite[]): Map<string, ShownWrite[]> {
+  const lists = new Map<string, ShownWrite[]>()
+  for (const write of writes)
+    (lists.get(write.path) ?? lists.set(write.path, []).get(write.path)!).push(write)
+  return lists
 }
 
 function isAddition({ kind, refused }: ShownWrite): boolean {
@@ -89,7 +159,7 @@ function patched(held: Version | undefined, { kind, data, refused }: ShownWrite)
   return { ...held, data: JSON.stringify(mergePatched(JSON.parse(held.data), data, false)) }
 }
 
-function areSame(a: readonly ShownWrite[] = [], b: readonly ShownWrite[] = []): boolean {
+function areSame(a: readonly ShownWrite[], b: readonly ShownWrite[]): boolean {
   if (a.length !== b.length) return false
   return a.every(
     ({ stamp, refused }, at) => stamp === b[at]!.stamp && refused?.code === b[at]!.refused?.code,

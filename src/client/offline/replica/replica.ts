@@ -15,7 +15,7 @@ import { Intake, type IntakeHost } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
 import { Overlay, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
-import { partsOf, type ShownWrite } from '../parts.ts'
+import { partsOf, type ShownChange } from '../parts.ts'
 import type { Quota } from '../storage/quota.ts'
 import { Selector } from './selector.ts'
 import type { Storage } from '../storage/storage.ts'
@@ -184,8 +184,8 @@ export class Replica {
     return this.find(target, ...about)
   }
 
-  setWrites(writes: readonly ShownWrite[]): void {
-    this.#overlay.setWrites(writes)
+  showWrites(change: ShownChange): void {
+    this.#overlay.change(change)
     this.#show()
   }
 

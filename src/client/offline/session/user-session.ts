@@ -47,9 +47,10 @@ export class UserSession {
       onAcknowledged: (writes) => this.replica.onAcknowledged(writes),
       onConflict: (writes) => void this.replica.reread(writes).catch(failed),
       changedElsewhere: () => this.files.load().catch(failed),
-      changed: (writes) => {
-        this.replica.setWrites(writes)
-        this.files.setWrites(writes)
+      changed: (change) => {
+        const { writes, refused } = this.outbox
+        this.replica.showWrites(change)
+        this.files.setWrites(refused.map(({ write }) => write).concat(writes))
         host.changed()
       },
     })

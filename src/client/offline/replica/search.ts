@@ -1,0 +1,103 @@
+import { keyOf } from '../../../core/query/key.ts'
+import { CREATED, isNested } from '../../../core/query/member.ts'
+import { type Clause, isEquality, type Query } from '../../../core/query/query.ts'
+import { patternOf } from '../../../core/query/target.ts'
+import { type FieldIndex, isIndexable, type Lookup } from './field-index.ts'
+import type { Selector } from './selector.ts'
+import type { VersionSet } from './version-set.ts'
+import type { Version } from './version.ts'
+
+/** The number of entries that are read sooner than another index is built to narrow them down. */
+const FEW = 64
+
+/** Lists the versions of a path or glob, without most of those that fail the selector's conditions. */
+export function candidates(set: VersionSet, { target, query }: Selector): Version[] {
+  const glob = patternOf(target)
+  return versionsOf(lookUp(set, glob, query, isIndexable)) ?? set.matching(glob)
+}
+
+/**
+ * Lists accepted versions in any order, among them the first ones up to the selector's limit. It either walks the index
+ * of the order until it has enough, or reads all that the conditions look up, whichever is likely to read less.
+ * @param accepts must refuse all that the selector does
+ */
+export function firstAccepted(
+  set: VersionSet,
+  selector: Selector,
+  accepts: (version: Version) => boolean,
+): Version[] {
+  const { query } = selector
+  if (query.limit === Infinity) return candidates(set, selector).filter(accepts)
+  const glob = patternOf(selector.target)
+  const { orderBy = CREATED, collate } = query.options
+  const isLeftToWalk = (clause: Clause) =>
+    clause.member === orderBy &&
+    !isNested(orderBy) &&
+    query.clauses.includes(clause) &&
+    (collate === undefined || clause.operator === 'contains')
+  const lookup = lookUp(set, glob, query, (each) => isIndexable(each) && !isLeftToWalk(each))
+  const index = lookup && lookup.size <= FEW ? undefined : set.indexOf(glob, orderBy, collate)
+  // If the matches are spread evenly, a walk finds one in each `index.size / lookup.size` entries.
+  if (index && (!lookup || lookup.size ** 2 > query.limit * index.size))
+    return walk(index, query, accepts)
+  return (versionsOf(lookup) ?? set.matching(glob)).filter(accepts)
+}
+
+function walk(index: FieldIndex, query: Query, accepts: (version: Version) => boolean): Version[] {
+  const { orderBy, after } = query.options
+  const isByAge = orderBy === undefined
+  const start =
+    after && (isByAge ? { key: keyOf(after.created) } : { key: after.key, path: after.path })
+  const clauses = query.clauses.filter(({ member }) => member === (orderBy ?? CREATED))
+  const found: Version[] = []
+  for (const version of index.walk(clauses, query.isDescending, start)) {
+    // Entries of the same age sort by ascending path in both directions, so all of them are needed.
+    const isTied = isByAge && version.created === found.at(-1)?.created
+    if (found.length >= query.limit && !isTied) break
+    if (accepts(version)) found.push(version)
+  }
+  return found
+}
+
+/** Finds the smallest lookup that has all matches of the query. With `$or`, that may be one lookup for each branch. */
+function lookUp(
+  set: VersionSet,
+  glob: string,
+  query: Query,
+  isUsable: (clause: Clause) => boolean,
+): Lookup | undefined {
+  const lookUpAll = (clauses: readonly Clause[]) => {
+    const usable = clauses.filter(isUsable).sort((a, b) => costOf(a) - costOf(b))
+    return smallest([...new Set(usable.map(({ member }) => member))], (member) =>
+      set.indexOf(glob, member)?.lookUp(usable.filter((each) => each.member === member)),
+    )
+  }
+  return smallest([[query.clauses]], (plan) => {
+    if (!plan.every((clauses) => clauses.some(isUsable))) return undefined
+    const lookups = plan.flatMap((clauses) => lookUpAll(clauses) ?? [])
+    if (lookups.length < plan.length) return undefined
+    return {
+      size: lookups.reduce((sum, { size }) => sum + size, 0),
+      versions: () => lookups.flatMap((each) => each.versions()),
+    }
+  })
+}
+
+function smallest<T>(ways: readonly T[], lookUpBy: (way: T) => Lookup | undefined) {
+  let best: Lookup | undefined
+  for (const way of ways) {
+    const lookup = lookUpBy(way)
+    if (lookup && lookup.size < (best?.size ?? Infinity)) best = lookup
+    if (best && best.size <= FEW) break
+  }
+  return best
+}
+
+/** Orders conditions for lookups: equality tends to find the fewest, and `contains` passes over the whole index. */
+function costOf(clause: Clause): number {
+  return isEquality(clause) ? 0 : clause.operator === 'contains' ? 2 : 1
+}
+
+function versionsOf(lookup: Lookup | undefined): Version[] | undefined {
+  return lookup && [...new Set(lookup.versions())]
+}

@@ -1,0 +1,71 @@
+import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
+import type { Key } from '../../../core/query/key.ts'
+import { FieldIndex } from './field-index.ts'
+import type { Version } from './version.ts'
+
+/** The number of entries from which a glob gets an index for a field that is searched or sorted by. */
+const INDEXED_FROM = 256
+const MAX_INDEXES = 16
+
+/** Versions by path, with the indexes that queries have needed. */
+export class VersionSet {
+  /** The versions by path, in one map for all paths that differ only in the last segment. */
+  readonly #folders = new Map<string, Map<string, Version>>()
+  /** The indexes, the least recently used first. The first query that needs one builds it. */
+  readonly #indexes = new Map<string, FieldIndex>()
+
+  get(path: string): Version | undefined {
+    return this.#folders.get(folderOf(path))?.get(path)
+  }
+
+  /** Replaces or removes the version of a path, and returns the one before. */
+  set(path: string, version: Version | undefined): Version | undefined {
+    const name = folderOf(path)
+    const folder = this.#folders.get(name) ?? this.#folders.set(name, new Map()).get(name)!
+    const before = folder.get(path)
+    if (version === undefined) folder.delete(path)
+    else folder.set(path, version)
+    if (folder.size === 0) this.#folders.delete(name)
+    for (const index of this.#indexes.values()) index.replace(path, before, version)
+    return before
+  }
+
+  /** Lists the versions of a path or glob, deletes included. */
+  matching(pattern: string): Version[] {
+    if (!isGlob(pattern)) return [this.get(pattern) ?? []].flat()
+    const found: Version[] = []
+    const parent = folderOf(pattern)
+    const isWholeFolder = /(^|\/)\*+$/.test(pattern)
+    for (const name of isGlob(parent) || pattern === EVERYTHING ? this.#folders.keys() : [parent]) {
+      if (pattern !== EVERYTHING && !matches(parent, name)) continue
+      for (const version of this.#folders.get(name)?.values() ?? [])
+        if (isWholeFolder || matches(pattern, version.path)) found.push(version)
+    }
+    return found
+  }
+
+  /** Returns the index of a glob's entries by a field; undefined while they are so few that a scan is as fast. */
+  indexOf(glob: string, member: string, collate?: string): FieldIndex | undefined {
+    const [indexes, key] = [this.#indexes, `${glob}\n${collate ?? ''}\n${member}`]
+    let index = indexes.get(key)
+    if (index === undefined) {
+      const versions = this.matching(glob)
+      if (versions.length < INDEXED_FROM) return undefined
+      index = new FieldIndex(glob, member, versions, collate)
+    }
+    indexes.delete(key)
+    if (indexes.size === MAX_INDEXES) indexes.delete(indexes.keys().next().value!)
+    indexes.set(key, index)
+    return index
+  }
+
+  /** Lists some values of each type that a field has in a glob's entries. */
+  examples(glob: string, member: string): Key[] {
+    const index = this.indexOf(glob, member) ?? new FieldIndex(glob, member, this.matching(glob))
+    return index.examples()
+  }
+}
+
+function folderOf(path: string): string {
+  return path.slice(0, path.lastIndexOf('/') + 1)
+}
