@@ -39,10 +39,15 @@ const condition = fc
     ),
     { minLength: 1, maxLength: 2 },
   )
-  .map((operators) => Object.fromEntries(operators))
+  .map((operators) => Object.fromEntries<unknown>(operators))
 const conditions = (minKeys: number) => fc.dictionary(member, condition, { minKeys, maxKeys: 2 })
 const query = fc.record({
-  where: conditions(0),
+  where: fc.oneof(
+    conditions(0),
+    fc
+      .tuple(conditions(0), fc.array(conditions(1), { maxLength: 3 }))
+      .map(([all, $or]) => ({ ...all, $or })),
+  ),
   orderBy: fc.option(member, { nil: undefined }),
   order: fc.constantFrom(undefined, 'asc', 'desc'),
   collate: fc.constantFrom(undefined, undefined, undefined, 'de', 'time'),
@@ -57,7 +62,7 @@ const step = fc.record({
     ...(['delete by glob'] as const),
   ),
   from: fc.nat(PATHS.length - 1),
-  count: fc.constantFrom(1, 1, 5, 300),
+  count: fc.constantFrom<number>(1, 1, 5, 300),
 })
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
@@ -130,7 +135,7 @@ test('indexes answer as a scan does, while entries arrive and writes are pending
               collate: rest.orderBy && collate,
               after: cursor?.data ? entryOf(cursor) : undefined,
             }
-            const selector = new Selector(targetOf('a/*', options as ListOptions), table)
+            const selector = new Selector(targetOf('a/*', options), table)
             const [{ versions }, count] = [answers.find(selector), answers.count(selector)!.count]
             const shown = PATHS.flatMap((path) => overlay.get(path) ?? []).filter(
               ({ data }) => data,
@@ -173,6 +178,7 @@ test.each<[string, ListOptions, number]>([
   ['a range', { where: { n: { gte: 10, lt: 15 } } }, 5],
   ['a part of a text', { where: { name: { contains: 'EA 199' } } }, 11],
   ['a part that no text has', { where: { name: { contains: 'x' } }, orderBy: 'name', limit: 5 }, 0],
+  ['either of two values', { where: { $or: [{ n: 7 }, { name: 'Tea 8' }, { n: 8 }] } }, 2],
   ['a common value, sorted', { where: { active: true }, orderBy: 'n', limit: 5 }, 5],
 ])('a search for %s reads few entries, however many writes are pending', (_, options, found) => {
   const table = new EntryTable(() => 0)

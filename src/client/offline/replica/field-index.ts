@@ -4,13 +4,12 @@ import {
   COMPOSITE,
   compareKeys,
   type Key,
-  keyOf,
   MAX_KEY_CHARACTERS,
-  rankOf,
+  type Span,
 } from '../../../core/query/key.ts'
-import { isOwnTime } from '../../../core/query/member.ts'
-import { type Clause, isEquality } from '../../../core/query/query.ts'
-import { collation, folded, momentOf } from '../../../core/query/texts.ts'
+import type { Clause } from '../../../core/query/query.ts'
+import { spansOf, TYPE_SPANS } from '../../../core/query/spans.ts'
+import { collation, folded } from '../../../core/query/texts.ts'
 import type { Version } from './version.ts'
 
 /** The most values of each type that stand for all in the hints of a query. */
@@ -28,8 +27,8 @@ interface Item {
   folded: string | undefined
 }
 
-/** A run of items, without the one at `to`. */
-type Span = readonly [from: number, to: number]
+/** Adjacent items, without the one at `to`. */
+type Run = readonly [from: number, to: number]
 
 /** The entries that may meet some conditions. */
 export interface Lookup {
@@ -42,11 +41,6 @@ export interface Lookup {
 export interface Start {
   readonly key: Key
   readonly path?: string
-}
-
-/** True if an index can narrow down the entries that meet the condition. */
-export function isIndexable(clause: Clause): boolean {
-  return clause.operator === 'contains' || isEquality(clause) || comparisonOf(clause) !== undefined
 }
 
 /** The entries of a glob, sorted by one field and then by path. It serves lookups, ranges, prefixes and sorting. */
@@ -82,44 +76,43 @@ export class FieldIndex {
     if (this.#changes.size > this.#items.length) this.#applyChanges()
   }
 
-  /** @param clauses conditions on this index's field */
+  /** @param clauses conditions on this index's field, without `ne` and `notIn` */
   lookUp(clauses: readonly Clause[]): Lookup {
     this.#applyChanges()
     // Different values of one array may meet different conditions.
     const usable = this.#itemsInArrays > 0 ? clauses.slice(0, 1) : clauses
-    const [spans, parts] = [this.#spansOfAll(usable), partsIn(usable)]
-    const versions = (): Version[] => {
-      const found: Version[] = []
-      for (const [from, to] of spans)
-        for (let at = from; at < to; at++)
-          if (mayContain(this.#items[at]!, parts)) found.push(this.#items[at]!.version)
-      return found
-    }
-    if (parts.length === 0)
-      return { size: spans.reduce((sum, [from, to]) => sum + to - from, 0), versions }
+    const [runs, mayMeet] = [this.#runsOf(usable), testOf(usable)]
+    const versions = (): Version[] =>
+      runs.flatMap((run) => this.#items.slice(...run).filter(mayMeet)).map(({ version }) => version)
+    if (!usable.some(({ operator }) => operator === 'contains'))
+      return { size: runs.reduce((sum, [from, to]) => sum + to - from, 0), versions }
     const found = versions()
     return { size: found.length, versions: () => found }
   }
 
   /**
-   * Yields the entries in the order of the index, without most of those that fail the conditions.
+   * Visits the entries in the order of the index until `visit` returns false. Skips most that fail the conditions.
    * @param clauses conditions on this index's field
    */
-  *walk(clauses: readonly Clause[], isDescending: boolean, start?: Start): Generator<Version> {
+  walk(
+    clauses: readonly Clause[],
+    { isDescending, start }: { isDescending: boolean; start: Start | undefined },
+    visit: (version: Version) => boolean,
+  ): void {
     this.#applyChanges()
-    let spans = this.#spansOfAll(this.#isCollated || this.#itemsInArrays > 0 ? [] : clauses)
-    if (start) {
-      const order = ({ key, version }: Item) =>
-        this.#compareKeys(key, start.key) || compareKeys(version.path, start.path ?? version.path)
-      const edge = this.#firstWhere((item) => (isDescending ? order(item) > 0 : order(item) >= 0))
-      spans = intersection(spans, [isDescending ? [0, edge] : [edge, this.size]])
-    }
-    const parts = partsIn(clauses)
-    for (const [from, to] of isDescending ? spans.reverse() : spans) {
+    const runs = this.#runsOf(this.#isCollated || this.#itemsInArrays > 0 ? [] : clauses)
+    const mayMeet = testOf(clauses)
+    const order = ({ key, version }: Item) =>
+      start
+        ? this.#compareKeys(key, start.key) || compareKeys(version.path, start.path ?? version.path)
+        : 0
+    const edge = this.#firstWhere((item) => (isDescending ? order(item) > 0 : order(item) >= 0))
+    for (const run of isDescending ? runs.reverse() : runs) {
+      const from = isDescending ? run[0] : Math.max(run[0], edge)
+      const to = isDescending ? Math.min(run[1], edge) : run[1]
       for (let step = 0; step < to - from; step++) {
         const item = this.#items[isDescending ? to - 1 - step : from + step]!
-        if (!item.isInArray && (item.key === COMPOSITE || mayContain(item, parts)))
-          yield item.version
+        if (!item.isInArray && mayMeet(item) && !visit(item.version)) return
       }
     }
   }
@@ -128,8 +121,7 @@ export class FieldIndex {
   examples(): Key[] {
     this.#applyChanges()
     const keys: Key[] = []
-    for (let from = 0, to; from < this.size; from = to) {
-      to = this.#spanOfType(this.#items[from]!.key)[1]
+    for (const [from, to] of TYPE_SPANS.map((span) => this.#runOf(span))) {
       const step = Math.ceil((to - from) / EXAMPLES)
       for (let at = from; at < to; at += step) keys.push(this.#items[at]!.key)
     }
@@ -137,35 +129,18 @@ export class FieldIndex {
     return this.#itemsInArrays > 0 ? keys.filter((key) => key !== COMPOSITE) : keys
   }
 
-  #spansOfAll(clauses: readonly Clause[]): Span[] {
-    const all: Span[] = [[0, this.size]]
-    return clauses.reduce((spans, each) => intersection(spans, this.#spansOf(each) ?? all), all)
+  #runsOf(clauses: readonly Clause[]): Run[] {
+    return spansOf(this.#member, clauses).map((span) => this.#runOf(span))
   }
 
-  /** Finds the items that meet a condition, in their order; undefined if the order does not tell. */
-  #spansOf(clause: Clause): Span[] | undefined {
-    const first = (bound: Key) => this.#firstWhere(({ key }) => compareKeys(key, bound) >= 0)
-    const beyond = (bound: Key) => this.#firstWhere(({ key }) => compareKeys(key, bound) > 0)
-    if (isEquality(clause))
-      return [...new Set(clause.operands)].sort(compareKeys).map((key) => [first(key), beyond(key)])
-    const comparison = comparisonOf(clause)
-    if (comparison === undefined) return undefined
-    const [operator, bound] = comparison
-    if (operator === 'startsWith') {
-      const isBeyond = ({ key }: Item) =>
-        compareKeys(key, bound) > 0 && !(typeof key === 'string' && key.startsWith(bound as string))
-      return [[first(bound), this.#firstWhere(isBeyond)]]
-    }
-    const [from, to] = this.#spanOfType(bound)
-    const edge = operator === 'lt' || operator === 'gte' ? first(bound) : beyond(bound)
-    return [operator === 'lt' || operator === 'lte' ? [from, edge] : [edge, to]]
-  }
-
-  #spanOfType(example: Key): Span {
-    const rank = rankOf(example)
+  #runOf([low, high]: Span): Run {
+    const from = this.#firstWhere(({ key }) => compareKeys(key, low) >= 0)
     return [
-      this.#firstWhere(({ key }) => rankOf(key) >= rank),
-      this.#firstWhere(({ key }) => rankOf(key) > rank),
+      from,
+      Math.max(
+        from,
+        this.#firstWhere(({ key }) => compareKeys(key, high) > 0),
+      ),
     ]
   }
 
@@ -226,38 +201,16 @@ export class FieldIndex {
   }
 }
 
-/** Reads a condition as a comparison with one bound; undefined if it is none. */
-function comparisonOf({ member, operator, operands: [bound] }: Clause) {
-  if (/^([lg]te?|startsWith)$/.test(operator)) return [operator, bound] as const
-  if (!isOwnTime(member) || (operator !== 'since' && operator !== 'before')) return undefined
-  return [operator === 'since' ? 'gte' : 'lt', keyOf(momentOf(bound))] as const
-}
-
-function intersection(some: readonly Span[], others: readonly Span[]): Span[] {
-  const spans: Span[] = []
-  for (const one of some) {
-    for (const other of others) {
-      const [from, to] = [Math.max(one[0], other[0]), Math.min(one[1], other[1])]
-      if (from < to) spans.push([from, to])
+/** Makes a test of all conditions. It passes where a key alone can't tell. */
+function testOf(clauses: readonly Clause[]): (item: Item) => boolean {
+  const tests = clauses.map(({ operator, operands, holds }) => {
+    const part = operator === 'contains' ? folded(operands[0] as string) : undefined
+    return (item: Item): boolean => {
+      const { key } = item
+      return part !== undefined && typeof key === 'string' && key.length < MAX_KEY_CHARACTERS
+        ? (item.folded ??= folded(key)).includes(part)
+        : holds(key, () => key)
     }
-  }
-  return spans
-}
-
-/** Lists the folded operands of `contains`. */
-function partsIn(clauses: readonly Clause[]): string[] {
-  return clauses.flatMap(({ operator, operands: [part] }) =>
-    operator === 'contains' ? folded(part as string) : [],
-  )
-}
-
-function mayContain(item: Item, parts: readonly string[]): boolean {
-  const { key } = item
-  for (const part of parts) {
-    if (typeof key !== 'string') return false
-    // A key has only the start of a long text.
-    if (key.length < MAX_KEY_CHARACTERS && !(item.folded ??= folded(key)).includes(part))
-      return false
-  }
-  return true
+  })
+  return tests.length === 1 ? tests[0]! : (item) => tests.every((test) => test(item))
 }

@@ -1,18 +1,25 @@
 import { backoffSpanMs } from '../../../core/backoff.ts'
 import { Copy } from '../../../core/copy.ts'
-import { HashTree, MAX_QUESTIONS, type Packed, type Question } from '../../../core/hash-tree.ts'
+import {
+  type HashTree,
+  MAX_QUESTIONS,
+  type Packed,
+  type Question,
+} from '../../../core/hash-tree.ts'
 import { type ClientError, clientError, errorIn } from '../../error.ts'
 import type { OfflineHost } from '../host.ts'
 import type { Intake } from './intake.ts'
+import type { KeptTrees } from './kept-trees.ts'
 import { Selector } from './selector.ts'
 import type { EntryTable } from './table.ts'
-import { isListed, unpacked, type Version, versionsOf } from './version.ts'
+import { unpacked, type Version, versionsOf } from './version.ts'
 import { compare, subscriptionRequest } from '../node-requests.ts'
 
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 300_000
 
 interface KeptHost extends Pick<OfflineHost, 'platform' | 'ask' | 'follow'> {
+  readonly trees: KeptTrees
   progressed(): void
   failed(error: unknown): void
 }
@@ -152,7 +159,7 @@ export class KeptGlob {
       )
       this.loaded = versions.length
       await this.#intake.takeAnswer(selector, versions)
-    } else if (await this.#compare()) {
+    } else if (await this.#compare(selector)) {
       await this.#takeChanges(() => this.#table.cover(selector))
     } else return this.#retry()
     this.total = this.loaded
@@ -164,12 +171,10 @@ export class KeptGlob {
   }
 
   /** Fetches the branches that differ. Returns false if the node is reading the glob anew. */
-  async #compare(): Promise<boolean> {
-    const tree = new HashTree()
-    const held = this.#table.matching(this.glob).filter(isListed)
-    for (const version of held) tree.set(version.path, version)
-    this.loaded = held.length
-    for (const open: Question[] = [['', held.length]]; open.length > 0;) {
+  async #compare(selector: Selector): Promise<boolean> {
+    const tree = this.#host.trees.of(selector)
+    this.loaded = tree.size('').count
+    for (const open: Question[] = [['', this.loaded]]; open.length > 0;) {
       const goneSinceMs = this.#table.nowMs()
       // Branches that the device lacks fill a page soon, so more questions would only be sent again.
       const data = open.slice(0, open[0]![1] === 0 ? 16 : MAX_QUESTIONS)

@@ -13,6 +13,7 @@ import { type Answer, Answers } from './answers.ts'
 import { Eviction } from './eviction.ts'
 import { Intake, type IntakeHost } from './intake.ts'
 import { KeptGlob } from './kept-glob.ts'
+import { KeptTrees } from './kept-trees.ts'
 import { Overlay, written } from './overlay.ts'
 import { ownAfter } from './own-writes.ts'
 import { partsOf, type ShownChange } from '../parts.ts'
@@ -46,6 +47,7 @@ export class Replica {
   readonly #overlay: Overlay
   readonly #answers: Answers
   readonly #store: TableStore
+  readonly #trees: KeptTrees
   readonly #views = new Map<SharedWatch, View>()
   #intake: Intake | undefined
   #kept: KeptGlob[] = []
@@ -56,6 +58,7 @@ export class Replica {
     this.#table = new EntryTable(host.platform.nowMs)
     this.#overlay = new Overlay(this.#table)
     this.#answers = new Answers(this.#table, this.#overlay)
+    this.#trees = new KeptTrees(this.#table)
     const eviction = new Eviction(this.#table)
     this.#store = new TableStore(storage, this.#table, {
       platform: host.platform,
@@ -88,10 +91,11 @@ export class Replica {
     if (this.#intake !== undefined || this.#isClosed) return
     const table = this.#table
     const failed = (error: unknown) => void (this.#intake === intake && this.#host.failed(error))
-    const host = { ...this.#host, failed, progressed: () => this.#progressed() }
+    const host = { ...this.#host, failed, trees: this.#trees, progressed: () => this.#progressed() }
     const intake: Intake = new Intake(table, hello, { ...host, changed: () => this.#changed() })
     this.#intake = intake
     table.restrict(hello.rights?.read ?? [EVERYTHING])
+    this.#trees.retain(this.#keptGlobs)
     this.#kept = this.#keptGlobs.map((glob) => new KeptGlob(glob, table, intake, host))
     // Rights decide what `readable` selects.
     for (const shared of this.#views.keys())

@@ -1,8 +1,9 @@
 import { keyOf } from '../../../core/query/key.ts'
 import { CREATED, isNested } from '../../../core/query/member.ts'
+import { OPERATORS } from '../../../core/query/operators.ts'
 import { type Clause, isEquality, type Query } from '../../../core/query/query.ts'
 import { patternOf } from '../../../core/query/target.ts'
-import { type FieldIndex, isIndexable, type Lookup } from './field-index.ts'
+import { type FieldIndex, type Lookup, type Start } from './field-index.ts'
 import type { Selector } from './selector.ts'
 import type { VersionSet } from './version-set.ts'
 import type { Version } from './version.ts'
@@ -44,18 +45,20 @@ export function firstAccepted(
 }
 
 function walk(index: FieldIndex, query: Query, accepts: (version: Version) => boolean): Version[] {
+  const { isDescending, limit } = query
   const { orderBy, after } = query.options
   const isByAge = orderBy === undefined
-  const start =
+  const start: Start | undefined =
     after && (isByAge ? { key: keyOf(after.created) } : { key: after.key, path: after.path })
   const clauses = query.clauses.filter(({ member }) => member === (orderBy ?? CREATED))
   const found: Version[] = []
-  for (const version of index.walk(clauses, query.isDescending, start)) {
+  index.walk(clauses, { isDescending, start }, (version) => {
     // Entries of the same age sort by ascending path in both directions, so all of them are needed.
     const isTied = isByAge && version.created === found.at(-1)?.created
-    if (found.length >= query.limit && !isTied) break
+    if (found.length >= limit && !isTied) return false
     if (accepts(version)) found.push(version)
-  }
+    return true
+  })
   return found
 }
 
@@ -72,7 +75,7 @@ function lookUp(
       set.indexOf(glob, member)?.lookUp(usable.filter((each) => each.member === member)),
     )
   }
-  return smallest([[query.clauses]], (plan) => {
+  return smallest(query.plans, (plan) => {
     if (!plan.every((clauses) => clauses.some(isUsable))) return undefined
     const lookups = plan.flatMap((clauses) => lookUpAll(clauses) ?? [])
     if (lookups.length < plan.length) return undefined
@@ -91,6 +94,10 @@ function smallest<T>(ways: readonly T[], lookUpBy: (way: T) => Lookup | undefine
     if (best && best.size <= FEW) break
   }
   return best
+}
+
+function isIndexable({ operator }: Clause): boolean {
+  return !OPERATORS[operator].isNegative
 }
 
 /** Orders conditions for lookups: equality tends to find the fewest, and `contains` passes over the whole index. */
