@@ -48,6 +48,11 @@ export function isCollection(glob: string): boolean {
   return glob === '*' || (glob.endsWith('/*') && glob.indexOf('*') === glob.length - 1)
 }
 
+/** Returns the glob of a path and its siblings, such as `users/*` for `users/42`. */
+export function collectionOf(path: string): string {
+  return `${path.slice(0, path.lastIndexOf('/') + 1)}*`
+}
+
 /** Returns the last segment of a path, such as `42` for `users/42`. Entries expose it as `index`. */
 export function lastSegment(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)

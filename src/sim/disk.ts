@@ -169,6 +169,7 @@ export class Disk {
           return whole(held, heldKey(held.entry.path), damaged) !== undefined
         })
       },
+      collections: (glob, limit) => this.#contents.collections(glob, limit),
       watchDamage: (listener) => (watcher = listener),
       watchLoss: (listener) => {
         if (this.#loss !== undefined) listener(this.#loss)

@@ -1,7 +1,9 @@
 import { type Hash, stampOf } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
+import { collectionOf } from '../core/path.ts'
 import { BTree } from '../core/tree.ts'
 import { TimeSlice } from '../core/time-slice.ts'
+import { mergedByCreation } from './creation-merge.ts'
 import { pathHash } from './digest.ts'
 import { chunkLength, type EngineItem, type EngineRange, type Extent } from './engine.ts'
 import { type StoredVersion, visible } from './stored-version.ts'
@@ -24,10 +26,15 @@ const STEPS_AT_ONCE = 2048
 /** The commits after which one yields. Without a disk to wait for, a loop of awaited writes would stop all else. */
 const COMMITS_IN_TURN = 32
 
-const INDEXED: readonly Order[] = [
+/** An order that one tree holds. */
+type TreeOrder = Exclude<Order, { by: 'creations' }>
+
+const BY_CREATION: TreeOrder = { by: 'creation', glob: '*' }
+
+const INDEXED: readonly TreeOrder[] = [
   { by: 'change', after: 0 },
   { by: 'deletion', after: 0 },
-  { by: 'creation', glob: '*' },
+  BY_CREATION,
   { by: 'due' },
 ]
 
@@ -55,12 +62,34 @@ export class MemoryEngine implements StoreEngine {
   }
 
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
-    return this.#chunksOf(this.#records.clone(), range, (pair) => pair as EngineItem, range)
+    return this.#chunksOf(
+      pairsIn(this.#records.clone(), range),
+      (pair) => pair as EngineItem,
+      range,
+    )
   }
 
   walk(walk: Walk): AsyncIterable<readonly StoredVersion[]> {
-    const tree = this.#treeOf(walk).clone()
-    return this.#chunksOf(tree, rangeOf(walk, tree), ([, held]) => held, walk)
+    const tree = this.#treeOf(walk.by === 'creations' ? BY_CREATION : walk).clone()
+    const pairs =
+      walk.by === 'creations'
+        ? mergedByCreation(
+            walk.globs.map((glob) => pairsIn(tree, creationRange(glob, walk))),
+            ([, held]) => visible(held)!.created,
+            walk.reverse,
+          )
+        : pairsIn(tree, rangeOf(walk, tree))
+    return this.#chunksOf(pairs, ([, held]) => held, walk)
+  }
+
+  collections(glob: string, limit: number): string[] | undefined {
+    const { from, to } = patternRange(glob)
+    const found: string[] = []
+    for (let next = this.#paths.getPairOrNextHigher(from); next && next[0] < to;) {
+      if (found.push(collectionOf(next[1].entry.path)) > limit) return undefined
+      next = this.#paths.getPairOrNextHigher(patternRange(found.at(-1)!).to)
+    }
+    return found
   }
 
   /** Returns the metadata records with keys from `from` (inclusive) to `to` (exclusive). */
@@ -95,8 +124,7 @@ export class MemoryEngine implements StoreEngine {
   }
 
   async *#chunksOf<Value, Item>(
-    tree: Tree<Value>,
-    { from, to, reverse = false }: Range,
+    pairs: Iterable<readonly [Key, Value]>,
     itemOf: (pair: readonly [Key, Value]) => Item,
     extent: Extent,
   ): AsyncGenerator<readonly Item[]> {
@@ -104,8 +132,8 @@ export class MemoryEngine implements StoreEngine {
     const slice = this.#env && new TimeSlice(this.#env)
     const { limit = Infinity } = extent
     let read = 0
-    for (const pair of reverse ? tree.entriesReversed(to, undefined, true) : tree.entries(from)) {
-      if (pair[0] < from || pair[0] >= to || read++ >= limit) break
+    for (const pair of pairs) {
+      if (read++ >= limit) break
       if (chunk.push(itemOf(pair)) < chunkLength(extent, read - chunk.length)) continue
       yield chunk.splice(0)
       if (slice?.isOver) await slice.next()
@@ -142,7 +170,7 @@ export class MemoryEngine implements StoreEngine {
     }
   }
 
-  #treeOf(order: Order): Tree<StoredVersion> {
+  #treeOf(order: TreeOrder): Tree<StoredVersion> {
     if (order.by === 'path') return this.#paths
     const known = this.#indexOf(order)
     if (known) return known
@@ -157,8 +185,18 @@ export class MemoryEngine implements StoreEngine {
   }
 }
 
+function* pairsIn<Value>(
+  tree: Tree<Value>,
+  { from, to, reverse = false }: Range,
+): Generator<readonly [Key, Value], void> {
+  for (const pair of reverse ? tree.entriesReversed(to, undefined, true) : tree.entries(from)) {
+    if (pair[0] < from || pair[0] >= to) return
+    yield pair
+  }
+}
+
 /** A record's sort key in an index; undefined if the index excludes the record. */
-function keyOf(order: Order, held: StoredVersion): Key | undefined {
+function keyOf(order: TreeOrder, held: StoredVersion): Key | undefined {
   const { entry, seq, visibleEntry } = held
   const seen = visible(held)
   switch (order.by) {
@@ -177,7 +215,7 @@ function keyOf(order: Order, held: StoredVersion): Key | undefined {
   }
 }
 
-function rangeOf(order: Order, tree: Tree<StoredVersion>): Range {
+function rangeOf(order: TreeOrder, tree: Tree<StoredVersion>): Range {
   switch (order.by) {
     case 'path': {
       const { from, to } = patternRange(order.pattern)

@@ -25,6 +25,7 @@ export type StoreStep = EngineOp | HeldStep
  *   With `visibleOnly`, the engine may skip tombstones.
  * - `change`: changes after the sequence number `after`, in feed order
  * - `creation`: visible entries of a glob `<parent>/*`, by creation time; both bounds are inclusive
+ * - `creations`: the same for several such globs, as one list. Only an engine with `collections` is asked for it.
  * - `hash`: by the hash of the path, `from` ≤ hash < `to`
  * - `deletion`: tombstones after the sequence number `after`, in feed order. With `newest`, only that many of the
  *   store's newest tombstones are considered.
@@ -40,6 +41,7 @@ export type Order =
   | { readonly by: 'change'; readonly after: number }
   | { readonly by: 'deletion'; readonly after: number; readonly newest?: number }
   | ({ readonly by: 'creation'; readonly glob: string } & CreationRange)
+  | ({ readonly by: 'creations'; readonly globs: readonly string[] } & CreationRange)
   | { readonly by: 'hash'; readonly hash: Hash; readonly from: string; readonly to: string }
   | { readonly by: 'due' }
 
@@ -89,6 +91,11 @@ export interface StoreEngine extends Engine {
   sizeOf?(key: string): number
   /** Returns a function that builds the path-hash index, if that is missing. No write may run during the build. */
   indexingByHash?(hash: Hash): ((slice: TimeSlice) => Promise<void>) | undefined
+  /**
+   * Lists the folders with records that may match a glob, each as `<folder>/*`; possibly others too.
+   * @returns undefined if there are more than `limit`
+   */
+  collections?(glob: string, limit: number): string[] | undefined
   /** Streams the stored records that `walk` selects, in chunks. Reads a snapshot taken at the time of the call. */
   walk(walk: Walk): AsyncIterable<readonly StoredVersion[]>
   /**

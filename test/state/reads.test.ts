@@ -79,7 +79,48 @@ test('a page by time of creation reads no further than its end', async () => {
 test('a count takes a period of creation', async () => {
   const { values } = await tied()
   const counted = await values.count('x/*', { from: 2n, to: 8n, sum: 'n' })
-  expect(counted).toEqual({ count: 3, sum: 6, source: 'scan' })
+  expect(counted).toEqual({ count: 3, sum: 6, source: 'index' })
+})
+
+test.each<[Range, number]>([
+  [{ from: 9n }, 1],
+  [{ to: 5n, orderBy: 'n' }, 4],
+  [{ where: { $created: { gte: 2, lt: 8 } } }, 3],
+  [{ where: { $created: { in: [5, 9] }, n: { gt: 0 } } }, 4],
+  [{ where: { $created: { gt: 9.5 } } }, 0],
+  [{ where: { $created: { lt: 2 } }, from: 5n }, 0],
+])('lists and counts of the period %o read only its %d entries', async (range, count) => {
+  const read = vi.fn<NonNullable<Filter['read']>>((_, entry) => entry)
+  const { state } = await tied({ read })
+  for (const glob of ['x/*', '*/*']) {
+    expect(await state.list(glob, range)).toHaveLength(count)
+    expect((await state.count(glob, range)).count).toBe(count)
+    expect(read.mock.calls.splice(0)).toHaveLength(2 * count)
+  }
+})
+
+test('pages across folders come from the creation index, in the order of a scan', async () => {
+  const { state, take } = await scene()
+  for (let n = 0; n < 60; n++)
+    await take(`s/${'abä'[n % 3]}/${n % 4 ? 'x' : 'y'}/${n}`, BigInt(1 + ((n * 7) % 20)))
+  for (const order of ['asc', 'desc'] as const) {
+    const [all, paged] = [await state.list('s/*/x/*', { order }), [] as Entry[]]
+    for (let hasMore = true; hasMore;) {
+      const page = await state.list('s/*/x/*', { order, limit: 7, after: paged.at(-1) })
+      expect(page.source).toBe('index')
+      paged.push(...page)
+      hasMore = page.length === 7
+    }
+    expect([all.source, all.length, pathsOf(paged)]).toEqual(['scan', 45, pathsOf(all)])
+  }
+})
+
+test('a glob with very many folders is scanned', async () => {
+  const { state, store } = await scene()
+  const paths = Array.from({ length: 2001 }, (_, n) => `s/${n}/sale`)
+  await store.write(paths.map((path) => ({ path, decide: () => '1' })))
+  const found = await state.list('s/*/*', { limit: 1 })
+  expect([pathsOf(found), found.source]).toEqual([['s/2000/sale'], 'scan'])
 })
 
 test('a cursor is corrected only from an entry of its glob that still has its value', async () => {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { type Entry, stampOf, tombstone } from '../../src/core/entry.ts'
-import { depthOf, matches } from '../../src/core/path.ts'
+import { collectionOf, depthOf, matches } from '../../src/core/path.ts'
 import { pathHash } from '../../src/store/digest.ts'
 import { type StoredVersion, visible } from '../../src/store/stored-version.ts'
 import type { HeldStep, StoreEngine, Walk } from '../../src/store/store-engine.ts'
@@ -42,11 +42,14 @@ function expected(model: ReadonlyMap<string, StoredVersion>, walk: Walk): Stored
         ({ seq }) => seq,
       )
     }
-    case 'creation': {
-      const { glob, from = 0n, to = 1n << 62n, reverse } = walk
+    case 'creation':
+    case 'creations': {
+      const { from = 0n, to = 1n << 62n, reverse } = walk
+      const globs = walk.by === 'creation' ? [walk.glob] : walk.globs
       const seen = all.filter((held) => {
         const entry = visible(held)
-        return entry && matches(glob, entry.path) && entry.created >= from && entry.created <= to
+        const isListed = globs.some((glob) => matches(glob, held.entry.path))
+        return entry && isListed && entry.created >= from && entry.created <= to
       })
       const found = sorted(seen, (held) => visible(held)!.created)
       return reverse ? found.reverse() : found
@@ -102,6 +105,9 @@ const WALKS: readonly Walk[] = [
     { by: 'creation', glob, reverse: true },
     { by: 'creation', glob, from: 1010n, to: 1080n },
   ]),
+  ...[{}, { reverse: true }, { from: 1010n, to: 1080n }].map((range): Walk => {
+    return { by: 'creations', globs: ['a/*', 'a-b/*', 'none/*', 'ä/*'], ...range }
+  }),
   { by: 'hash', hash: sha256, from: '0', to: 'g' },
   { by: 'hash', hash: sha256, from: '4', to: 'a3' },
 ]
@@ -152,6 +158,12 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
         const all = expected(model, walk)
         expect(await walked(engine, walk), JSON.stringify({ ...walk }, String)).toEqual(all)
       }
+      for (const glob of ['*/*', 'a*/*', 'a/*/*']) {
+        const paths = [...model.keys()].filter((path) => matches(glob, path))
+        const folders = [...new Set(paths.map(collectionOf))].sort()
+        expect(engine.collections!(glob, folders.length)?.sort()).toEqual(folders)
+        if (paths.length > 0) expect(engine.collections!(glob, folders.length - 1)).toBeUndefined()
+      }
       const few: Walk = { by: 'change', after: 3, limit: 2 }
       expect(await walked(engine, few)).toEqual(expected(model, few).slice(0, 2))
     }
@@ -191,6 +203,8 @@ export function walkSuite(place: () => Promise<StoreEnginePlace>): void {
       { by: 'path', pattern: 'many/*' },
       { by: 'change', after: 0 },
       { by: 'creation', glob: 'many/*' },
+      { by: 'creations', globs: ['many/*', 'none/*'] },
+      { by: 'creations', globs: ['many/*'], reverse: true },
       { by: 'hash', hash: sha256, from: '0', to: 'g' },
     ]
     const iterators = walks.map((walk) => engine.walk(walk)[Symbol.asyncIterator]())

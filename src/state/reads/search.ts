@@ -13,14 +13,12 @@ import type { EntryStore } from '../../store/entry-store.ts'
 import type { SecondaryIndexes } from '../indexes.ts'
 import type { StateOptions } from '../options.ts'
 import type { Rules } from '../rules/rules.ts'
+import { pageRangeOf, periodOf } from './period.ts'
 import type { Selection } from './selection.ts'
 import { newestFirst } from './timeline.ts'
 
 /** The largest query page to read through the creation-time index. For larger pages, a full scan is faster. */
 const MAX_ONE_BY_ONE = 10_000
-
-/** The highest timestamp that the store's index of creation times accepts. */
-const LAST_TIME = 2n ** 63n - 1n
 
 /** The longest wait to be notified of writes that other servers made to a shared store. */
 const CATCH_UP_MS = 1000
@@ -53,12 +51,16 @@ export class Search {
     if (await this.indexesFor(glob)?.select(glob, query, selection, add))
       return this.#indexed(glob, hints)
     selection.clear()
-    const isByCreation =
+    const isInOrder =
       (query.options.orderBy ?? CREATED) === CREATED && query.limit <= MAX_ONE_BY_ONE
-    if (isByCreation && !reader?.comparesEntries && this.#store.creations?.covers(glob) === true) {
-      await this.#byCreation(glob, query, selection, add)
-      return query.allClauses.length === 0 ? 'index' : 'scan'
-    }
+    // Entries with equal creation times come in any order, so read all that tie with the last one.
+    const isPast = ({ created }: Entry) => selection.hasMore && created !== selection.last!.created
+    const range = isInOrder ? pageRangeOf(query) : periodOf(query)
+    if (
+      range &&
+      (await this.#byCreation(glob, query, { ...range, ...(isInOrder && { isPast }) }, add))
+    )
+      return sourceOf(query)
     await this.scan(glob, add, query)
     return 'scan'
   }
@@ -84,7 +86,9 @@ export class Search {
     if (await this.indexesFor(glob)?.each(glob, query, members, take))
       return this.#indexed(glob, hints)
     restart?.()
-    await this.scan(glob, (entry) => take(entry, fieldsOf(entry)), query)
+    const [period, visit] = [periodOf(query), (entry: Entry) => take(entry, fieldsOf(entry))]
+    if (period && (await this.#byCreation(glob, query, period, visit))) return sourceOf(query)
+    await this.scan(glob, visit, query)
     return 'scan'
   }
 
@@ -115,33 +119,31 @@ export class Search {
     return 'index'
   }
 
+  /** Visits the entries of a range of creation times, up to the first that `isPast`. Returns false if no index has them. */
   async #byCreation(
     glob: string,
     query: Query,
-    selection: Selection,
+    { isPast, ...range }: CreationRange & { isPast?: (entry: Entry) => boolean },
     visitor: (entry: Entry) => void,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { creations, disk } = this.#store
     if (disk?.reopening) await disk.reopening
     const reader = this.#rules.reader(glob, query)
+    if (reader?.comparesEntries || !creations?.covers(glob)) return false
     const slice = new TimeSlice(this.env)
-    for await (const entry of creations!.entries(glob, creationRangeOf(query))) {
-      // Entries with equal creation times come in any order, so read all that tie with the last one.
-      if (selection.hasMore && entry.created !== selection.last!.created) break
+    for await (const entry of creations.entries(glob, range)) {
+      if (isPast?.(entry)) break
       if (reader === undefined) visitor(entry)
       else reader.visit(entry, visitor)
       if (slice.isOver) await slice.next()
     }
+    return true
   }
 }
 
-/** Returns the range of creation times to scan for a query. The range may be slightly wider than needed. */
-function creationRangeOf({ options, limit, isDescending }: Query): CreationRange {
-  const { from = 0n, to = LAST_TIME, after } = options
-  const first = after !== undefined && !isDescending && after.created > from ? after.created : from
-  const last = after !== undefined && isDescending && after.created < to ? after.created : to
-  const clamp = (time: bigint): bigint => (time < 0n ? 0n : time > LAST_TIME ? LAST_TIME : time)
-  return { from: clamp(first), to: clamp(last), reverse: isDescending, expected: limit + 1 }
+/** Entries that are found by creation time count as scanned if other conditions had to be tested on them. */
+function sourceOf({ allClauses }: Query): Source {
+  return allClauses.every(({ member }) => member === CREATED) ? 'index' : 'scan'
 }
 
 /** Waits until the store has announced all its commits to this server's listeners. Returns false on timeout. */

@@ -26,6 +26,9 @@ const COPY_RECORDS = 512
 /** A key with at most so many entries is repaired without the index by hash, which takes a scan of the store to build. */
 export const SMALL_KEY = 256
 
+/** The most folders whose entries are merged by creation time. Each costs two lookups before the first entry. */
+const MAX_MERGED_FOLDERS = 2000
+
 /** A range of path hashes: `from` ≤ hash < `to`. */
 interface HashRange {
   readonly from: string
@@ -113,13 +116,21 @@ export class Reader implements OrderedReads, CreationIndex {
   }
 
   covers(glob: string): boolean {
-    return isCollection(glob)
+    return isCollection(glob) || (glob.endsWith('/*') && this.#collections(glob) !== undefined)
   }
 
   async *entries(glob: string, range: CreationRange = {}): AsyncGenerator<Entry, void> {
-    for await (const entries of this.#visibleIn({ by: 'creation', glob, ...range }, glob)) {
+    // The folders are listed in the same tick as the walk begins, so both see the same snapshot.
+    const walk: Walk = isCollection(glob)
+      ? { by: 'creation', glob, ...range }
+      : { by: 'creations', globs: this.#collections(glob, Infinity)!, ...range }
+    for await (const entries of this.#visibleIn(walk, glob)) {
       for (const entry of entries) yield entry
     }
+  }
+
+  #collections(glob: string, limit = MAX_MERGED_FOLDERS): string[] | undefined {
+    return this.#engine.collections?.(glob, limit)?.filter((each) => matches(glob, each))
   }
 
   async *#visibleIn(walk: Walk, pattern: string): AsyncGenerator<readonly Entry[]> {

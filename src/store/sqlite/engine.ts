@@ -23,7 +23,7 @@ import type { Connection, Row } from './driver.ts'
 import { RecoveringEngine } from './recovery.ts'
 import { heldOf, valueOf } from './rows.ts'
 import { type Chunks, Cursor } from './snapshots.ts'
-import { rowsBy, SELECT } from './walks.ts'
+import { collections, rowsBy, SELECT } from './walks.ts'
 
 /** Size limit of a chunk of scan results: characters for entries, bytes for metadata. */
 const CHUNK_SIZE = 256 * 1024
@@ -119,6 +119,14 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
       walk.by === 'hash' ? this.session.hashes.rows(connection, walk) : rowsBy(connection, walk)
     const decode = (row: Row) => this.#held(row, connection, walk.damaged)
     return this.#cursor(chunksOf(rows, decode, ({ entry }) => sizeOf(entry), walk))
+  }
+
+  collections(glob: string, limit: number): string[] | undefined {
+    try {
+      return collections(this.session.snapshots.forRead(), glob, limit)
+    } catch (error) {
+      throw this.readFailed(error)
+    }
   }
 
   #cursor<Item>(chunks: Chunks<Item>): Cursor<Item> {

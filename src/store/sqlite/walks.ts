@@ -1,10 +1,21 @@
-import { depthOf, EVERYTHING, isGlob, isSubtree, literalPrefix } from '../../core/path.ts'
+import {
+  collectionOf,
+  depthOf,
+  EVERYTHING,
+  isGlob,
+  isSubtree,
+  literalPrefix,
+} from '../../core/path.ts'
+import type { CreationRange } from '../creation-index.ts'
+import { mergedByCreation } from '../creation-merge.ts'
 import type { Order } from '../store-engine.ts'
 import type { Connection, Row } from './driver.ts'
 import { HELD } from './rows.ts'
 import { parentOf } from './schema.ts'
 
 const BATCH = { rows: 50, characters: 64 * 1024 }
+
+const MAX_CREATIONS_AHEAD = 64
 
 const HIGHEST = 2n ** 63n - 1n
 
@@ -31,6 +42,8 @@ export function rowsBy(
       const sorted = `${sql} ORDER BY created ${reverse ? 'DESC' : 'ASC'}`
       return connection.rows(sorted, glob.slice(0, -1), from, to)
     }
+    case 'creations':
+      return byCreation(connection, order)
     case 'deletion':
       // A version that waits where nothing is seen yet is no tombstone.
       return connection.rows(
@@ -47,6 +60,55 @@ function seqBeforeNewest(connection: Connection, count: number | undefined): num
   if (count === undefined) return 0
   const sql = 'SELECT seq FROM versions WHERE data IS NULL ORDER BY seq DESC LIMIT 1 OFFSET ?'
   return Number(connection.get(sql, BigInt(count))?.[0] ?? 0)
+}
+
+/** Merges the creation times of several folders. Reads a row only when its turn comes, since rows may be large. */
+function* byCreation(
+  connection: Connection,
+  order: Extract<Order, { by: 'creations' }>,
+): Generator<Row, void> {
+  const lists = order.globs.map((glob) => creationsIn(connection, glob, order))
+  for (const [, id] of mergedByCreation(lists, ([created]) => created as bigint, order.reverse))
+    yield connection.get(`${SELECT} WHERE id = ?`, id!)!
+}
+
+/** Lists the creation times and row ids of a folder in growing batches, so that no statement stays open. */
+function* creationsIn(
+  connection: Connection,
+  glob: string,
+  { from = 0n, to = HIGHEST, reverse = false }: CreationRange,
+): Generator<Row, void> {
+  if (from > to) return
+  const [beyond, direction] = reverse ? ['<', 'DESC'] : ['>', 'ASC']
+  const select = `SELECT created, id FROM versions WHERE ${parentOf('path')} = ?1`
+  // SQLite seeks by the id only if the time is fixed, and an import may give many rows the same time.
+  const sql = `${select} AND created = ?2 AND id ${beyond} ?3
+    UNION ALL ${select} AND created ${beyond} ?2 AND ?4 ${beyond}= created
+    ORDER BY created ${direction}, id ${direction} LIMIT ?5`
+  const [folder, end] = [glob.slice(0, -1), reverse ? from : to]
+  let last: Row = reverse ? [to, HIGHEST] : [from, -1n]
+  for (let limit = 1; ; limit = Math.min(4 * limit, MAX_CREATIONS_AHEAD)) {
+    const rows = [...connection.rows(sql, folder, ...last, end, BigInt(limit))]
+    yield* rows
+    if (rows.length < limit) return
+    last = rows.at(-1)!
+  }
+}
+
+/** See `StoreEngine.collections`. Skips from folder to folder in the index of paths. */
+export function collections(
+  connection: Connection,
+  glob: string,
+  limit: number,
+): string[] | undefined {
+  const sql = 'SELECT min(path) FROM versions WHERE depth = ? AND path >= ?'
+  const prefix = literalPrefix(glob)
+  const found: string[] = []
+  for (let from = prefix; ; from = textAfterAll(literalPrefix(found.at(-1)!))!) {
+    const path = connection.get(sql, depthOf(glob), from)?.[0]
+    if (typeof path !== 'string' || !path.startsWith(prefix)) return found
+    if (found.push(collectionOf(path)) > limit) return undefined
+  }
 }
 
 type PathOrder = Extract<Order, { by: 'path' }>

@@ -40,6 +40,7 @@ export async function openPostgresEngine(env: Env, settings: StoreSettings): Pro
     held: (path) => whole().held(path),
     scan: (range) => whole().scan(range),
     walk: (walk) => whole().walk(walk),
+    collections: (glob, limit) => whole().collections!(glob, limit),
     lengthOf: (...given) => copy.engine.lengthOf!(...given),
     write: (steps, shown) => sharing.write(steps, shown),
     get trouble() {
