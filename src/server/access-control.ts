@@ -61,11 +61,11 @@ export class AccessControl {
     this.limits = new Limits(options)
     const { host, advertised, allowedHosts, allowUnboundSignatures: allowUnbound } = options
     this.#hosts = new HostPolicy(host, allowedHosts, namesIn(advertised))
-    this.#origins = new OriginPolicy(options.allowedOrigins)
+    const nowMs = () => Number(env.now() / NS_PER_MS)
+    this.#origins = new OriginPolicy(options.allowedOrigins, options.logger, nowMs)
     this.#unsignedAddresses = addressList(options.allowUnsigned)
     const names = (this.names = new OwnNames({ host, advertised, allowedHosts }))
     const others = tokens ?? (options.static ? staticAccess : openAccess)
-    const nowMs = () => Number(env.now() / NS_PER_MS)
     const check = secrets && new SignatureCheck(() => secrets.current(), nowMs)
     this.authenticator = check
       ? new SignedAuthenticator(check, others, { names, allowUnbound })

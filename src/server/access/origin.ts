@@ -1,8 +1,13 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
+import { excerpt } from '../../core/errors/excerpt.ts'
+import { type Logger, silent } from '../log.ts'
 
 /** The time for which browsers may cache a preflight response. */
 const PREFLIGHT_MAX_AGE_SECONDS = 600
+
+/** The most refused origins that are logged within an hour. Each is logged once in that time. */
+const LOGGED = { origins: 100, withinMs: 3_600_000 }
 
 /** Response headers that cross-origin pages may read, besides the CORS-safelisted ones. */
 const EXPOSED_HEADERS =
@@ -14,16 +19,27 @@ const EXPOSED_HEADERS =
  */
 export class OriginPolicy {
   readonly #allowed: ReadonlySet<string>
+  readonly #logger: Logger
+  readonly #nowMs: () => number
+  readonly #logged = new Set<string>()
+  #loggedSinceMs = 0
 
   /** @param allowed origins besides the node's own; `*` allows all */
-  constructor(allowed: readonly string[]) {
+  constructor(allowed: readonly string[], logger = silent, nowMs = () => 0) {
+    this.#logger = logger
+    this.#nowMs = nowMs
     this.#allowed = new Set(allowed)
   }
 
-  /** True if a request with these headers may write and subscribe. One without an origin may: it is not from a page. */
+  /**
+   * True if a request with these headers may write and subscribe. One without an origin may: it is not from a page.
+   * Logs a refusal, since a browser hides its reason from the page.
+   */
   permits(origin: string | undefined, host: string | undefined): boolean {
     if (origin === undefined || this.#lists(origin)) return true
-    return origin.slice(origin.indexOf('//') + 2) === host?.toLowerCase()
+    if (origin.slice(origin.indexOf('//') + 2) === host?.toLowerCase()) return true
+    this.#logRefusal(excerpt(origin))
+    return false
   }
 
   /**
@@ -54,6 +70,20 @@ export class OriginPolicy {
       .header('access-control-max-age', PREFLIGHT_MAX_AGE_SECONDS)
       .send()
     return true
+  }
+
+  #logRefusal(origin: string): void {
+    const nowMs = this.#nowMs()
+    if (Math.abs(nowMs - this.#loggedSinceMs) >= LOGGED.withinMs) {
+      this.#logged.clear()
+      this.#loggedSinceMs = nowMs
+    }
+    if (this.#logged.has(origin) || this.#logged.size >= LOGGED.origins) return
+    this.#logged.add(origin)
+    this.#logger.warn(
+      { origin },
+      `refused a page of ${origin}; if it is yours, allow it with --allowed-origin, or the option allowedOrigins`,
+    )
   }
 
   #lists(origin: string): boolean {

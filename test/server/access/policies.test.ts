@@ -1,6 +1,6 @@
 import { chmod, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { NODE_HEADER } from '../../../src/core/headers.ts'
 import { EVERYONE, type Principal } from '../../../src/server/access/access.ts'
 import { addressOf, clientOf } from '../../../src/server/access/client.ts'
@@ -177,4 +177,27 @@ test('a signed write of data is refused with another body, whether that has a le
     }
   }
   expect(statuses).toEqual([200, 200, 401, 401])
+})
+
+test('a refused origin is logged once, with the option that allows it', async () => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  const { app } = await runningNode({ logger, allowedOrigins: ['https://app.example'] })
+  logger.warn.mockClear()
+  for (const origin of ['http://localhost:5173', 'https://app.example', 'http://localhost'])
+    for (const method of ['GET', 'POST'] as const)
+      await app.inject({ method, url: '/a', headers: { origin, host: 'localhost' } })
+  expect(logger.warn.mock.calls).toEqual([
+    [{ origin: 'http://localhost:5173' }, expect.stringContaining('--allowed-origin')],
+  ])
+})
+
+test('at most 100 refused origins are logged in an hour', () => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+  let nowMs = 0
+  const policy = new OriginPolicy([], logger, () => nowMs)
+  for (let n = 0; n < 200; n++) policy.permits(`http://${n}.example`, 'node')
+  expect(logger.warn).toHaveBeenCalledTimes(100)
+  nowMs = 3_600_000
+  policy.permits('http://0.example', 'node')
+  expect(logger.warn).toHaveBeenCalledTimes(101)
 })
