@@ -8,8 +8,10 @@ import {
   keyOf,
   NO_FILE,
   NOTHING,
+  type Optional,
   type Seen,
   type SeenFile,
+  syncStore,
   watchStore,
 } from './stores.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
@@ -28,31 +30,28 @@ const unconnected = (): SyncState => UNCONNECTED
  * const { value: latest = [] } = useWatch<Sale>(client, 'sales/*', { limit: 100 })
  */
 export function useWatch<T = unknown>(
-  client: Client,
+  client: Optional<Client>,
   glob: `${string}*${string}`,
 ): Seen<readonly Entry<T>[]>
-export function useWatch<T = unknown>(client: Client, path: string): Seen<Entry<T> | null>
+export function useWatch<T = unknown>(client: Optional<Client>, path: string): Seen<Entry<T> | null>
 export function useWatch<T = unknown>(
-  client: Client,
+  client: Optional<Client>,
   glob: string,
   options: ListOptions<NoInfer<T>>,
 ): Seen<readonly Entry<T>[]>
 export function useWatch<S, P extends string>(
-  client: TypedClient<S>,
+  client: Optional<TypedClient<S>>,
   pattern: Known<NoInfer<S>, P>,
 ): Seen<ValueAt<S, P>>
 export function useWatch<S, P extends string>(
-  client: TypedClient<S>,
+  client: Optional<TypedClient<S>>,
   glob: Known<NoInfer<S>, P>,
   options: NoInfer<ListOptions<DataAt<S, P>>>,
 ): Seen<ListAt<S, P>>
-export function useWatch(client: object, path: string, options?: object): Seen<unknown> {
+export function useWatch(client: Optional<object>, path: string, options?: object): Seen<unknown> {
   // Memoise by the target's text, since the options are a new object at each render.
   const target = () => targetFor(path, options)
-  const store = useMemo(
-    () => watchStore(() => (client as Client).watch(target())),
-    [client, keyOf(target)],
-  )
+  const store = useMemo(() => watchStore(client, target), [client, keyOf(target)])
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)
 }
 
@@ -61,15 +60,9 @@ export function useWatch(client: object, path: string, options?: object): Seen<u
  *
  * @example const { online, pending } = useSync(client)
  */
-export function useSync(client: Pick<Client, 'sync'>): SyncState {
-  const source = useMemo(() => {
-    const { sync } = client
-    return {
-      subscribe: (onChange: () => void) => sync.subscribe(onChange),
-      state: () => sync.state,
-    }
-  }, [client])
-  return useSyncExternalStore(source.subscribe, source.state, unconnected)
+export function useSync(client: Optional<Pick<Client, 'sync'>>): SyncState {
+  const store = useMemo(() => syncStore(client), [client])
+  return useSyncExternalStore(store.subscribe, store.snapshot, unconnected)
 }
 
 /**
@@ -78,7 +71,7 @@ export function useSync(client: Pick<Client, 'sync'>): SyncState {
  * @example const { url } = useFile(client, article.path, article.data.picture)
  */
 export function useFile(
-  client: Pick<Client, 'files'>,
+  client: Optional<Pick<Client, 'files'>>,
   path: string,
   file: FileReference | null | undefined,
 ): SeenFile {

@@ -3,6 +3,7 @@ import type { FileReference } from '../core/file.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import { ClientError, clientError } from './error.ts'
+import { type SyncState, UNCONNECTED } from './status.ts'
 import { system } from './system.ts'
 
 // What components see of watches and files, for React and Vue alike.
@@ -11,6 +12,19 @@ import { system } from './system.ts'
 export interface Store<T> {
   readonly subscribe: (onChange: () => void) => () => void
   readonly snapshot: () => T
+}
+
+/** A client, or none, as on a server and before the app has connected. A hook then gives its empty state. */
+export type Optional<C> = C | null | undefined
+
+function constantStore<T>(value: T): Store<T> {
+  return { subscribe: () => () => undefined, snapshot: () => value }
+}
+
+export function syncStore(client: Optional<Pick<Client, 'sync'>>): Store<SyncState> {
+  if (!client) return constantStore(UNCONNECTED)
+  const { sync } = client
+  return { subscribe: (onChange) => sync.subscribe(onChange), snapshot: () => sync.state }
 }
 
 export interface Seen<V> {
@@ -46,13 +60,14 @@ export function keyOf(read: () => string): string {
   }
 }
 
-/** Shows a watch. If `open` throws, shows no value and that failure. */
-export function watchStore(open: () => Watch<unknown, ClientError>): Store<Seen<unknown>> {
+/** Shows a watch. If that can't be opened, shows no value and the failure. */
+export function watchStore(client: Optional<object>, target: () => string): Store<Seen<unknown>> {
+  if (!client) return constantStore(NOTHING)
   let seen = NOTHING
   const subscribe = (onChange: () => void): (() => void) => {
     let watch: Watch<unknown, ClientError>
     try {
-      watch = open()
+      watch = (client as Client).watch(target())
     } catch (error) {
       seen = Object.freeze({ ...NOTHING, failure: argumentFailure(error) })
       return () => undefined
@@ -83,16 +98,17 @@ const FILE_RETRY_MS = { least: 1000, most: 30_000 }
 
 /** Loads a file, and tries again until it is here. */
 export function fileStore(
-  { files }: Pick<Client, 'files'>,
+  client: Optional<Pick<Client, 'files'>>,
   path: string,
   file?: FileReference | null,
 ): Store<SeenFile> {
+  if (!client) return constantStore(NO_FILE)
   let seen = NO_FILE
   const subscribe = (onChange: () => void): (() => void) => {
     let isEnded = false
     let cancel: (() => void) | undefined
     const load = async (tries: number): Promise<void> => {
-      const next = await files.url(path, file!).then(
+      const next = await client.files.url(path, file!).then(
         (url) => ({ url, failure: undefined }),
         (failure: ClientError) => ({ url: undefined, failure }),
       )
@@ -118,5 +134,5 @@ export function fileStore(
 }
 
 function release({ url }: SeenFile): void {
-  if (url) URL.revokeObjectURL(url)
+  if (url?.startsWith('blob:')) URL.revokeObjectURL(url)
 }

@@ -24,9 +24,11 @@ import {
   keyOf,
   NO_FILE,
   NOTHING,
+  type Optional,
   type Seen,
   type SeenFile,
   type Store,
+  syncStore,
   watchStore,
 } from './stores.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
@@ -56,7 +58,7 @@ function useMounted(): Readonly<Ref<boolean>> {
  */
 function useStore<T extends object>(
   empty: T,
-  source: { client: MaybeRefOrGetter<object>; key?: () => string },
+  source: { client: MaybeRefOrGetter<Optional<object>>; key?: () => string },
   open: () => Store<T>,
   failed: (error: ClientError) => Partial<T>,
 ): Refs<T> {
@@ -97,35 +99,35 @@ function useStore<T extends object>(
  * const { value: found } = useWatch<User>(client, 'users/*', () => ({ where: { name: name.value } }))
  */
 export function useWatch<T = unknown>(
-  client: MaybeRefOrGetter<Client>,
+  client: MaybeRefOrGetter<Optional<Client>>,
   glob: MaybeRefOrGetter<`${string}*${string}`>,
 ): Refs<Seen<readonly Entry<T>[]>>
 export function useWatch<T = unknown>(
-  client: MaybeRefOrGetter<Client>,
+  client: MaybeRefOrGetter<Optional<Client>>,
   path: MaybeRefOrGetter<string>,
 ): Refs<Seen<Entry<T> | null>>
 export function useWatch<T = unknown>(
-  client: MaybeRefOrGetter<Client>,
+  client: MaybeRefOrGetter<Optional<Client>>,
   glob: MaybeRefOrGetter<string>,
   options: MaybeRefOrGetter<ListOptions<NoInfer<T>>>,
 ): Refs<Seen<readonly Entry<T>[]>>
 export function useWatch<S, P extends string>(
-  client: MaybeRefOrGetter<TypedClient<S>>,
+  client: MaybeRefOrGetter<Optional<TypedClient<S>>>,
   pattern: MaybeRefOrGetter<Known<NoInfer<S>, P>>,
 ): Refs<Seen<ValueAt<S, P>>>
 export function useWatch<S, P extends string>(
-  client: MaybeRefOrGetter<TypedClient<S>>,
+  client: MaybeRefOrGetter<Optional<TypedClient<S>>>,
   glob: MaybeRefOrGetter<Known<NoInfer<S>, P>>,
   options: NoInfer<MaybeRefOrGetter<ListOptions<DataAt<S, P>>>>,
 ): Refs<Seen<ListAt<S, P>>>
 export function useWatch(
-  client: MaybeRefOrGetter<object>,
+  client: MaybeRefOrGetter<Optional<object>>,
   path: MaybeRefOrGetter<string>,
   options?: MaybeRefOrGetter<object>,
 ): Refs<Seen<unknown>> {
   // Compare the target's text, since a getter makes new options each time.
   const target = () => targetFor(toValue(path), toValue(options))
-  const open = () => watchStore(() => (toValue(client) as Client).watch(target()))
+  const open = () => watchStore(toValue(client), target)
   return useStore(NOTHING, { client, key: target }, open, (failure) => ({ failure }))
 }
 
@@ -134,11 +136,8 @@ export function useWatch(
  *
  * @example const { online, pending } = useSync(client)
  */
-export function useSync(client: MaybeRefOrGetter<Pick<Client, 'sync'>>): Refs<SyncState> {
-  const open = (): Store<SyncState> => {
-    const { sync } = toValue(client)
-    return { subscribe: (onChange) => sync.subscribe(onChange), snapshot: () => sync.state }
-  }
+export function useSync(client: MaybeRefOrGetter<Optional<Pick<Client, 'sync'>>>): Refs<SyncState> {
+  const open = () => syncStore(toValue(client))
   return useStore(UNCONNECTED, { client }, open, (lastError) => ({ lastError }))
 }
 
@@ -148,7 +147,7 @@ export function useSync(client: MaybeRefOrGetter<Pick<Client, 'sync'>>): Refs<Sy
  * @example const { url } = useFile(client, () => props.article.path, () => props.article.data.picture)
  */
 export function useFile(
-  client: MaybeRefOrGetter<Pick<Client, 'files'>>,
+  client: MaybeRefOrGetter<Optional<Pick<Client, 'files'>>>,
   path: MaybeRefOrGetter<string>,
   file: MaybeRefOrGetter<FileReference | null | undefined>,
 ): Refs<SeenFile> {

@@ -1,7 +1,8 @@
 import { act, createElement } from 'react'
 import { createRoot } from 'react-dom/client'
+import { renderToString } from 'react-dom/server'
 import { expect, test, vi } from 'vitest'
-import { useWatch } from '../../src/react.ts'
+import { useFile, useSync, useWatch } from '../../src/react.ts'
 import { entry, scriptedClient, snapshot } from './scripted.ts'
 
 test('a component has one watch for equal options, sees how it stands, and closes it at its end', async () => {
@@ -44,4 +45,13 @@ test('a component has one watch for equal options, sees how it stands, and close
   await render(1)
   await act(async () => root.unmount())
   expect(socket().all('unwatch')).toMatchObject([{ id: 2 }, { id: 3 }])
+})
+
+test.each([undefined, null])('the hooks render on a server with %s for a client', (client) => {
+  const file = { $file: 'a'.repeat(64), size: 1, type: 'image/png' }
+  function Till() {
+    const [{ value, failure }, { online }] = [useWatch(client, 'a/*'), useSync(client)]
+    return [value, failure, online, useFile(client, 'a/1', file).url].map(String).join()
+  }
+  expect(renderToString(createElement(Till))).toBe('undefined,undefined,false,undefined')
 })

@@ -92,7 +92,7 @@ test.each(['an undefined condition', 'a getter that throws', 'no client', 'erase
     })
     const options = () => ({ where: { user: session.value.user!.name! } })
     const { value, live, failure } = effectScope().run(() =>
-      useWatch(() => session.value.client!, 'a/*', options),
+      useWatch(() => session.value.client, 'a/*', options),
     )!
     await socket().say(1, snapshot([entry('a/1', 1)]))
     expect(value.value).toHaveLength(1)
@@ -103,7 +103,9 @@ test.each(['an undefined condition', 'a getter that throws', 'no client', 'erase
     await nextTick()
     expect([value.value, live.value]).toEqual([undefined, false])
     if (how === 'erase()') return
-    expect(failure.value).toMatchObject({ code: 'SKERRY_CLIENT_OPTION_INVALID' })
+    expect(failure.value?.code).toBe(
+      how === 'no client' ? undefined : 'SKERRY_CLIENT_OPTION_INVALID',
+    )
     expect(socket().all('unwatch')).toHaveLength(1)
     session.value = signedIn
     await nextTick()
