@@ -1,9 +1,9 @@
-import type { Amounts } from '../core/members/members.ts'
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
 import { copyOf, isolated } from '../core/isolated.ts'
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
 import type { Applied } from '../core/rollout.ts'
+import { type Amounts, serializable } from '../core/value.ts'
 import { Watch } from '../core/watch.ts'
 import {
   type Count,
@@ -413,8 +413,12 @@ export class Client {
     this.#assertOpen()
     assertText(target)
     // The node refuses a `get` of a glob. Listing a plain path gives its entry, if any.
-    if (this.#offline && (op === 'list' || !isGlob(target))) return this.#offline.read(target)
-    return answerIn(target, await this.#ask(readOf(isGlob(target) ? op : 'get', target), target))
+    const found =
+      this.#offline && (op === 'list' || !isGlob(target))
+        ? await this.#offline.read(target)
+        : answerIn(target, await this.#ask(readOf(isGlob(target) ? op : 'get', target), target))
+    found.forEach(serializable)
+    return found
   }
 
   #ask(members: string, target: string): Promise<string> {

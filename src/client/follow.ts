@@ -11,7 +11,7 @@ import {
   retryDelayMs,
 } from '../core/follow.ts'
 import { elementsIn, membersIn } from '../core/json.ts'
-import { readEntry } from '../core/value.ts'
+import { readEntry, serializable } from '../core/value.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
 import type { Endpoint } from './files/transport.ts'
 import type { Platform } from './platform.ts'
@@ -124,7 +124,11 @@ function parseChange(text: string): FeedChange {
   const members = membersIn(text)
   if (members.has('deleted')) return JSON.parse(text) as FeedChange
   const cursor = JSON.parse(members.get('cursor')!) as string
-  return { cursor, ...readEntry(text)!, ...(members.has('deferred') && { deferred: true }) }
+  return serializable({
+    cursor,
+    ...readEntry(text)!,
+    ...(members.has('deferred') && { deferred: true }),
+  })
 }
 
 function errorOf({ status, text }: { status: number; text: string }): ClientError {

@@ -1,4 +1,4 @@
-import { isObject, type StateEntry, type Value } from './value.ts'
+import { isObject, serializable, type StateEntry, type Value } from './value.ts'
 import type { Watched } from './watch.ts'
 
 /**
@@ -25,7 +25,7 @@ export function isolated<E extends Error>(watched: Watched<E>): Watched<E> {
         copy = [...entries]
       } else {
         // The entry itself is always new, since listeners are told only of a new object.
-        copy = next && { ...copyOf(next, copy) }
+        copy = next && serializable({ ...copyOf(next, copy) })
       }
       original = next
       return copy
@@ -74,7 +74,10 @@ function copyOfList(
   for (let at = head; at < before.length - tail; at++) places.set(before[at]!.path, at)
   const middle = list.slice(head, list.length - tail).map((entry) => {
     const at = places.get(entry.path) ?? before.length
-    return shorter > 0 && before[at] === entry ? copies[at]! : copyOf(entry, copies[at])
+    if (shorter > 0 && before[at] === entry) return copies[at]!
+    const copy = copyOf(entry, copies[at])
+    // The app may have frozen a copy that is reused.
+    return copy === copies[at] ? copy : serializable(copy)
   })
   return copies.slice(0, head).concat(middle, copies.slice(before.length - tail, before.length))
 }

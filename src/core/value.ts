@@ -18,6 +18,27 @@ export interface StateEntry<T = unknown> {
 /** The value of a path (an entry, or null if missing) or of a glob (a list). */
 export type Value = StateEntry | null | readonly StateEntry[]
 
+/** The numbers to add to members, nested as the data is: `{ left: -1, sizes: { m: -1 } }`. */
+export interface Amounts {
+  readonly [member: string]: number | Amounts
+}
+
+/**
+ * Lets `JSON.stringify` take an entry, by writing its times as decimal strings. The method is not enumerable, so that
+ * the entry can still be cloned and compared as plain data.
+ */
+export function serializable<E extends object>(entry: E): E {
+  return Object.defineProperty(entry, 'toJSON', TO_JSON)
+}
+
+const TO_JSON = {
+  configurable: true,
+  writable: true,
+  value(this: StateEntry) {
+    return { ...this, created: `${this.created}`, updated: `${this.updated}` }
+  },
+}
+
 /** Parses an entry from valid JSON; null for the placeholder of a missing entry. */
 export function readEntry(text: string): StateEntry | null {
   const members = membersIn(text)

@@ -1,4 +1,4 @@
-import type { Amounts } from '../core/members/members.ts'
+import type { Amounts } from '../core/value.ts'
 import { type Author, withAuthor } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import { messageOf, type SkerryError, skerryErrorFrom } from '../core/errors.ts'

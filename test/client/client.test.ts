@@ -293,3 +293,20 @@ test('a list of more than 100 MiB leaves the other watches of its client alone',
   const watches = [client.watch('large/*'), client.watch('small/*')]
   await expect.poll(() => watches.map(({ live }) => live)).toEqual([true, true])
 })
+
+test.each([false, true])('each entry can be serialised; offline: %s', async (offline) => {
+  const server = await runningNode()
+  const client = connected(server.url, { offline })
+  const [one, all] = [client.watch('a/1'), client.watch('a/*')]
+  await client.set('a/1', { n: 1 })
+  await client.patch('a/1', { n: 2 })
+  const { created, updated } = (await server.state.get('a/1'))!
+  const plain = { path: 'a/1', index: '1', created, updated, data: { n: 2 } }
+  await expect.poll(() => [one.value, all.value]).toEqual([plain, [plain]])
+  const entries = [await client.get('a/1'), ...(await client.list('a/*')), one.value, all.value![0]]
+  expect(structuredClone(entries)).toStrictEqual(Array(4).fill(plain))
+  const json = { ...plain, created: `${created}`, updated: `${updated}` }
+  expect(JSON.parse(JSON.stringify(entries))).toEqual(Array(4).fill(json))
+  const { value: change } = await client.follow('a/*').next()
+  expect(JSON.parse(JSON.stringify(change))).toMatchObject(json)
+})

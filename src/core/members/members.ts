@@ -6,13 +6,7 @@ export { lossOf, ownLossOf } from './loss.ts'
 
 // Write single members.
 export { checkedAmounts, type Excess, Room } from './limits.ts'
-export {
-  type Amounts,
-  amountsIn,
-  applyAddition,
-  type Edit,
-  MAX_MEMBER_DEPTH,
-} from './rule/addition.ts'
+export { amountsIn, applyAddition, type Edit, MAX_MEMBER_DEPTH } from './rule/addition.ts'
 export { Preview } from './preview.ts'
 export { EntryWriter, type Outcome, restampedMembers } from './writing.ts'
 

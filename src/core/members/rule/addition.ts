@@ -2,11 +2,6 @@ import { skerryError } from '../../errors.ts'
 import { joinMembers, jsonKind, membersIn } from '../../json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, isEmpty, plus } from './amount.ts'
 
-/** The numbers to add to members, nested as the data is: `{ left: -1, sizes: { m: -1 } }`. */
-export interface Amounts {
-  readonly [member: string]: number | Amounts
-}
-
 /** The members that a write names. A leaf is the amount to add, or undefined if the member is set or removed. */
 export type Edit = ReadonlyMap<string, Edit | bigint | undefined>
 
