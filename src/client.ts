@@ -5,6 +5,8 @@ export type { Entry } from './client/entry.ts'
 export { ClientError, type Refusal } from './client/error.ts'
 export type { Engine as DeviceStorage } from './client/offline/storage/engine.ts'
 export { keyValueStorage, type KeyValueStore } from './client/offline/storage/key-value.ts'
+export type { SqlDatabase } from './client/offline/storage/sqlite-engine.ts'
+export { sqliteStorage } from './client/offline/storage/sqlite.ts'
 export type { ClientFiles } from './client/files/files.ts'
 export type { FileReference } from './core/file.ts'
 export type { ClientOptions } from './client/options.ts'
@@ -19,7 +21,7 @@ export type {
   SyncStatus,
   Unfit,
 } from './client/status.ts'
-export type { BatchWrite, PathTo, TypedClient, TypedEntry } from './client/typed.ts'
+export type { BatchWrite, PathTo, Strict, TypedClient, TypedEntry } from './client/typed.ts'
 export type {
   Conditions,
   OverruledWrite,

@@ -1,12 +1,21 @@
 import { Client } from './client.ts'
 import type { Addresses, ClientOptions } from './options.ts'
-import type { GlobOfKeepIsNotAmong, Keeping, KeepingLiterals, TypedClient } from './typed.ts'
+import { assertRandomness } from './system.ts'
+import type {
+  GlobOfKeepIsNotAmong,
+  Keeping,
+  KeepingLiterals,
+  KeyOf,
+  Strict,
+  TypedClient,
+} from './typed.ts'
 
 /**
  * Connects to a node. The connection is made in the background, and again whenever it is lost; requests wait for it.
  *
- * @param url `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Of a list, the client uses the first node that
- * answers, and returns to an earlier one once that answers again.
+ * @param url `http(s)://host:port`, `ws(s)://host:port` or `host:port`; in a page also a relative address such as
+ * `/api/skerry`. Of a list, the client uses the first node that answers, and returns to an earlier one once that
+ * answers again.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  * @example
  * const client = connect('https://state.example', { token, offline: true })
@@ -25,10 +34,10 @@ export function connect<Paths extends object>(
   options?: Omit<ClientOptions, 'keep'> & Keeping<Paths>,
 ): TypedClient<Paths>
 // A misspelt glob can't be refused in its place: every type that takes a `string` takes it too.
-export function connect<Paths extends object>(
+export function connect<Paths extends Strict<object>>(
   url: Addresses,
   options: Omit<ClientOptions, 'keep'> & KeepingLiterals,
-): GlobOfKeepIsNotAmong<keyof Paths>
+): GlobOfKeepIsNotAmong<KeyOf<Paths>>
 export function connect<Paths extends object>(
   url: Addresses,
   options?: ClientOptions,
@@ -36,5 +45,6 @@ export function connect<Paths extends object>(
 // Calls take the first signature that fits, and `ReturnType<typeof connect>` takes the last.
 export function connect(url: Addresses, options?: ClientOptions): Client
 export function connect(url: Addresses, options: ClientOptions = {}): object {
+  assertRandomness()
   return new Client(url, options)
 }

@@ -1,4 +1,4 @@
-import type { Platform, SocketClass, SocketLike } from './platform.ts'
+import { isReactNative, type Platform, type SocketClass, type SocketLike } from './platform.ts'
 
 export const CONNECT_TIMEOUT_MS = 10_000
 
@@ -30,11 +30,12 @@ export interface Dialed {
  * @param done called once, with undefined if no node answers
  */
 export function dial(
-  { urls, WebSocket, platform: { after } }: DialTarget,
+  target: DialTarget,
   tokens: Tokens,
   done: (dialed: Dialed | undefined) => void,
 ): () => void {
-  const waiting = [...urls]
+  const { after } = target.platform
+  const waiting = [...target.urls]
   const timeouts = new Map<SocketLike, () => void>()
   let cancelNext: (() => void) | undefined
   const release = (socket: SocketLike): boolean => {
@@ -49,7 +50,7 @@ export function dial(
     cancelNext?.()
     const url = waiting.shift()
     if (url === undefined) return timeouts.size === 0 ? done(undefined) : undefined
-    const socket = open(WebSocket, url, tokens(url))
+    const socket = open(target, url, tokens(url))
     if (!socket || waiting.length > 0) cancelNext = after(socket ? HEAD_START_MS : 0, next)
     if (!socket) return
     const failed = (): void => {
@@ -74,11 +75,18 @@ export function dial(
 }
 
 /** Opens a socket; undefined if the browser forbids the address, which counts as a node that does not answer. */
-function open(WebSocket: SocketClass, url: string, token?: string): SocketLike | undefined {
+function open(
+  { WebSocket, platform }: DialTarget,
+  url: string,
+  token?: string,
+): SocketLike | undefined {
   // A subprotocol can't hold `/` or `=`. Escaping is safe, since tokens have no percent sign.
   const offered = token?.replace(/[/=]/g, encodeURIComponent)
+  const protocols = offered === undefined ? [] : ['bearer', offered]
   try {
-    return new WebSocket(url, offered === undefined ? [] : ['bearer', offered], {
+    // React Native warns of the options below, which are for the package `ws`.
+    if (isReactNative(platform.globals)) return new WebSocket(url, protocols)
+    return new WebSocket(url, protocols, {
       maxPayload: MAX_MESSAGE_BYTES,
       // Masks keep browser scripts from forging HTTP requests. This JSON has no raw line ends, so a
       // mask would only cost time.

@@ -68,11 +68,11 @@ export function resolveClientOptions(
       "pass that of the package 'ws'; there is no global one",
     )
   }
-  const urls = [url].flat().map(liveUrl)
+  const urls = [url].flat().map((address) => liveUrl(address, platform.globals))
   if (urls.length === 0) throw clientError('CLIENT_OPTION_INVALID', 'url', 'the list is empty')
   return Object.freeze({
     urls,
-    tokens: tokensOf(token, [url].flat()),
+    tokens: tokensOf(token, [url].flat(), urls),
     WebSocket,
     platform,
     directory,
@@ -96,11 +96,15 @@ function offlineOptionsOf({ offline = false, keep, storage }: ClientOptions) {
 }
 
 /** Asks a `token` function once for each node if it takes the node, and otherwise once for all. */
-function tokensOf(token: ClientOptions['token'], addresses: readonly string[]): Target['tokens'] {
+function tokensOf(
+  token: ClientOptions['token'],
+  addresses: readonly string[],
+  urls: readonly string[],
+): Target['tokens'] {
   if (typeof token !== 'function') return () => () => token
   return async () => {
     const asked = token.length === 0 ? addresses.slice(0, 1) : addresses
     const tokens = await Promise.all(asked.map(async (address) => token(address)))
-    return (url) => tokens[asked.map(liveUrl).indexOf(url)] ?? tokens[0]
+    return (url) => tokens[urls.indexOf(url)] ?? tokens[0]
   }
 }

@@ -37,16 +37,27 @@ export interface Frame {
 }
 
 export interface PageDocument extends EventSource {
+  readonly baseURI?: string
   readonly visibilityState: string
   readonly head?: { append(frame: Frame): void }
   createElement(name: 'iframe'): Frame
+}
+
+interface BlobReader {
+  readonly result: ArrayBuffer
+  readonly error: Error | null
+  onload: (() => void) | null
+  onerror: (() => void) | null
+  readAsArrayBuffer(blob: object): void
 }
 
 /** The browser APIs that the client uses where they exist. */
 export interface Globals extends Partial<EventSource> {
   readonly WebSocket?: SocketClass
   readonly document?: PageDocument
+  readonly location?: { readonly href: string }
   readonly navigator?: {
+    readonly product?: string
     readonly onLine?: boolean
     readonly locks?: Locks
     readonly vendor?: string
@@ -57,12 +68,13 @@ export interface Globals extends Partial<EventSource> {
   readonly matchMedia?: (query: string) => { readonly matches: boolean }
   readonly BroadcastChannel?: new (name: string) => Broadcast
   readonly indexedDB?: unknown
+  readonly FileReader?: new () => BlobReader
 }
 
 export interface HttpRequest {
   readonly method?: string
   readonly headers: Record<string, string>
-  readonly body?: string | Blob
+  readonly body?: string | Uint8Array<ArrayBuffer>
   readonly cache?: 'no-store'
   readonly redirect?: 'error'
   readonly signal: AbortSignal
@@ -74,7 +86,7 @@ export interface HttpResponse {
   readonly headers: { get(name: string): string | null }
   json(): Promise<unknown>
   text(): Promise<string>
-  blob(): Promise<Blob>
+  arrayBuffer(): Promise<ArrayBuffer>
 }
 
 /** All that a client takes from its surroundings. `system.ts` has the real ones, and the simulator passes its own. */
@@ -99,6 +111,10 @@ export interface Platform {
     importer: () => Promise<Module>,
     name: keyof Module,
   ) => Promise<Module>
+}
+
+export function isReactNative({ navigator }: Globals): boolean {
+  return navigator?.product === 'ReactNative'
 }
 
 export function sleep({ after }: Platform, delayMs: number): Promise<void> {

@@ -36,7 +36,7 @@ async function signInAt(
   url: string,
   { name, password }: Credentials,
 ): Promise<SignedIn> {
-  const node = httpUrlOf(liveUrl(url))
+  const node = httpUrlOf(liveUrl(url, platform.globals))
   const answer = await platform
     .fetch(`${node}/_skerry/sign-in`, {
       method: 'POST',

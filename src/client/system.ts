@@ -1,5 +1,5 @@
 import { clientError } from './error.ts'
-import type { Globals, Platform } from './platform.ts'
+import { type Globals, isReactNative, type Platform } from './platform.ts'
 
 /** The real clocks, timers, randomness and network of a browser, a worker or Node. */
 export const system: Platform = {
@@ -10,18 +10,34 @@ export const system: Platform = {
     const timer = setTimeout(callback, delayMs)
     return () => clearTimeout(timer)
   },
-  timeout: (delayMs) => AbortSignal.timeout(delayMs),
+  timeout(delayMs) {
+    // Safari 15 and React Native lack `AbortSignal.timeout`.
+    const controller = new AbortController()
+    const timer = setTimeout(() => controller.abort(), delayMs) as { unref?(): void }
+    timer.unref?.()
+    return controller.signal
+  },
   randomHex(digits) {
     let text = ''
     const values = crypto.getRandomValues(new Uint8Array(Math.ceil(digits / 2)))
     for (const value of values) text += value.toString(16).padStart(2, '0')
     return text.slice(0, digits)
   },
-  fetch: async (url, request) => fetch(url, request),
+  async fetch(url, request) {
+    // React Native turns `cache` into a query parameter, which a node refuses. The node's headers forbid caching too.
+    const sent = isReactNative(system.globals) ? { ...request, cache: 'default' as const } : request
+    return fetch(url, sent)
+  },
   load: (importer, name) =>
     importer()
       .catch((error: unknown) => importAgain<Awaited<ReturnType<typeof importer>>>(error, name))
       .catch((error: unknown) => Promise.reject(clientError('CLIENT_LOAD_FAILED', String(error)))),
+}
+
+/** Fails at once on a platform without secure random numbers, rather than later in a timer. */
+export function assertRandomness(): void {
+  if (typeof crypto === 'undefined' || !crypto.getRandomValues)
+    throw clientError('CLIENT_PLATFORM_LACKS', 'crypto.getRandomValues', 'add it before connect()')
 }
 
 /** The number of failed tries for each module's address. */

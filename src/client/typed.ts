@@ -1,6 +1,6 @@
 import type { FeedChange, FollowOptions } from '../core/follow.ts'
-import type { Amounts as AnyAmounts } from '../core/members/members.ts'
 import type { Count, CountOptions, Found, ListOptions } from '../core/query/options.ts'
+import type { Amounts as AnyAmounts } from '../core/value.ts'
 import type { Watch } from '../core/watch.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
@@ -47,6 +47,30 @@ type HeldAt<P> = typeof holds extends keyof P
     : unknown
   : unknown
 
+declare const strict: unique symbol
+
+/**
+ * Turns on three more checks for the paths `S`. A glob in `keep` must be among them. Through the `path` of an entry, a
+ * value of the type `unknown` can't be written, nor an undeclared field patched.
+ * @example const client = connect<Strict<{ 'sales/*': Sale }>>(url)
+ */
+export type Strict<S> = S & { readonly [strict]: never }
+
+/** The paths and globs of the schema `S`. */
+export type KeyOf<S> = Exclude<keyof S, typeof strict>
+
+/** Yields `T` if `P` is the path of an entry, and the schema `S` is not strict. */
+type IfLenient<S, P, T> = string extends P ? (typeof strict extends keyof S ? never : T) : never
+
+/** Yields `D` if the compiler knows nothing of such a value, or nothing of its fields. */
+type Untyped<D> = unknown extends D
+  ? D
+  : string extends keyof D
+    ? unknown extends D[keyof D]
+      ? D
+      : never
+    : never
+
 /**
  * Looks up the data type of the path `P` in the schema `S`. Yields `never` if the schema lacks that path, and `unknown`
  * if `P` is just `string`.
@@ -55,10 +79,10 @@ export type DataAt<S, P> = string extends P
   ? HeldAt<P>
   : P extends keyof S
     ? S[P]
-    : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
+    : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[KeyOf<S>]
 
 /** Yields `P` if it is a valid path in schema `S`. Otherwise yields the valid paths, to show in the type error. */
-export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
+export type Known<S, P> = [DataAt<S, P>] extends [never] ? KeyOf<S> : P
 
 export type ListAt<S, P> = readonly TypedEntry<DataAt<S, P>>[]
 
@@ -77,6 +101,18 @@ type Patch<T> = T extends readonly unknown[]
   : T extends object
     ? { readonly [Name in keyof T]?: Patch<T[Name]> | (undefined extends T[Name] ? null : never) }
     : T
+
+/** Lets the objects in `T` have further fields. Only an index signature of `any` accepts interfaces. */
+type Open<T> = T extends readonly unknown[]
+  ? T
+  : T extends object
+    ? // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
+      { readonly [Name in keyof T]: Open<T[Name]> } & Readonly<Record<string, any>>
+    : T
+
+type PatchAt<S, P> = Patch<DataAt<S, P>> | IfLenient<S, P, Open<Patch<DataAt<S, P>>>>
+
+type AmountsAt<S, P> = Amounts<DataAt<S, P>> | IfLenient<S, P, Open<Amounts<DataAt<S, P>>>>
 
 type Amounts<T> = unknown extends T
   ? AnyAmounts
@@ -105,15 +141,15 @@ type PlainWrite<S> =
         | { readonly op: 'patch'; readonly data: Patch<S[Key]> }
         | { readonly op: 'add'; readonly data: Amounts<S[Key]> }
       )
-    }[keyof S]
+    }[KeyOf<S>]
 
 /** One write of a batch, whose data is checked by its own path `P`. */
 type WriteAt<S, P> = Conditions &
   (
     | { readonly op: 'delete'; readonly path: P }
     | { readonly op: 'set' | 'push'; readonly path: P; readonly data: NoInfer<DataAt<S, P>> }
-    | { readonly op: 'patch'; readonly path: P; readonly data: NoInfer<Patch<DataAt<S, P>>> }
-    | { readonly op: 'add'; readonly path: P; readonly data: NoInfer<Amounts<DataAt<S, P>>> }
+    | { readonly op: 'patch'; readonly path: P; readonly data: NoInfer<PatchAt<S, P>> }
+    | { readonly op: 'add'; readonly path: P; readonly data: NoInfer<AmountsAt<S, P>> }
   )
 
 /** The paths and globs that have some path in common with `Key`. */
@@ -125,7 +161,7 @@ type Wider<Part> = Part extends `${string}*` ? string : (Part & string) | '*'
 
 /** The option `keep` with globs of the schema `S`. */
 export interface Keeping<S> {
-  readonly keep?: readonly Overlapping<keyof S>[]
+  readonly keep?: readonly Overlapping<KeyOf<S>>[]
 }
 
 /** The option `keep` with spelt-out texts only. A variable of the type `string` can't be checked. */
@@ -133,7 +169,7 @@ export interface KeepingLiterals {
   readonly keep: readonly (Uncapitalize<string> | Capitalize<string>)[]
 }
 
-/** What `connect` returns if `keep` has a glob that the schema lacks, so that no use of the client compiles. */
+/** What `connect` returns if `keep` has a glob that a strict schema lacks, so that no use of the client compiles. */
 export interface GlobOfKeepIsNotAmong<Paths> {
   readonly paths: Paths
 }
@@ -152,9 +188,9 @@ interface TypedMethods<S> {
     glob: Known<S, P>,
     options?: NoInfer<CountOptions<DataAt<S, P>>>,
   ): Promise<Count>
-  set<P extends string>(
+  set<P extends string, D = never>(
     path: Known<S, P>,
-    data: NoInfer<DataAt<S, P>>,
+    data: NoInfer<DataAt<S, P>> | IfLenient<S, NoInfer<P>, Untyped<D>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
   push<P extends string>(
@@ -162,14 +198,14 @@ interface TypedMethods<S> {
     data: NoInfer<DataAt<S, P>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
-  patch<P extends string>(
+  patch<P extends string, D = never>(
     path: Known<S, P>,
-    changes: NoInfer<Patch<DataAt<S, P>>>,
+    changes: NoInfer<PatchAt<S, P>> | IfLenient<S, NoInfer<P>, Untyped<D>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
   add<P extends string>(
     path: Known<S, P>,
-    amounts: NoInfer<Amounts<DataAt<S, P>>>,
+    amounts: NoInfer<AmountsAt<S, P>>,
     options?: WriteOptions,
   ): WrittenAt<S, P>
   delete<P extends string>(pattern: Known<S, P>, options?: WriteOptions): Promise<WriteOutcome>

@@ -98,6 +98,11 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     this.#onClose()
   }
 
+  /** Babel's `for await` looks for this name where `Symbol.asyncIterator` is missing, as in React Native. */
+  '@@asyncIterator'(): AsyncGenerator<V, void> {
+    return this[Symbol.asyncIterator]()
+  }
+
   async *[Symbol.asyncIterator](): AsyncGenerator<V, void> {
     let seen: unknown
     let wake: () => void = () => undefined

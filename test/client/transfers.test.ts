@@ -22,6 +22,23 @@ test('an upload whose source changes ends with that cause, and the next one is s
   expect(await client.files.put(blob)).toEqual(file)
 })
 
+test.each([false, true])(
+  'bytes are stored as they were at the call; offline: %s',
+  async (offline) => {
+    const client = connected((await runningNode()).url, { offline })
+    const { bytes, blob, file } = photo()
+    const padded = new Uint8Array([0, ...bytes, 0])
+    const sources = [padded.subarray(1, -1), padded.slice(1, -1).buffer, new Blob([blob])]
+    const putting = sources.map((source) => client.files.put(source, { type: file.type }))
+    padded.fill(0)
+    expect(await Promise.all(putting)).toEqual([file, file, file])
+    await client.set('a', file)
+    expect(bytes.equals(await client.files.bytes('a', file))).toBe(true)
+    expect((await client.files.put(new Uint8Array())).type).toBe('application/octet-stream')
+    await expect(client.files.put('text' as never)).rejects.toThrow('a file must be a Blob')
+  },
+)
+
 test.each([false, true])('files go on under a renewed token; offline: %s', async (offline) => {
   const tokenFile = `${scratchDir()}/tokens.json`
   const [first, second] = ['first-0123456789abcdef', 'second-0123456789abcdef']
@@ -72,7 +89,7 @@ describe('in simulated time', () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     vi.stubGlobal('fetch', async (_url: string, { headers, body, signal }: RequestInit) => {
       const at = Number(new Headers(headers).get('upload-offset'))
-      return respond({ at, size: (body as Blob | undefined)?.size ?? 0 }, signal!)
+      return respond({ at, size: (body as Uint8Array | undefined)?.length ?? 0 }, signal!)
     })
     onTestFinished(() => void vi.useRealTimers().unstubAllGlobals())
     const line = new FileTransport(system, () => endpoint)

@@ -5,6 +5,7 @@ import {
   connect,
   type ClientOptions,
   type Entry,
+  type Strict,
   type TypedClient,
   type TypedEntry,
 } from '../../src/client.ts'
@@ -112,6 +113,50 @@ export const keeping = (url: string, shop: string, options: ClientOptions, keep:
   connect<Paths>(url, options).sync,
   connect<Paths>(url, { keep }).sync,
   connect<Paths>(url, { keep: ['sales/*', shop, `${shop}/*`] }).sync,
+  connect<Paths>(url, { offline: true, keep: ['sales/*', 'untyped/*'] }).sync,
+  connect<Strict<Paths>>(url, { keep: ['sales/*', 'shops/*/*', shop] }).sync,
+  connect<Strict<Paths>>(url, { keep }).sync,
   // @ts-expect-error a typo in the glob
-  connect<Paths>(url, { offline: true, keep: ['sales/*', 'shop/*/name'] }).sync as unknown,
+  connect<Strict<Paths>>(url, { offline: true, keep: ['sales/*', 'shop/*/name'] }).sync as unknown,
 ]
+
+interface Refund {
+  refunded: boolean
+}
+
+export async function byDefault(client: TypedClient<Paths>, parsed: unknown, refund: Refund) {
+  const { path, data } = (await client.get('sales/1'))!
+  await client.set(path, parsed)
+  await client.set(path, parsed as Record<string, unknown>)
+  await client.patch(path, parsed)
+  await client.patch(path, { refunded: true })
+  await client.patch(path, { ...data, refunded: true })
+  await client.patch(path, refund)
+  await client.add(path, { prints: 1 })
+  await client.batch([{ op: 'patch', path, data: { refunded: true } }])
+  // @ts-expect-error a wrong type
+  await client.patch(path, { cents: '2', refunded: true })
+  // @ts-expect-error a wrong type
+  await client.set(path, { cents: '2' })
+  // @ts-expect-error a spelt-out path is checked in full
+  await client.set('sales/1', parsed)
+  // @ts-expect-error a spelt-out path is checked in full
+  await client.patch('sales/1', { refunded: true })
+}
+
+export async function strictly(client: TypedClient<Strict<Paths>>, parsed: unknown) {
+  const { path, data } = (await client.get('sales/1'))!
+  expectTypeOf(data).toEqualTypeOf<Sale>()
+  expectTypeOf(useWatch(client, 'sales/*').value![0]!.data).toEqualTypeOf<Sale>()
+  await client.set(path, data)
+  await client.patch(path, { note: null })
+  await client.batch([{ op: 'add', path: 'sales/1', data: { cents: 1 } }])
+  // @ts-expect-error a typo in the path
+  await client.get('sale/1')
+  // @ts-expect-error a value of an unknown type
+  await client.set(path, parsed)
+  // @ts-expect-error an undeclared field
+  await client.patch(path, { refunded: true })
+  // @ts-expect-error an undeclared field
+  await client.batch([{ op: 'patch', path, data: { refunded: true } }])
+}

@@ -4,12 +4,14 @@ import { clientError } from '../error.ts'
 import type { Platform } from '../platform.ts'
 import { nextChange, NO_FILES, type SyncStatus } from '../status.ts'
 import { toBase64 } from './base64.ts'
-import { bytesOf, FileTransport, referenceTo, type Route } from './transport.ts'
+import { bytesOf, type Content, contentOf, hasBlobs } from './content.ts'
+import { contentFrom } from './source.ts'
+import { FileTransport, referenceTo, type Route } from './transport.ts'
 
 /** The files of the signed-in user on this device. */
 export interface LocalFiles {
-  put(file: FileReference, blob: Blob): Promise<void>
-  get(file: FileReference): Promise<Blob | undefined>
+  put(file: FileReference, content: Content): Promise<void>
+  get(file: FileReference): Promise<Content | undefined>
 }
 
 export interface FilesHost {
@@ -35,15 +37,33 @@ export class Transfers {
     this.#down = new FileTransport(host.platform, host.route)
   }
 
-  async put(blob: Blob): Promise<FileReference> {
-    if (!(blob instanceof Blob)) throw clientError('VALUE_INVALID', 'a file must be a Blob')
-    const file = await referenceTo(blob)
+  async put(source: unknown, type: string | undefined): Promise<FileReference> {
+    const content = await contentFrom(source, type, this.#host.platform.globals)
+    const file = await referenceTo(content)
     const local = await this.#host.local()
-    await (local ? local.put(file, blob) : this.#upload(file, blob))
+    await (local ? local.put(file, content) : this.#upload(file, content))
     return file
   }
 
   async get(path: string, file: FileReference): Promise<Blob> {
+    if (hasBlobs()) return (await this.#read(path, file)) as Blob
+    throw clientError('CLIENT_PLATFORM_LACKS', 'Blobs of bytes', 'use files.bytes or files.url')
+  }
+
+  async bytes(path: string, file: FileReference): Promise<Uint8Array<ArrayBuffer>> {
+    return bytesOf(await this.#read(path, file))
+  }
+
+  async url(path: string, file: FileReference): Promise<string> {
+    const content = await this.#read(path, file)
+    // An object URL has the origin of the page, where an opened SVG would run its scripts. A data URL has none.
+    if (content.type === SVG) return `data:${SVG};base64,${await toBase64(content)}`
+    const type = await passiveType(content.type, (bytes) => bytesOf(content.slice(0, bytes)))
+    if (hasBlobs()) return URL.createObjectURL(contentOf([content], type) as Blob)
+    return `data:${type.replaceAll(' ', '')};base64,${await toBase64(content)}`
+  }
+
+  async #read(path: string, file: FileReference): Promise<Content> {
     if (typeof path !== 'string' || !FILE_HASH.test(file?.$file))
       throw clientError(
         'CLIENT_OPTION_INVALID',
@@ -57,14 +77,6 @@ export class Transfers {
     return kept ?? this.#down.download(path, file, true)
   }
 
-  async url(path: string, file: FileReference): Promise<string> {
-    const blob = await this.get(path, file)
-    // An object URL has the origin of the page, where an opened SVG would run its scripts. A data URL has none.
-    if (blob.type === SVG) return `data:${SVG};base64,${await toBase64(blob)}`
-    const type = await passiveType(blob.type, (bytes) => bytesOf(blob.slice(0, bytes)))
-    return URL.createObjectURL(new Blob([blob], { type }))
-  }
-
   async #assertOnline(): Promise<void> {
     const host = this.#host
     while (host.route() === undefined) {
@@ -73,7 +85,7 @@ export class Transfers {
     }
   }
 
-  async #upload(file: FileReference, blob: Blob): Promise<void> {
+  async #upload(file: FileReference, content: Content): Promise<void> {
     const progressed = (received: number): void => {
       this.#unsentBytes.set(file, file.size - received)
       this.#publish()
@@ -81,7 +93,11 @@ export class Transfers {
     progressed(0)
     try {
       await this.#inOrder(() =>
-        this.#up.upload({ file, progressed, read: async (start, end) => blob.slice(start, end) }),
+        this.#up.upload({
+          file,
+          progressed,
+          read: async (start, end) => content.slice(start, end),
+        }),
       )
     } finally {
       this.#unsentBytes.delete(file)

@@ -13,6 +13,7 @@ import {
 import { isRightsChange } from '../../core/follow.ts'
 import { ClientError, clientError, type Refusal } from '../error.ts'
 import { type HttpResponse, type Platform, sleep } from '../platform.ts'
+import { bytesOf, type Content, contentOf } from './content.ts'
 
 /** The time for one request. It allows for the node's check of a large file after the last piece. */
 const REQUEST_MS = 60_000
@@ -38,40 +39,31 @@ export interface Upload {
   readonly file: FileReference
   /** The entries to which the node shall attach the file. */
   readonly paths?: readonly string[]
-  read(start: number, end: number): Promise<Blob>
+  read(start: number, end: number): Promise<Content>
   progressed(received: number): void
 }
 
 interface Asked {
   readonly headers: Record<string, string>
-  readonly body?: Blob
+  readonly body?: Uint8Array<ArrayBuffer>
 }
 
 interface Answer {
   readonly response: HttpResponse
-  readonly body: Blob
+  /** The body, if it is a piece of a file. */
+  readonly bytes: Uint8Array<ArrayBuffer>
+  /** Any other body. React Native has no TextDecoder to make it from bytes. */
+  readonly text: string
   /** The address of the node that answered. */
   readonly url: string
 }
 
-/**
- * Reads a Blob into memory. `fetch` would take a failure to read it for one of the network.
- * @throws SKERRY_FILE_UNREADABLE
- */
-export async function bytesOf(blob: Blob): Promise<Uint8Array<ArrayBuffer>> {
-  try {
-    return new Uint8Array(await blob.arrayBuffer())
-  } catch (error) {
-    throw clientError('FILE_UNREADABLE', (error as Error).name)
-  }
-}
-
 /** Hashes in pieces. `crypto.subtle` needs all bytes at once, and pages without HTTPS lack it. */
-export async function referenceTo(blob: Blob): Promise<FileReference> {
+export async function referenceTo(content: Content): Promise<FileReference> {
   const sum = sha256.create()
-  for (let at = 0; at < blob.size; at += MAX_PIECE_BYTES)
-    sum.update(await bytesOf(blob.slice(at, at + MAX_PIECE_BYTES)))
-  return { $file: bytesToHex(sum.digest()), size: blob.size, type: blob.type || UNKNOWN_TYPE }
+  for (let at = 0; at < content.size; at += MAX_PIECE_BYTES)
+    sum.update(await bytesOf(content.slice(at, at + MAX_PIECE_BYTES)))
+  return { $file: bytesToHex(sum.digest()), size: content.size, type: content.type || UNKNOWN_TYPE }
 }
 
 /** Ends a transfer that gets no further. An answer alone is no progress: a node may answer and still keep nothing. */
@@ -125,7 +117,7 @@ export class FileTransport {
     for (let at: number | undefined; ;) {
       // Begin with an empty piece, also after a cut: its answer says where to go on.
       let isQuestion = at === undefined
-      const { response, body, url } = await this.#ask(
+      const { response, text, url } = await this.#ask(
         `${FILES_ROUTE}?file=${$file}&size=${size}${named}`,
         patience,
         async (isRetry) => {
@@ -133,11 +125,11 @@ export class FileTransport {
           const end = Math.min(size, at! + this.#pace.bytes)
           return {
             headers: { [OFFSET_HEADER]: `${at ?? 0}`, 'content-type': UNKNOWN_TYPE },
-            body: new Blob(isQuestion ? [] : [await bytesOf(await upload.read(at!, end))]),
+            body: isQuestion ? new Uint8Array() : await bytesOf(await upload.read(at!, end)),
           }
         },
       )
-      const { received, complete } = await jsonOf<UploadProgress>(response, body)
+      const { received, complete } = jsonOf<UploadProgress>(response, text)
       if (complete) return
       if (!(received <= size)) throw clientError('ANSWER_INVALID', 'it names no offset')
       if (isQuestion || received > at!) patience.reached(url, received)
@@ -150,12 +142,12 @@ export class FileTransport {
    * Fetches a file, and checks its hash.
    * @param waits true to wait for as long as the file is arriving at the node
    */
-  async download(path: string, { $file, type }: FileReference, waits: boolean): Promise<Blob> {
+  async download(path: string, { $file, type }: FileReference, waits: boolean): Promise<Content> {
     const target = fileTarget(path, $file) + (waits ? '' : '&waitMs=0')
-    const parts: Blob[] = []
+    const parts: Content[] = []
     const patience = new Patience(this.#platform)
     for (let at = 0, arrived = 0, size = Infinity; at < size;) {
-      const { response, body, url } = await this.#ask(target, patience, async () => ({
+      const { response, bytes, text, url } = await this.#ask(target, patience, async () => ({
         headers: { range: `bytes=${at}-${at + this.#pace.bytes - 1}` },
       }))
       const { status, headers } = response
@@ -166,18 +158,18 @@ export class FileTransport {
       }
       // An empty file has no range.
       if (status === 416) break
-      if (!response.ok) await jsonOf(response, body)
+      if (!response.ok) jsonOf(response, text)
       // A proxy may answer with the whole file.
       if (status === 200) parts.length = 0
-      parts.push(body)
-      at += body.size
+      parts.push(contentOf([bytes]))
+      at += bytes.length
       size = Number(headers.get('content-range')?.split('/')[1] ?? 0)
-      if (body.size > 0 || at >= size) patience.reached(url, at)
+      if (bytes.length > 0 || at >= size) patience.reached(url, at)
       else await patience.stalled(stalled(`the node sends nothing beyond byte ${at}`))
     }
-    const blob = new Blob(parts, { type })
-    if ((await referenceTo(blob)).$file !== $file) throw clientError('FILE_DAMAGED', $file)
-    return blob
+    const content = contentOf(parts, type)
+    if ((await referenceTo(content)).$file !== $file) throw clientError('FILE_DAMAGED', $file)
+    return content
   }
 
   /** Sends a request, again and again while the network fails. */
@@ -197,7 +189,10 @@ export class FileTransport {
       const answer = await exchange(this.#platform, endpoint, target, asked)
       if (typeof answer !== 'string') {
         if (answer.response.ok)
-          this.#pace.note((asked.body ?? answer.body).size, this.#platform.monotonicMs() - sentMs)
+          this.#pace.note(
+            (asked.body ?? answer.bytes).length,
+            this.#platform.monotonicMs() - sentMs,
+          )
         return answer
       }
       this.#pace = new Pace()
@@ -233,7 +228,9 @@ async function exchange(
       ...{ cache: 'no-store' as const, signal: request.signal },
       headers: { ...headers, ...(bearer && { authorization: `Bearer ${bearer}` }) },
     })
-    return { response, body: await response.blob(), url }
+    if (body || !response.ok)
+      return { response, url, bytes: new Uint8Array(), text: await response.text() }
+    return { response, url, bytes: new Uint8Array(await response.arrayBuffer()), text: '' }
   }
   let step = `the request to ${url}`
   try {
@@ -245,7 +242,7 @@ async function exchange(
         endpoint.renewToken().then(resolve, reject)
       })
       step = `the request to ${url}`
-      const isWorthRetry = endpoint.token !== token || isRightsChange(401, await answer.body.text())
+      const isWorthRetry = endpoint.token !== token || isRightsChange(401, answer.text)
       if (isWorthRetry) answer = await send(endpoint.token)
     }
     const { status } = answer.response
@@ -261,10 +258,10 @@ async function exchange(
 }
 
 /** Parses an answer, and throws it if it is an error. */
-async function jsonOf<T>({ ok, status }: HttpResponse, body: Blob): Promise<T> {
+function jsonOf<T>({ ok, status }: HttpResponse, text: string): T {
   let parsed: unknown
   try {
-    parsed = JSON.parse(await body.text())
+    parsed = JSON.parse(text)
   } catch {
     throw clientError('ANSWER_INVALID', `it has the status ${status}, and is no JSON`)
   }

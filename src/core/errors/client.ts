@@ -54,6 +54,10 @@ export const clientErrors = {
     status: 400,
     message: (name: string, why: string) => `option '${name}' of the client is not valid: ${why}`,
   },
+  CLIENT_PLATFORM_LACKS: {
+    status: 501,
+    message: (what: string, advice: string) => `this platform lacks ${what}; ${advice}`,
+  },
   VALUE_INVALID: {
     status: 400,
     message: (why: string) => `the value can't be written as JSON: ${why}`,

@@ -166,7 +166,7 @@ function typesOf(ranks: readonly number[]): string {
 
 /** Finds texts that a person would sort otherwise than their character codes do. */
 function orderHint({ texts, ranks, hasNumerals }: Seen): string | undefined {
-  const sorted = texts.toSorted()
+  const sorted = [...texts].sort()
   const differs = (read: (text: string) => Key): boolean =>
     sorted
       .map(read)

@@ -55,7 +55,7 @@ export class TabNetwork {
       headers: { get: (name) => headers[name] ?? null },
       json: async () => JSON.parse(body) as unknown,
       text: async () => body,
-      blob: async () => new Blob([body]),
+      arrayBuffer: async () => new TextEncoder().encode(body).buffer,
     }
   }
 

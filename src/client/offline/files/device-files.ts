@@ -3,6 +3,7 @@ import { type FileReference, filesIn, referencesIn } from '../../../core/file.ts
 import { sharedKeys } from '../../../core/path.ts'
 import type { Hello } from '../../connection.ts'
 import { type ClientError, clientError } from '../../error.ts'
+import { type Content, contentOf } from '../../files/content.ts'
 import { FileTransport } from '../../files/transport.ts'
 import type { LocalFiles } from '../../files/transfers.ts'
 import type { FileProgress } from '../../status.ts'
@@ -96,9 +97,9 @@ export class DeviceFiles implements LocalFiles {
     if (this.#isUsed) this.#wake()
   }
 
-  async put(file: FileReference, blob: Blob): Promise<void> {
+  async put(file: FileReference, content: Content): Promise<void> {
     try {
-      await this.store.put({ ...file }, blob)
+      await this.store.put({ ...file }, content)
       this.#failures.delete(file.$file)
       await this.load()
     } catch (error) {
@@ -106,11 +107,11 @@ export class DeviceFiles implements LocalFiles {
     }
   }
 
-  async get({ $file, type }: FileReference): Promise<Blob | undefined> {
+  async get({ $file, type }: FileReference): Promise<Content | undefined> {
     let row: FileRow | undefined
     try {
       row = await this.store.row($file)
-      return row && new Blob([await this.store.read(row)], { type })
+      return row && contentOf([await this.store.read(row)], type)
     } catch (error) {
       // An eviction is under way, or was cut short by a crash.
       if (row && !row.isUnsent && (error as ClientError).code === 'SKERRY_FILE_DAMAGED') {
@@ -248,12 +249,12 @@ export class DeviceFiles implements LocalFiles {
     for (const [path, file] of this.#missing.values()) {
       if (!this.#fits(file)) continue
       const isTried = await this.#try(file, async (transport) => {
-        const blob = await transport.download(path, file, false)
-        const fetched = { ...file, size: blob.size }
+        const content = await transport.download(path, file, false)
+        const fetched = { ...file, size: content.size }
         // Whoever wrote the reference chose its size, and a write may have needed the room meanwhile.
-        this.#sizes.set(file.$file, blob.size)
+        this.#sizes.set(file.$file, content.size)
         if (!this.#fits(fetched)) return
-        const caching = this.#cache(fetched, blob)
+        const caching = this.#cache(fetched, content)
         this.#caching = caching.catch(() => undefined)
         await caching
       })
@@ -268,9 +269,9 @@ export class DeviceFiles implements LocalFiles {
     return this.#storedBytes + bytes <= Math.min(this.#roomBytes, this.store.maxBytes)
   }
 
-  async #cache(file: FileReference, blob: Blob): Promise<void> {
+  async #cache(file: FileReference, content: Content): Promise<void> {
     try {
-      await this.store.cache(file, blob)
+      await this.store.cache(file, content)
       this.#storedBytes += file.size
       this.#missing.delete(file.$file)
       this.#sizes.delete(file.$file)

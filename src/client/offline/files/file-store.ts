@@ -1,7 +1,7 @@
 import type { FileReference } from '../../../core/file.ts'
 import { clientError } from '../../error.ts'
 import { fromBase64, toBase64 } from '../../files/base64.ts'
-import { bytesOf } from '../../files/transport.ts'
+import { bytesOf, type Content, contentOf, hasBlobs } from '../../files/content.ts'
 import type { Platform } from '../../platform.ts'
 import type { ChunkRow, FileRow, Tables } from '../storage/schema.ts'
 import { isFull } from '../error.ts'
@@ -11,7 +11,7 @@ const RECORD = ['record'] as const
 
 const CHUNK_BYTES = 256 * 1024
 
-/** The limit on files without IndexedDB. Other storages are read into memory at once, and would no longer open. */
+/** The limit on files in a storage that is read into memory at once. With more it might no longer open. */
 const MAX_LOADED_BYTES = 128 * 1024 * 1024
 
 /** The age from which a file that is being written counts as left behind by a crash. */
@@ -78,11 +78,13 @@ export class FileStore {
 
   /** The most bytes of files that this storage takes, however much room there is. */
   get maxBytes(): number {
-    return this.#platform.globals.indexedDB === undefined ? MAX_LOADED_BYTES : Infinity
+    const isUnlimited =
+      this.#storage.readsOnDemand || this.#platform.globals.indexedDB !== undefined
+    return isUnlimited ? Infinity : MAX_LOADED_BYTES
   }
 
   /** Stores a file of this device, and evicts for it what a node has. */
-  async put(file: FileReference, blob: Blob): Promise<void> {
+  async put(file: FileReference, content: Content): Promise<void> {
     const rows = await this.rows()
     const nowMs = this.#platform.nowMs()
     rows.sort(
@@ -94,15 +96,15 @@ export class FileStore {
     )
     if (excess > 0) throw clientError('STORAGE_FAILED', 'it takes at most 128 MiB of files', true)
     await this.evict(spare)
-    await this.#storage.withEviction(() => this.#add(file, blob, true))
+    await this.#storage.withEviction(() => this.#add(file, content, true))
   }
 
   /** Stores a fetched file, if there is room. */
-  cache(file: FileReference, blob: Blob): Promise<void> {
-    return this.#add(file, blob, false)
+  cache(file: FileReference, content: Content): Promise<void> {
+    return this.#add(file, content, false)
   }
 
-  async #add(file: FileReference, blob: Blob, isUnsent: boolean): Promise<void> {
+  async #add(file: FileReference, content: Content, isUnsent: boolean): Promise<void> {
     const id = this.#platform.randomHex(32)
     const draft: FileRow = {
       ...{ key: `draft ${id}`, file, id, atMs: this.#platform.nowMs() },
@@ -112,7 +114,7 @@ export class FileStore {
     this.#adding.add(draft)
     try {
       for (let at = 0; at < file.size; at += CHUNK_BYTES) {
-        const bytes = new Blob([await bytesOf(blob.slice(at, at + CHUNK_BYTES))])
+        const bytes = contentOf([await bytesOf(content.slice(at, at + CHUNK_BYTES))])
         await this.#putChunk(draft, `${id} ${at}`, bytes)
       }
       // Another tab may have evicted the draft.
@@ -135,20 +137,20 @@ export class FileStore {
     }
   }
 
-  async read(row: FileRow, start = 0, end = row.file.size): Promise<Blob> {
+  async read(row: FileRow, start = 0, end = row.file.size): Promise<Content> {
     const first = start - (start % CHUNK_BYTES)
-    const parts: Blob[] = []
+    const parts: Content[] = []
     for (let at = first; at < end; at += CHUNK_BYTES) {
       const chunk = await this.#chunksOf(row).read(RECORD, ({ chunks }) =>
         chunks.get(`${row.id} ${at}`),
       )
       if (chunk === undefined) throw clientError('FILE_DAMAGED', row.file.$file)
       // Copy a stored Blob: it would keep its room while the app holds it, or vanish with its row.
-      parts.push(
-        'blob' in chunk ? new Blob([await chunk.blob.arrayBuffer()]) : fromBase64(chunk.text),
-      )
+      const bytes =
+        'blob' in chunk ? new Uint8Array(await chunk.blob.arrayBuffer()) : fromBase64(chunk.text)
+      parts.push(contentOf([bytes]))
     }
-    return new Blob(parts).slice(start - first, end - first)
+    return contentOf(parts).slice(start - first, end - first)
   }
 
   /** Removes a file, unless its row has changed since it was read. */
@@ -208,19 +210,19 @@ export class FileStore {
   }
 
   /** Stores a Blob where that is possible: Chromium frees its room at once, and that of a text only much later. */
-  async #putChunk(draft: FileRow, key: string, blob: Blob): Promise<void> {
+  async #putChunk(draft: FileRow, key: string, content: Content): Promise<void> {
     const bytes = this.#chunksOf(draft)
     const put = async (chunk: ChunkRow): Promise<void> => {
       if (!this.#adding.has(draft)) throw clientError('CLIENT_ERASED')
       await bytes.changeIfRoom(RECORD, async ({ chunks }) => chunks.put(chunk))
     }
     try {
-      if (await bytes.holdsBlobs()) return await put({ key, blob })
+      if (hasBlobs() && (await bytes.holdsBlobs())) return await put({ key, blob: content as Blob })
     } catch (error) {
       // The private windows of Safari refuse Blobs.
       if (isFull(error)) throw error
     }
-    await put({ key, text: await toBase64(blob) })
+    await put({ key, text: await toBase64(content) })
   }
 
   #chunksOf({ isCached }: FileRow): Storage {

@@ -24,6 +24,8 @@ export interface Engine {
   readonly lasts: boolean
   /** True if a row may hold a `Blob`. */
   readonly holdsBlobs?: boolean
+  /** True if rows stay on the disk until they are read. Otherwise a device's files are limited to 128 MiB. */
+  readonly readsOnDemand?: boolean
   /**
    * Runs a write transaction on the tables `names`, and resolves once the transaction is durable. If there is no room
    * for it, the error must say so, by "quota", "full" or "ENOSPC".
@@ -119,7 +121,7 @@ export class MemoryEngine implements Engine {
 }
 
 /** Compares two rows by key. Numeric keys sort before string keys, as in IndexedDB. */
-function byKey([a]: [string | number, Row], [b]: [string | number, Row]): number {
+export function byKey([a]: [string | number, Row], [b]: [string | number, Row]): number {
   if (typeof a !== typeof b) return typeof a === 'number' ? -1 : 1
   return a < b ? -1 : 1
 }

@@ -28,6 +28,8 @@ export class Storage {
   onErased: (() => void) | undefined
   /** An in-memory copy of the pending writes, used to restore them if the browser wipes the database. */
   backup: readonly PendingWrite[] = []
+  /** See {@link Engine.readsOnDemand}. False until the storage is open. */
+  readsOnDemand = false
   readonly withEviction: WithEviction
   readonly #platform: Platform
   readonly #connect: Connect
@@ -166,6 +168,7 @@ export class Storage {
       for (const write of writes) outbox.put(outboxRowOf(write))
     })
     await engine.change(['record', 'outbox'], create)
+    this.readsOnDemand = engine.readsOnDemand === true
     return engine
   }
 }

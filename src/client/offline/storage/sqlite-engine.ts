@@ -1,0 +1,153 @@
+import { serial } from '../../../core/serial.ts'
+import { isFull } from '../error.ts'
+import {
+  byKey,
+  type Engine,
+  type Row,
+  type Step,
+  type Table,
+  type TableName,
+  TABLES,
+} from './engine.ts'
+import { fromText, toText } from './text.ts'
+
+/** An open SQLite database. One of expo-sqlite fits as it is. */
+export interface SqlDatabase {
+  /** Runs statements that have no parameters. */
+  execAsync(sql: string): Promise<unknown>
+  runAsync(sql: string, parameters: string[]): Promise<unknown>
+  /** Resolves to the rows, each an object with a field for each column. */
+  getAllAsync(sql: string, parameters: string[]): Promise<unknown[]>
+}
+
+/** The size at which the rollback journal is kept. Without this room, nothing could be deleted from a full disk. */
+const JOURNAL_BYTES = 2 * 1024 * 1024
+
+// With a write-ahead log, a full disk could fail the checkpoint, and so block all later transactions.
+const SETUP = `
+  PRAGMA busy_timeout = 5000;
+  PRAGMA journal_mode = PERSIST;
+  PRAGMA journal_size_limit = ${JOURNAL_BYTES};
+  PRAGMA synchronous = FULL;
+  PRAGMA fullfsync = ON;
+  PRAGMA secure_delete = ON;
+  CREATE TABLE IF NOT EXISTS skerry_rows (
+    storage TEXT, name TEXT, key TEXT, row TEXT NOT NULL, PRIMARY KEY (storage, name, key)
+  );
+  CREATE TABLE IF NOT EXISTS skerry_filler (bytes BLOB)`
+
+/** Sends filler through the whole journal. That allocates it, and overwrites the deleted rows in it. */
+const FILL_JOURNAL = `UPDATE skerry_filler SET bytes = randomblob(${JOURNAL_BYTES})`
+
+const OF_TABLE = 'FROM skerry_rows WHERE storage = ? AND name = ?'
+
+/** One queue for all databases, since expo-sqlite gives several objects the same connection. */
+const inOrder = serial()
+
+export async function sqliteEngine(database: SqlDatabase, storage: string): Promise<Engine> {
+  await inOrder(() => setUp(database))
+  return new SqliteEngine(database, storage)
+}
+
+async function setUp(database: SqlDatabase): Promise<void> {
+  await database.execAsync(SETUP)
+  if ((await database.getAllAsync('SELECT 1 FROM skerry_filler', [])).length > 0) return
+  const insert = `INSERT INTO skerry_filler VALUES (zeroblob(${JOURNAL_BYTES}))`
+  await database.execAsync(`${insert}; ${FILL_JOURNAL}`)
+}
+
+type Statement = [sql: string, parameters: string[]]
+
+class SqliteEngine implements Engine {
+  readonly lasts = true
+  readonly readsOnDemand = true
+  readonly #database: SqlDatabase
+  readonly #storage: string
+
+  constructor(database: SqlDatabase, storage: string) {
+    this.#database = database
+    this.#storage = storage
+  }
+
+  read<T>(_names: readonly TableName[], run: Step<T>): Promise<T> {
+    return inOrder(() => this.#transact('BEGIN', run))
+  }
+
+  change<T>(_names: readonly TableName[], run: Step<T>): Promise<T> {
+    return inOrder(() => this.#change(run))
+  }
+
+  purge(_names: readonly TableName[], run: Step<void>): Promise<void> {
+    return inOrder(async () => {
+      await this.#change(run)
+      await this.#database.execAsync(FILL_JOURNAL).catch((error: unknown) => {
+        if (!isFull(error)) throw error
+      })
+    })
+  }
+
+  close(): void {
+    // The database is the app's, and the other storages share it.
+  }
+
+  async #change<T>(run: Step<T>): Promise<T> {
+    try {
+      return await this.#transact('BEGIN IMMEDIATE', run)
+    } catch (error) {
+      if (!isFull(error)) throw error
+    }
+    // To overwrite deleted rows, SQLite first copies them into the journal. A full disk has no room for that.
+    await this.#database.execAsync('PRAGMA secure_delete = FAST')
+    try {
+      return await this.#transact('BEGIN IMMEDIATE', run)
+    } finally {
+      await this.#database.execAsync('PRAGMA secure_delete = ON')
+    }
+  }
+
+  async #transact<T>(begin: string, run: Step<T>): Promise<T> {
+    const database = this.#database
+    const writes: Statement[] = []
+    const tables = Object.keys(TABLES).map((name) => [name, this.#table(name as TableName, writes)])
+    await database.execAsync(begin)
+    try {
+      const result = await run(Object.fromEntries(tables) as Record<TableName, Table>)
+      for (const write of writes) await database.runAsync(...write)
+      await database.execAsync('COMMIT')
+      return result
+    } catch (error) {
+      // After some errors SQLite has rolled back by itself, and this fails.
+      await database.execAsync('ROLLBACK').catch(() => undefined)
+      throw error
+    }
+  }
+
+  /** Keys are stored as JSON, so that no driver can change a number or a NUL character. */
+  #table(name: TableName, writes: Statement[]): Table {
+    const table = [this.#storage, name]
+    const keyOf = (row: Row) => (row as Record<string, string | number>)[TABLES[name]]!
+    const select = async (condition: string, ...key: string[]): Promise<Row[]> => {
+      const sql = `SELECT row ${OF_TABLE} ${condition}`
+      const found = (await this.#database.getAllAsync(sql, [...table, ...key])) as { row: string }[]
+      return found.map(({ row }) => fromText(row) as Row)
+    }
+    return {
+      get: async (key) => (await select('AND key = ?', toText(key)))[0],
+      all: async () =>
+        (await select(''))
+          .map((row): [string | number, Row] => [keyOf(row), row])
+          .sort(byKey)
+          .map(([, row]) => row),
+      put(row) {
+        const values = [...table, toText(keyOf(row)), toText(row)]
+        writes.push(['INSERT OR REPLACE INTO skerry_rows VALUES (?, ?, ?, ?)', values])
+      },
+      delete(key) {
+        writes.push([`DELETE ${OF_TABLE} AND key = ?`, [...table, toText(key)]])
+      },
+      clear() {
+        writes.push([`DELETE ${OF_TABLE}`, table])
+      },
+    }
+  }
+}
